@@ -97,6 +97,9 @@ func (d *Download) Revision() *safefilev1.Revision { return d.header.GetRevision
 // Warnings say what an export has left out, and why.
 func (d *Download) Warnings() []string { return d.header.GetWarnings() }
 
+// ExcludeWarnings name the excludes of an export that are in the syntax of another tool, or seem to be paths of a host.
+func (d *Download) ExcludeWarnings() []string { return d.header.GetExcludeWarnings() }
+
 // Offset is the position of the first byte in the content.
 func (d *Download) Offset() int64 { return d.header.GetOffset() }
 

@@ -110,3 +110,16 @@ test("a prune judges the revisions of a path in packs of both orders together", 
   );
   assert.deepEqual(orders(), [true]);
 });
+
+test("merges of bulk packs wait until a restore has ended", async (t) => {
+  const { root, core, capture } = await alarmFixture(t, 100);
+  for (const tree of ["a", "b", "c", "d"]) {
+    plant(`${root}/${tree}`, filesOf(paths, tree));
+    await capture(tree);
+  }
+  const count = () => core.archive.manifests.known.manifest.packs.length;
+  await core.scheduler.run("restore", undefined, () => core.history.compact());
+  assert.equal(count(), 4);
+  await core.history.compact();
+  assert.equal(count(), 1);
+});

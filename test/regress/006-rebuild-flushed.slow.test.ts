@@ -17,9 +17,11 @@ for (const at of [1, 20, PATHS]) {
     world.cleanup.defer(() => redis.disconnect());
     const reapply = core.index.reapply.bind(core.index);
     let applied = 0;
-    core.index.reapply = async (...args) => {
-      await reapply(...args);
-      if (++applied === at) await redis.flushall();
+    core.index.reapply = async (records) => {
+      for (const record of records) {
+        await reapply([record]);
+        if (++applied === at) await redis.flushall();
+      }
     };
     await core.rebuild.run();
     assert(applied > at, "the rebuild did not start over");

@@ -90,7 +90,7 @@ test("I8: a replica that lost its claim on a rebuild does not clear what the nex
   let indexed = 0;
   next.index.reapply = async (records) => {
     await reapply(records);
-    indexed += 1;
+    indexed += records.length;
     if (indexed < 3) return;
     go.resolve();
     while (isCleared === undefined) await new Promise((resolve) => setTimeout(resolve, 5));

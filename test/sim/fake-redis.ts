@@ -91,7 +91,7 @@ export class FakeRedis {
 
   range(key: string, from: string, to: string, count: number): string[] {
     const isIn = (each: string): boolean =>
-      (from.startsWith("(") ? each > from.slice(1) : each >= from.slice(1)) && (to === "+" || each <= to.slice(1));
+      (from.startsWith("(") ? each > from.slice(1) : each >= from.slice(1)) && (to === "+" || each < to.slice(1));
     return this.members(key).filter(isIn).slice(0, count);
   }
 

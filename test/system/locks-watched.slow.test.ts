@@ -273,3 +273,14 @@ test("WatchLocks sends a gap after it has lost the lock servers, and then the lo
   await release(one, lock);
   await saw("HELD", "GAP", "HELD", "RELEASED");
 });
+
+test("WatchLocks begins while one of three lock servers is down", { timeout: 60_000 }, async (t) => {
+  const own = new Cluster();
+  t.after(() => own.cleanup.end());
+  await own.start(1, 3, FAST);
+  const [client] = own.clients as [SafefileClient];
+  await own.servers[2]!.kill();
+  const lock = await acquire(client, [exclusive("down/a")]);
+  const { events } = await watch(t, client, "down");
+  assert.equal(await until("the held lock", async () => events[0]?.lock?.lockId), lock.lockId);
+});

@@ -85,6 +85,11 @@ class Download(Iterator[bytes]):
         return list(self._content.header.warnings)
 
     @property
+    def exclude_warnings(self) -> list[str]:
+        """The excludes of an export that are in the syntax of another tool, or seem to be paths of a host."""
+        return list(self._content.header.exclude_warnings)
+
+    @property
     def offset(self) -> int:
         """The position of the first byte in the content."""
         return self._content.header.offset

@@ -112,6 +112,11 @@ impl Download {
         &self.header.warnings
     }
 
+    /// The excludes of an export that are in the syntax of another tool, or seem to be paths of a host.
+    pub fn exclude_warnings(&self) -> &[String] {
+        &self.header.exclude_warnings
+    }
+
     /// The stored revision. None when the live file is read.
     pub fn revision(&self) -> Option<&v1::Revision> {
         self.header.revision.as_ref()

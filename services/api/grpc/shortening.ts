@@ -30,7 +30,7 @@ export function* shortenings(values: Iterable<string>): Generator<Shortening> {
   const long = [...new Set(values)].filter((value) => Buffer.byteLength(value) > LONG_BYTES);
   long.sort((left, right) => right.length - left.length);
   const named = (text: string): string =>
-    long.reduce((rest, value) => rest.replaceAll(value, shortened(value, SHORT_BYTES)), text);
+    long.reduce((rest, value) => rest.replaceAll(value, () => shortened(value, SHORT_BYTES)), text);
   yield { text: named, value: WHOLE.value };
   for (const bytesMax of [1024, 512, LONG_BYTES, SHORT_BYTES, SHORT_BYTES / 2])
     yield { text: (text) => shortened(named(text), 2 * bytesMax), value: (value) => shortened(value, bytesMax) };

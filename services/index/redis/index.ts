@@ -279,7 +279,7 @@ export class Index {
   async paths(prefix: string, after: string, count: number, withPacked = true): Promise<FilePath[]> {
     // Redis sorts by bytes. In the order of JavaScript, `after` could pass for a path of the tree and lie before it.
     const from = Buffer.compare(Buffer.from(after), Buffer.from(prefix)) >= 0 ? `(${after}` : `[${prefix}`;
-    const to = prefix === "" ? "+" : `[${prefix}\u{10ffff}`;
+    const to = prefix === "" ? "+" : `(${prefix.slice(0, -1)}0`;
     const found = await this.withRetries(async () => {
       const paths = (await this.line.carryOut(PATHS, from, to, count)) as FilePath[] | null;
       if (paths) return paths;

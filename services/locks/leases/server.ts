@@ -4,6 +4,7 @@ import type { Redis } from "ioredis";
 import { RedisFailure, type RedisServer, redisServer } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
 import { SingleFlight } from "../../model/serial.js";
+import { waitFor } from "../../model/waiting.js";
 import { AutoPipeline } from "../../redis/auto-pipeline.js";
 import { type Connect, failingFast } from "../../redis/connecting.js";
 import { RedisErrors, reconnectToPrimary } from "../../redis/errors.js";
@@ -160,11 +161,17 @@ export class LockServer {
   /** Tells `listener` of grants, waits and ends from here on. Returns the function that stops this. */
   async listen(listener: EventListener): Promise<() => Promise<void>> {
     this.eventListeners.add(listener);
-    if (this.eventListeners.size === 1) await this.subscriber.subscribe(`${this.prefix}e`).catch(() => undefined);
+    if (this.eventListeners.size === 1) await this.briefly(this.subscriber.subscribe(`${this.prefix}e`));
     return async () => {
       this.eventListeners.delete(listener);
-      if (this.eventListeners.size === 0) await this.subscriber.unsubscribe(`${this.prefix}e`).catch(() => undefined);
+      if (this.eventListeners.size === 0) await this.briefly(this.subscriber.unsubscribe(`${this.prefix}e`));
     };
+  }
+
+  /** The subscriber queues its commands until an unreachable server is back. A watch must not wait that long. */
+  private async briefly(command: Promise<unknown>): Promise<void> {
+    const answered = command.catch(() => undefined);
+    if (this.isConnected) await waitFor(answered, this.limits.commandTimeoutMs);
   }
 
   /** Runs one verb of the script. Throws RedisFailure or NotVotingError. */

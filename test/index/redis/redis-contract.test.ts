@@ -88,7 +88,7 @@ async function check(t: TestContext, url: string, connect: Connect): Promise<voi
   assert.deepEqual([...(await index.revisions(a, 3, 3)).keys()], [2, 1]);
   assert.deepEqual(await index.paths("", "", 10), ["a", "b"]);
   assert.deepEqual(await index.paths("", "a", 10), ["b"]);
-  assert.deepEqual(await index.paths("b", "", 10), ["b"]);
+  assert.deepEqual(await index.paths("b/", "", 10), []);
 
   // More records than one script call takes. The watermark comes with the last call.
   const many = Array.from({ length: 600 }, (_, at) => recordOf(10 + at, `many/${at}`, 1));

@@ -83,6 +83,11 @@ public final class Download extends InputStream {
         return header.getWarningsList();
     }
 
+    /** The excludes of an export that are in the syntax of another tool, or seem to be paths of a host. */
+    public List<String> excludeWarnings() {
+        return header.getExcludeWarningsList();
+    }
+
     /** The position of the first byte in the content. */
     public long offset() {
         return header.getOffset();
