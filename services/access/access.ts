@@ -24,15 +24,15 @@ export interface TlsFiles extends KeyPair {
 export interface Access {
   /** Undefined when the server speaks plain text. */
   readonly tls: Reloaded<TlsFiles> | undefined;
-  /** Undefined when all callers are without a name. */
+  /** Undefined when the server authenticates nobody, so that all callers are anonymous. */
   readonly callers: Callers | undefined;
   /** Undefined when every caller may do everything. */
   readonly policies: Policies | undefined;
-  /** Tries again to read keys that could not be read. */
+  /** Retries the downloads of JWT issuers' keys that have failed. */
   checkIssuers(): Promise<void>;
 }
 
-/** Reads the files that say who can connect and who calls. Throws NamedFileError. */
+/** Loads the TLS files, the identity file and the policy file. Throws NamedFileError. */
 export async function openAccess(
   settings: AccessSettings,
   files: NamedFiles,

@@ -1,4 +1,4 @@
-/** How calls and jobs draw on the budget of memory: as on any scarce place, so that no identity can take it all. */
+/** Reserves memory for calls and jobs. The memory budget is a quota, so that no identity can take all of it. */
 import { LimitExceededError, OverloadedError } from "../errors/index.js";
 import { memory } from "../memory/budget.js";
 import { CALLS } from "../memory/consumers.js";
@@ -9,7 +9,10 @@ const WAIT = { msMax: 30_000, pauseMs: 100 };
 
 let quota: Shares<"memory"> | undefined;
 
-/** Throws LIMIT_EXCEEDED, also from `resize`. Its status tells whether the call would fit alone. */
+/**
+ * Reserves `units` of the consumer `name`. Throws LIMIT_EXCEEDED, as does `resize`. The error's gRPC status
+ * distinguishes a call that can never fit from one that would fit on an idle replica.
+ */
 export function drawFor(permit: Permit, name: keyof typeof CALLS, units = 0): QuotaGrant {
   const callKibMax = Math.floor(memory.callBytesMax / 1024);
   if (quota?.limit !== callKibMax) quota = new Shares("memory", { callKibMax });
@@ -31,7 +34,10 @@ export function drawFor(permit: Permit, name: keyof typeof CALLS, units = 0): Qu
   return { resize, [Symbol.dispose]: () => resize(0) };
 }
 
-/** As `drawFor`, for a transfer: it holds nothing yet, and others end soon. */
+/**
+ * Like `drawFor`, but waits for memory. A transfer can wait safely: it holds no memory yet, and other transfers end
+ * soon.
+ */
 export const awaitMemory = (
   permit: Permit,
   name: keyof typeof CALLS,

@@ -2,8 +2,8 @@ import { abandoning } from "../model/waiting.js";
 import type { Permit } from "./shares.js";
 
 /**
- * Lets each identity run `width` pieces of work at once. The rest waits here, and not in a queue that all callers share.
- * The limit of calls under way bounds the waiters. As with shares, callers without a name have no limit.
+ * A semaphore per identity: each runs at most `width` tasks at once. Further tasks wait here, so that they do not fill
+ * a queue that all callers share. The quota of concurrent calls bounds the waiters. Anonymous callers are not limited.
  */
 export class CallerQueues {
   /** By identity, in the order of arrival. The first `width` are running. */
@@ -11,7 +11,7 @@ export class CallerQueues {
 
   constructor(private readonly width: number) {}
 
-  /** An abort ends the wait for the turn. */
+  /** Runs `work` when the identity has a free slot. `signal` cancels only the wait. */
   async run<T>({ identity }: Permit, signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {
     if (!identity) return await work();
     const queue = this.queues.get(identity) ?? [];

@@ -1,8 +1,8 @@
-/** The program or person behind a call. A call without credentials has NO_NAME, as every call has where none are asked for. */
+/** The program or person behind a call. An anonymous caller is `NO_NAME`; without authentication, every caller is. */
 export interface Caller {
   /**
-   * One string in one spelling, such as "spiffe://acme.example/ns/ci/sa/build", "dns:web.example", "cn:alice",
-   * "jwt:corp/42" or "token:backup". Empty for a caller without a name. Journals, locks and restores keep it.
+   * The canonical name, such as "spiffe://acme.example/ns/ci/sa/build", "dns:web.example", "cn:alice", "jwt:corp/42" or
+   * "token:backup". Empty for an anonymous caller. Journals, locks and restores store it.
    */
   readonly identity: string;
   /** Without repetition, such as "corp/web", "ops" or "spiffe://acme.example/ns/ci". Some may be `doubtful`. */
@@ -12,8 +12,8 @@ export interface Caller {
 export const NO_NAME: Caller = { identity: "", groups: [] };
 
 /**
- * Marks a group in which the caller may be. It never gives a right, and takes away what it would take from a member. With
- * the name of an issuer and a slash alone, it stands for each group of that issuer.
+ * Marks a group whose membership is uncertain. Such a group grants the caller nothing, but rules that deny something to
+ * its members apply. `doubtful("corp/")` stands for every group of the issuer `corp`.
  */
 export const doubtful = (group: string): string => `?${group}`;
 export const isDoubtful = (group: string): boolean => group.startsWith("?");

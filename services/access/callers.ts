@@ -12,9 +12,9 @@ export interface Connection {
   readonly certificate: (Certificate & { readonly raw: Buffer }) | undefined;
   /** Why TLS does not trust the certificate, as OpenSSL names it; undefined when there is none. */
   readonly distrust: string | undefined;
-  /** When it began, by `performance.now()`. */
+  /** When the connection was accepted, by `performance.now()`. */
   readonly acceptedMs: number;
-  /** Makes the client open another one. Answers under way are still sent. */
+  /** Closes the connection gracefully, so that the client reconnects. Responses in flight are still sent. */
   close(): void;
 }
 
@@ -44,20 +44,25 @@ export class Callers {
     private readonly authorities: ClientAuthorities | undefined,
   ) {}
 
-  /** What remains of the caller of an earlier call, for a job that outlasts it. Undefined when it has been revoked. */
+  /**
+   * Revalidates the caller of a job, which outlives its call: returns it with the groups that it still has, or
+   * undefined if it was revoked.
+   */
   remainsOf(caller: Caller): Caller | undefined {
     const identities = this.identities();
     return identities ? identities.remainsOf(caller) : caller;
   }
 
-  /** `beforeVerifying` may throw, to spare the time that the signature of an unknown token takes. */
+  /**
+   * `beforeVerifying` runs before the costly signature check of an uncached token. A rate limiter may throw from it.
+   */
   callerOf(
     { authorization, forwarded, connection }: Credentials,
     beforeVerifying?: () => void,
   ): Caller | Promise<Caller> {
     const identities = this.identities();
     const isNeeded = this.front === "xfcc" || (this.front === "none" && connection.isTls);
-    // A token wins over the certificate, and its refusal is the answer: the certificate may have more rights.
+    // A token takes precedence. If it is invalid, do not fall back to the certificate, which may have more rights.
     if (authorization !== undefined && (identities || isNeeded))
       return callerOfToken(authorization, identities, beforeVerifying);
     if (this.front === "xfcc") return withGroups(callerOfForwarded(forwarded), identities);
@@ -65,17 +70,17 @@ export class Callers {
     if (!isNeeded) return NO_NAME;
     if (distrust !== undefined) throw distrusted(distrust);
     if (!certificate) throw missing();
-    // The connection may be older than the end of its certificate.
+    // The certificate may have expired since the handshake.
     if (Date.parse(certificate.valid_to) <= Date.now()) throw distrusted("CERT_HAS_EXPIRED");
     if (this.authorities?.stillTrust(certificate.raw, connection.acceptedMs) === false) {
-      // The handshake of the next connection decides.
+      // A CA was removed. Force a reconnect, so that a new handshake verifies the whole chain.
       connection.close();
       throw new CredentialsEndedError();
     }
     return this.certified(certificate, identities);
   }
 
-  /** Returns one object for all calls of a connection: policies remember by it what they decided. */
+  /** Returns the same object for all calls of a connection, because `Policies` uses it as a cache key. */
   private certified(certificate: Certificate, identities: Identities | undefined): Caller {
     const known = this.named.get(certificate);
     if (known && known.identities === identities) return known.caller;

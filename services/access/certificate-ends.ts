@@ -2,7 +2,7 @@ import type { X509Certificate } from "node:crypto";
 import { certificatesOf, problemOfTime } from "../config/pem.js";
 import type { DependencyReport } from "../model/dependency-report.js";
 
-/** The warning comes this long before the end, or within the last tenth of a life that is short by design. */
+/** Warn this long before a certificate expires, but not before the last tenth of its lifetime. */
 const WARNING_MS = 14 * 24 * 3_600_000;
 
 /** The contents of the files with certificates, by their settings; undefined where a setting is not set. */
@@ -10,14 +10,16 @@ export type CertificateFiles = Readonly<
   Record<"tlsCertFile" | "tlsClientCaFile" | "redisCertFile" | "redisCaFile", Buffer | undefined>
 >;
 
-/** Tells of certificates in use that are about to expire, or have. */
+/** Reports certificates in use that have expired or will soon. */
 export class CertificateEnds {
   constructor(
     private readonly files: () => CertificateFiles,
     private readonly report: DependencyReport,
   ) {}
 
-  /** For each file the certificate with which it stops working: its own one, or the last of its authorities. */
+  /**
+   * For each file, the certificate whose expiry makes it unusable: the leaf, or the CA certificate that expires last.
+   */
   get all(): { readonly setting: string; readonly certificate: X509Certificate; readonly remainingMs: number }[] {
     return Object.entries(this.files()).flatMap(([setting, bytes]) => {
       const found = bytes ? certificatesOf(bytes) : [];

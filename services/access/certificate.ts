@@ -10,7 +10,10 @@ export interface Certificate {
   readonly valid_to: string;
 }
 
-/** One alternative name. Node writes a name with odd characters as a JSON string: it could pass for several otherwise. */
+/**
+ * One subject alternative name. Node quotes a name with special characters as JSON, so that it cannot be parsed as
+ * several.
+ */
 const ALT_NAME = /([A-Za-z ]+):("(?:[^"\\]|\\.)*"|[^",]*)(?:, |$)/y;
 const HOST = /^(?:[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?\.)*[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?$/;
 

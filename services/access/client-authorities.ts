@@ -1,7 +1,10 @@
 import { X509Certificate } from "node:crypto";
 import { certificatesOf } from "../config/pem.js";
 
-/** The authorities of `tlsClientCaFile`. TLS asks them only when a connection begins, and that may outlast one of them. */
+/**
+ * The CAs of `tlsClientCaFile`. TLS consults them only at the handshake, so this class rechecks open connections after
+ * a CA is removed.
+ */
 export class ClientAuthorities {
   private present: readonly X509Certificate[];
   private removalMs = Number.NEGATIVE_INFINITY;
@@ -20,8 +23,8 @@ export class ClientAuthorities {
   }
 
   /**
-   * Whether the verdict of TLS on a connection still holds. Node does not show the intermediate certificates that a client
-   * has sent, so after a removal only a certificate that a present authority has signed itself is certain.
+   * Whether a certificate that passed the handshake is still trusted. Node does not expose the client's intermediate
+   * certificates, so after a CA is removed only a certificate signed directly by a remaining CA can be confirmed.
    */
   stillTrust(certificate: Buffer, acceptedMs: number): boolean {
     if (acceptedMs > this.removalMs) return true;

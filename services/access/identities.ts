@@ -70,8 +70,9 @@ export class Identities {
   }
 
   /**
-   * The caller with those of its groups that the file still gives it. Undefined when the file no longer has a valid token
-   * of its name, or its issuer. The groups of an issuer or a certificate have a slash, and cannot be asked again.
+   * Returns the caller with only those groups that the file still grants. Undefined if the file no longer has its
+   * issuer, or a valid token of its name. Groups from a JWT or a certificate (those with a slash) cannot be rechecked,
+   * and are kept.
    */
   remainsOf(caller: Caller): Caller | undefined {
     const { identity, groups } = caller;

@@ -11,7 +11,10 @@ const ALGORITHMS = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256
 
 const text = z.string("must be a text").min(1, "must not be empty");
 
-/** In YAML, a key whose last item was removed has the value null. That must take the item out, not be a mistake. */
+/**
+ * In YAML, removing the last item of a list leaves null. Treat that as an empty list: rejecting the file would keep the
+ * removed item in effect.
+ */
 const listOf = <Item extends z.ZodType>(item: Item) => z.preprocess((value) => value ?? [], z.array(item));
 
 /** Date.parse takes the 31st of a shorter month for a day of the next one. */
@@ -80,7 +83,7 @@ const schema = z
       if (/^https:/i.test(each.keys)) continue;
       for (const field of ["keysCaFile", "keysTokenFile"] as const) withoutEffect(field, "an https address in keys");
     }
-    // Two tokens of one name are fine: one replaces the other.
+    // Two tokens may share a name, which allows rotation.
     if (isRepeated(tokens.map(({ sha256 }) => sha256))) refuse("tokens", "sha256");
     if (isRepeated(groups.map((each) => each.name))) refuse("groups", "name");
   });
@@ -96,7 +99,7 @@ export function parseIdentityFile(file: string, bytes: Buffer): IdentityFile {
     content = parse(String(bytes)) ?? {};
   } catch (error) {
     if (!(error instanceof YAMLParseError)) return refuse(String(error), error);
-    // The lines behind the first quote the file.
+    // Keep only the first line of the message. The others quote the file.
     return refuse((error.message.split("\n")[0] ?? "").replace(/:$/, ""), error);
   }
   const parsed = schema.safeParse(content);

@@ -5,12 +5,12 @@ import type { IssuerEntry } from "./identity-file.js";
 import { isInOneSpelling } from "./spelling.js";
 import { groupsOf } from "./token-groups.js";
 
-/** How long a token counts beyond its end, since clocks differ. */
+/** How long a token is still accepted after it expires, to allow for clock skew. */
 const LATE_S = 5;
 /** How far the issuer's clock may be ahead. This is generous, because a new token would not help the caller. */
 const EARLY_S = 60;
 
-/** A caller, and until when its token names it. */
+/** The caller that a token identifies, and when the token expires. */
 export interface VerifiedToken {
   readonly caller: Caller;
   readonly untilMs: number;
@@ -46,7 +46,7 @@ export class Issuer {
       return (await jwtVerify(token, this.keys, options)).payload;
     } catch (error) {
       if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error;
-      // A token without `kid` fits several keys while one replaces another.
+      // During key rotation, a token without `kid` matches several keys. Try each.
       for await (const key of error) {
         try {
           return (await jwtVerify(token, key, options)).payload;

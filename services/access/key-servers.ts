@@ -5,7 +5,7 @@ import { CredentialsUncheckedError } from "../errors/index.js";
 import type { DependencyReport } from "../model/dependency-report.js";
 import { SingleFlight } from "../model/serial.js";
 
-/** Keys are read again after this time, so that one which the issuer has withdrawn stops counting. */
+/** Cached keys expire after this time, so that a key which the issuer has withdrawn is no longer accepted. */
 const FRESH_MS = 600_000;
 /** An unknown key makes the server read the issuer's keys again, but not sooner than this. */
 const COOLDOWN_MS = 30_000;
@@ -28,7 +28,7 @@ export function keysIn(text: string): JWTVerifyGetKey {
   let set: Partial<JSONWebKeySet> & { jwks_uri?: unknown } = {};
   try {
     set = JSON.parse(text);
-    // A bundle of SPIFFE marks its keys for tokens so, and jose takes only `sig`.
+    // SPIFFE bundles mark signing keys with `use: "jwt-svid"`, but jose accepts only `sig`.
     const keys = set.keys?.map((key) => (key.use === "jwt-svid" ? { ...key, use: "sig" } : key));
     return createLocalJWKSet({ keys } as JSONWebKeySet);
   } catch (cause) {
@@ -37,7 +37,10 @@ export function keysIn(text: string): JWTVerifyGetKey {
   }
 }
 
-/** Keys that are read from addresses. They outlive a change of `identityFile`, in case an issuer does not answer then. */
+/**
+ * Caches key sets (JWKS) by URL. The cache survives a reload of `identityFile`, because an issuer may be down at that
+ * moment.
+ */
 export class KeyServers {
   private readonly known = new Map<string, KeyServer>();
 
@@ -50,7 +53,10 @@ export class KeyServers {
     return (header, token) => server.keyFor(header, token);
   }
 
-  /** Tries failing servers again, so that their incidents end without a call. Forgets those that are not `inUse`. */
+  /**
+   * Retries failing servers, so that their incidents are resolved even without traffic. Drops servers that are not
+   * `inUse`.
+   */
   async poll(inUse: readonly string[]): Promise<void> {
     for (const [url, server] of this.known) {
       if (inUse.includes(url)) await server.retry();
@@ -64,7 +70,7 @@ class KeyServer {
   private readonly reading = new SingleFlight<JWTVerifyGetKey>();
   private failures = 0;
   private pausedUntilMs = 0;
-  /** The path of the address is left out, since it may hold a secret. */
+  /** Names the server in incidents. It omits the URL's path, which may hold a secret. */
   private readonly what: string;
 
   constructor(
@@ -81,7 +87,7 @@ class KeyServer {
         return await keys.find(...token);
       } catch (error) {
         if (!(error instanceof errors.JWKSNoMatchingKey)) throw error;
-        // The key may be newer than what was read.
+        // The issuer may have added the key since the last download.
         if (Date.now() - keys.readMs < COOLDOWN_MS) throw this.unchecked(COOLDOWN_MS, error);
       }
     }

@@ -3,9 +3,11 @@ import { callerOfSpiffeId } from "./spiffe.js";
 
 // A misspelled identity or group would match nobody, which makes a rule about it void.
 
-/** A name that `identityFile` gives. Without `/` and `:`, so that it cannot pass for one of an issuer or a certificate. */
+/**
+ * A name defined in `identityFile`. It has no `/` or `:`, so it cannot collide with a name from a JWT or a certificate.
+ */
 export const OWN_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
-/** The name of an issuer, and what it calls a subject or group. */
+/** Matches `<issuer>/<subject or group>`. */
 const ISSUED = /^([^/]+)\/(.+)$/s;
 
 /** Whether a caller can have this identity. */

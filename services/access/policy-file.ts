@@ -8,8 +8,8 @@ export interface PolicySettings {
 }
 
 /**
- * Reads the policies of a replica; undefined when it has none. When the file changes, the same object decides by the new
- * rules. Throws NamedFileError.
+ * Reads the policies of a replica; undefined when it has none. When the file changes, the same object decides by the
+ * new rules. Throws NamedFileError.
  */
 export async function openPolicies(settings: PolicySettings, files: NamedFiles): Promise<Policies | undefined> {
   const { policyFile, volumeName } = settings;

@@ -31,8 +31,8 @@ export class PolicyError extends Error {
 }
 
 /**
- * Reads the rules of a policy file. Throws PolicyError for whatever Cedar warns of, and for names that nothing can have:
- * a rule about them would never apply, and a `forbid` would be void without anybody noticing.
+ * Parses a policy file. Throws PolicyError for every Cedar warning, and for names that no identity, group or path can
+ * have: such a rule would never match, so a `forbid` would silently have no effect.
  */
 export function readPolicyRules(text: string, volume: string): Rules {
   const texts = textsOf(text);
@@ -96,14 +96,14 @@ function jsonOf(name: string, rule: string): PolicyJson {
 
 /** What Cedar's validator finds. Its answer is `success` also when it found mistakes. */
 function problemsOf(texts: Readonly<Record<string, string>>): string[] {
-  // Cedar warns of names that mix scripts or have a dash, as good names of files do. So it sees other letters instead;
-  // `problemOfEntity` looks at the names. Invisible characters stay.
+  // Cedar warns about mixed scripts and Unicode dashes, which legitimate file names contain. So replace visible
+  // non-ASCII characters by "x" for validation; `problemOfEntity` checks the real names. Invisible characters stay.
   const plain = Object.entries(texts).map(([name, rule]) => [name, rule.replace(/[^\p{ASCII}\p{C}]/gu, "x")]);
   const answer = validate({ schema: SCHEMA, policies: { staticPolicies: Object.fromEntries(plain) } });
   if (answer.type === "failure") return answer.errors.map(messageOf);
   const { validationErrors, validationWarnings, otherWarnings } = answer;
   const wrong = new Set(validationErrors.map(({ policyId }) => policyId));
-  // A mistake also makes a rule impossible, which would only be repeated here.
+  // Cedar also warns that a rule with an error can never match. Drop those redundant warnings.
   const further = validationWarnings.filter(({ policyId }) => !wrong.has(policyId));
   const problemOf = ({ policyId, error }: ValidationError) =>
     `${policyId}: ${messageOf(error).replace(`for policy \`${policyId}\`, `, "")}`;
@@ -112,7 +112,7 @@ function problemsOf(texts: Readonly<Record<string, string>>): string[] {
 
 const messageOf = ({ message, help }: DetailedError): string => (help ? `${message} (${help})` : message);
 
-/** Cedar counts bytes. */
+/** The "line N: " prefix for an error. Cedar's offsets are in bytes, not characters. */
 function lineOf(text: string, { sourceLocations = [] }: DetailedError): string {
   const [location] = sourceLocations;
   return location ? `line ${lineAt(Buffer.from(text).subarray(0, location.start).toString())}: ` : "";
@@ -134,7 +134,10 @@ function mentions(node: unknown, variable: string): boolean {
   return Object.values(node).some((child) => mentions(child, variable));
 }
 
-/** Whether a rule has a condition such as `Path::"a/b" in resource`. The answer would differ for each path above a/b. */
+/**
+ * Whether a rule has a condition such as `Path::"a/b" in resource`. Its result would differ among paths that no rule
+ * names, which must share one cached decision (see `Policies`).
+ */
 function asksForAncestors(node: unknown): boolean {
   if (typeof node !== "object" || node === null) return false;
   if ("in" in node && mentions((node.in as { right?: unknown } | null)?.right, "resource")) return true;

@@ -1,4 +1,4 @@
-/** The types of Cedar's entities, and what a policy may forbid or permit. Types are added, and never get narrower. */
+/** The Cedar schema of entities and actions. It may only be extended, so that existing policies stay valid. */
 export const SCHEMA = `namespace Safefile {
   entity Group;
   entity Identity in [Group];
@@ -17,7 +17,9 @@ export type Action = (typeof ACTIONS)[number];
 /** The name that policies use for a caller without an identity. */
 export const ANONYMOUS = "anonymous";
 
-/** Stands for every identity that no rule names. Rules cannot name it, because an identity needs a name after the colon. */
+/**
+ * Stands for every identity that no rule names. Rules cannot name it, because an identity needs a name after the colon.
+ */
 export const ANYBODY = "any:";
 
 /** An entity as Cedar's JSON names it. */

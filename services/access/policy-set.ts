@@ -13,38 +13,44 @@ export interface Decision {
   readonly rules: readonly string[];
 }
 
-/** What a caller says about its call, as `key=value`. It proves nothing. */
+/** Labels that the caller attaches to its call. They are not authenticated. */
 export type Labels = Readonly<Record<string, string>>;
 
 /**
- * All that the decision for a path depends on, because rules know nothing of a path but its name: the deepest path at or
- * above it that a rule names, "" for the volume, and whether it is that one itself.
+ * A class of paths that all get the same decision. `named` is the deepest path at or above them that a rule names, or
+ * "" for the volume. With `isItself` the class is `named` alone, otherwise the paths below it.
  */
 interface Resource {
   readonly named: string;
   readonly isItself: boolean;
 }
 
-/** How many decisions are kept. There are a few for each path that a rule names. */
+/** Capacity of the decision cache. Each path that a rule names needs a few entries. */
 const KEPT_MAX = 10_000;
-/** Longer keys have long labels, which callers choose. Only their digests are kept. */
+/** Longer cache keys are hashed, since callers control their length through labels. */
 const KEY_LENGTH_MAX = 1_024;
-/** No path, identity or group that a rule may name is called this. It stands for all that no rule names. */
+/** Placeholder for every path or identity that no rule names. It is not a valid name in a rule. */
 const UNNAMED = "";
 
-/** Decides by the rules of one policy file who may do what. */
+/**
+ * Evaluates the Cedar rules of one policy file, and caches the decisions.
+ *
+ * Invariant: a decision depends only on the action, the labels, and those identities, groups and paths that rules name.
+ * Paths have no attributes, so they fall into a few equivalence classes (`Resource`). One cached decision serves a
+ * whole class, and a subtree is authorized by checking its classes, without reading the volume.
+ */
 export class Policies {
   private static made = 0;
-  /** Cedar keeps parsed rules under a name for ever. Later rules replace the earlier ones by taking the same name. */
+  /** Cedar never frees a parsed policy set. Reusing one name makes each reload replace the previous set. */
   private readonly cedarName = `policies-${++Policies.made}`;
   private readonly kept = new Map<string, Decision>();
   private namedLengthMax = 0;
-  /** The paths that rules name, by the text that all their normal forms share. */
+  /** The paths that rules name, grouped by their Unicode-normalized form. */
   private forms = new Map<string, string[]>();
   private namesEscapes = false;
   private namesKnown = new WeakMap<Caller, readonly [identity: string, ...groups: string[]]>();
 
-  /** Grows when the rules are replaced, so that a long call knows when to ask again. */
+  /** Incremented on each reload, so that long-running calls know when to recheck their rights. */
   version = 0;
 
   constructor(private rules: Rules) {
@@ -62,7 +68,7 @@ export class Policies {
     if (answer.type === "failure") throw new Error(`Cedar refuses checked rules: ${answer.errors[0]?.message}`);
     this.rules = rules;
     this.namedLengthMax = [...rules.paths].reduce((max, { length }) => Math.max(max, length), 0);
-    // The command runs this on Node 20, which lacks `Map.groupBy`.
+    // The CLI runs this on Node 20, which lacks `Map.groupBy`.
     const forms = new Map<string, string[]>();
     for (const path of rules.paths) forms.set(comparable(path), [...(forms.get(comparable(path)) ?? []), path]);
     this.forms = forms;
@@ -70,7 +76,7 @@ export class Policies {
     this.version += 1;
     this.kept.clear();
     this.namesKnown = new WeakMap();
-    // The first decision takes many times as long as later ones, so no caller should wait for it.
+    // Warm up Cedar: its first evaluation is many times slower than later ones.
     this.ask([UNNAMED], "read", { named: "", isItself: true }, {});
   }
 
@@ -79,7 +85,7 @@ export class Policies {
     return [...this.rules.paths].sort();
   }
 
-  /** One caller for each identity and group that rules name, and first one for all others: rules treat them alike. */
+  /** Representative callers: first one for everybody whom no rule names, then one per named identity and group. */
   get callers(): Caller[] {
     const identities = [ANYBODY, ...[...this.rules.identities].sort()];
     return [
@@ -95,7 +101,7 @@ export class Policies {
     return this.unlessExcepted(decision, caller, action, others, labels);
   }
 
-  /** The same for any path below `path` that no rule names. */
+  /** Like `decide`, for an arbitrary path below `path` that no rule names. */
   decideBelow(caller: Caller, action: Action, path: string, labels: Labels = {}): Decision {
     const decision = this.at(caller, action, this.below(path), labels);
     const others = [...this.formsAbove(path, false), ...this.deployed(path, "below")];
@@ -124,9 +130,9 @@ export class Policies {
   }
 
   /**
-   * A rule that takes a right away at a name does so for its other normal forms, too: they look the same. That is a `forbid`,
-   * or an exception from what is permitted around the name. No rule gives a right to another form. The same goes for a
-   * deployed path and its releases.
+   * Overrides an allow if one of the path's aliases (`others`) is specifically denied: by a `forbid`, or as an
+   * exception from what its siblings are permitted. Aliases are other Unicode normal forms, which look identical, and
+   * the deployed path of a file in a release. An alias never grants a right.
    */
   private unlessExcepted(
     decision: Decision,
@@ -145,18 +151,21 @@ export class Policies {
     return decision;
   }
 
-  /** The places at which a deployed path shows `path`, what is below it, or both. None outside its releases. */
+  /**
+   * If `path` lies in a release (`site.releases/3/a`), the resources of its deployed alias (`site/a`): for the path,
+   * its descendants, or both. Otherwise empty.
+   */
   private deployed(path: string, extent: "path" | "below" | "tree"): Resource[] {
     const { path: shown, from } = shownOf(path) ?? {};
     if (shown === undefined) return [];
-    // The deployed path itself is the link, which no release is.
+    // A release's root directory is not an alias of the symlink itself.
     const itself = from === "entry" ? [this.resourceOf(shown), ...this.formsAbove(shown, true)] : [];
     if (extent === "path") return itself;
     if (extent === "below") return from === "releases" ? [] : [this.below(shown), ...this.formsAbove(shown, false)];
     return [...itself, ...this.resourcesBelow(shown), ...this.formsAbove(shown, false), ...this.formsBelow(shown)];
   }
 
-  /** The places that rules name in another normal form than `path` has, and in which `path` or what is below it would lie. */
+  /** The resources that rules name at or above `path`, but in a different Unicode normal form. */
   private formsAbove(path: string, isItself: boolean): Resource[] {
     if (!this.namesEscapes && !hasEscapes(path)) return [];
     const text = comparable(path);
@@ -167,7 +176,7 @@ export class Policies {
     );
   }
 
-  /** Likewise, those that would lie below `path`. */
+  /** Like `formsAbove`, for resources below `path`. */
   private formsBelow(path: string): Resource[] {
     if (!this.namesEscapes && !hasEscapes(path)) return [];
     const text = comparable(path);
@@ -182,7 +191,7 @@ export class Policies {
   }
 
   private below(path: string): Resource {
-    // To look up each ancestor of the longest path would hash 64 KiB.
+    // Skip ancestors longer than any named path. Looking up all ancestors of the longest path would hash 64 KiB.
     const start = path.slice(0, this.namedLengthMax + 1);
     const named = [start, ...ancestorsOf(start)].find((each) => this.rules.paths.has(each)) ?? "";
     return { named, isItself: false };
@@ -221,7 +230,10 @@ export class Policies {
     return names;
   }
 
-  /** Allows only what is allowed without the doubtful groups, with each of them, and with all of them. */
+  /**
+   * Handles uncertain group memberships: allows only what is allowed with none of those groups, with each one, and with
+   * all.
+   */
   private askInDoubt(
     [identity, ...groups]: readonly [identity: string, ...groups: string[]],
     action: Action,
@@ -266,13 +278,13 @@ export class Policies {
     });
     if (answer.type === "failure") return { isAllowed: false, rules: [] };
     const { decision, diagnostics } = answer.response;
-    // Cedar leaves out a rule that it cannot evaluate, and allows what a `forbid` may have been about.
+    // Fail closed: Cedar skips a rule that it cannot evaluate, even if that rule is a `forbid`.
     if (diagnostics.errors.length > 0)
       return { isAllowed: false, rules: diagnostics.errors.map(({ policyId }) => policyId) };
     return { isAllowed: decision === "allow", rules: diagnostics.reason.toSorted() };
   }
 
-  /** The paths above a place that rules name. */
+  /** The ancestors of a resource that occur in rules. */
   private pathsAbove(named: string, isItself: boolean): string[] {
     const above = isItself ? ancestorsOf(named) : [named, ...ancestorsOf(named)];
     return above.filter((path) => this.rules.paths.has(path));

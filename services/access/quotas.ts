@@ -1,6 +1,6 @@
 import { TREE_PATHS_MAX } from "../model/large-change.js";
 
-/** Something of which a replica or a volume has only so much, and which callers can fill. */
+/** A limited resource of a replica or a volume that callers can exhaust. */
 export interface Quota {
   /** What is counted, as errors name it. */
   readonly what: string;
@@ -9,26 +9,27 @@ export interface Quota {
   /** The setting that errors name, if it is not `limit`. */
   readonly setting?: string;
   /**
-   * An identity's share is half of the limit. `strict`: it never gets more. `lent`: it may use all that is free. Those
-   * who are within their share may then exceed the limit by a reserve, so nobody can fill the place alone.
+   * An identity's share is half of the limit. `strict`: the share is its cap. `lent`: it may also use the unused shares
+   * of others. Identities within their share may then exceed the limit by a reserve, so that one identity cannot starve
+   * them.
    */
   readonly share: "strict" | "lent";
-  /** Each call of these RPCs holds one, from the check of its rights to its end. Their handlers count nothing. */
+  /** Each call of these RPCs automatically holds one slot, from its authorization to its end. */
   readonly rpcs?: readonly string[];
   /** It is counted on the volume, for all replicas together. */
   readonly isOnVolume?: true;
-  /** Waiting frees none of it: the field to which the refusal refers, and what to do. */
+  /** Set for stored objects, where a retry does not help: the request field that the error names, and its advice. */
   readonly kept?: { readonly field: string; readonly advice: string };
   readonly retryAfterMs?: number;
 }
 
 const DELETE_SNAPSHOTS = "delete snapshots that you no longer need, or ask an administrator to";
 
-/** All scarce places. `Shares` hands them out, and `make docs` lists them in docs/internals/background.md. */
+/** All quotas. `Shares` enforces them, and `make docs` lists them in docs/internals/background.md. */
 export const QUOTAS = {
-  // Every call but those of the next row.
+  // All calls except those of `lockCalls`.
   calls: { what: "calls under way", limit: "callsMax", setting: "operationsMax", share: "strict" },
-  // Apart from the others, so that a busy caller does not lose its locks.
+  // Separate from `calls`, so that a busy caller can still renew its locks.
   lockCalls: {
     what: "renewals and releases of locks under way",
     limit: "callsMax",
@@ -36,14 +37,14 @@ export const QUOTAS = {
     share: "strict",
     rpcs: ["RenewLock", "ReleaseLock"],
   },
-  // A stream of requests waits here until a message names a path on which its caller has a right.
+  // A client stream holds one of these slots until a message names a path for which its caller is authorized.
   newStreams: {
     what: "streams that have named no path yet",
     limit: "callsMax",
     setting: "operationsMax",
     share: "lent",
   },
-  // Paths count. They bound memory and open files (I14).
+  // Each path of an operation takes one slot. This bounds memory and open files (I14).
   operations: { what: "operations under way", limit: "operationsMax", share: "strict" },
   // Small transactions still fit beside one of the largest size.
   treePaths: { what: "paths of large transactions", limit: TREE_PATHS_MAX + 30_000, share: "lent" },
@@ -55,7 +56,7 @@ export const QUOTAS = {
     share: "strict",
     rpcs: ["ReadFile", "ReadRevision", "ReadPast", "DiffRevisions", "ExportTree"],
   },
-  // An archive keeps its paths in memory.
+  // An export keeps all its paths in memory.
   exports: { what: "exports under way", limit: 8, share: "strict", rpcs: ["ExportTree"] },
   imports: { what: "archives being received", limit: 8, share: "strict", rpcs: ["ImportTree"] },
   // These read a whole tree.
@@ -66,7 +67,7 @@ export const QUOTAS = {
     share: "lent",
     rpcs: ["GetStatus", "CheckExcludes"],
   },
-  // Each has a thread, and both sides in memory.
+  // Each large diff takes a thread, and holds both contents in memory.
   diffs: { what: "large diffs under way", limit: 4, share: "strict" },
   fileWatches: { what: "watches of files", limit: "watchersMax", share: "strict", rpcs: ["WatchFiles"] },
   lockWatches: { what: "watches of locks", limit: "lockWatchesMax", share: "strict", rpcs: ["WatchLocks"] },
@@ -78,7 +79,7 @@ export const QUOTAS = {
   treeJobs: { what: "tree jobs under way", limit: "treeJobsMax", share: "strict" },
   locks: { what: "locks", limit: "locksMax", share: "strict", isOnVolume: true, retryAfterMs: 1_000 },
   uploads: { what: "unfinished uploads", limit: "uploadsKeptMax", share: "lent", isOnVolume: true },
-  // Every swap of the manifest writes all snapshots and pins.
+  // Snapshots and pins are limited because every update of the manifest rewrites all of them.
   snapshots: { what: "snapshots", limit: 1_000, share: "lent", kept: { field: "name", advice: DELETE_SNAPSHOTS } },
   snapshotBytes: {
     what: "bytes for the names, paths and globs of all snapshots",
@@ -96,5 +97,5 @@ export const QUOTAS = {
 
 export type QuotaName = keyof typeof QUOTAS;
 
-/** The setting that holds the limit of a place. */
+/** The setting that holds the limit of a quota. */
 export type LimitOf<Name extends QuotaName> = Readonly<Record<Extract<(typeof QUOTAS)[Name]["limit"], string>, number>>;

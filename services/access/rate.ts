@@ -3,7 +3,7 @@ import { CallerLimitError } from "../errors/index.js";
 import { entriesAtMost } from "../model/cache-limit.js";
 import { pause } from "../model/waiting.js";
 
-/** How many buckets are kept. The caller that was quiet for longest begins again with a full one. */
+/** Capacity of the LRU cache of buckets. An evicted caller starts again with a full bucket. */
 const BUCKETS_MAX = 10_000;
 
 /**
@@ -26,7 +26,7 @@ export class Rate {
     this.charge(key, amount);
   }
 
-  /** Takes `amount` for a stream, and waits until it is paid for. Streams leave half of the bucket to single calls. */
+  /** Takes `amount` for a stream, then waits until the bucket is half full again. That half is left for unary calls. */
   async pace(key: string, amount: number, signal: AbortSignal): Promise<void> {
     this.charge(key, amount);
     const waitMs = this.untilMs(key, this.about.limit / 2);

@@ -3,7 +3,7 @@ import { type KeyPair, readAuthorities, readPair } from "../config/pem.js";
 import type { RedisSettings } from "../config/redis.js";
 import type { RedisCredentials } from "../errors/index.js";
 
-/** What a replica shows to Redis servers, and whom it trusts there. Missing fields are those of the URLs. */
+/** The credentials and trusted CAs for connections to Redis. Missing credentials are taken from the URLs. */
 export interface RedisLogin extends RedisCredentials {
   readonly sentinel?: RedisCredentials;
   readonly ca?: Buffer | undefined;

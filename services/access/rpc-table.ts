@@ -2,10 +2,10 @@ import { problemOfPath } from "../model/path-problem.js";
 import { NAME_BYTES_MAX, spelled } from "../model/spelling.js";
 import type { Action } from "./policy-schema.js";
 
-/** What a caller must be allowed to do before its request is looked at. */
+/** A permission that the caller must have before the handler sees its request. */
 export interface Need {
   readonly action: Action;
-  /** As the request has it; its spelling is not checked yet. "" is the volume. */
+  /** The path from the request, not yet validated. "" is the volume. */
   readonly path: string;
   /** The field that holds the path, for errors. */
   readonly field: string;
@@ -14,11 +14,11 @@ export interface Need {
 }
 
 /**
- * How an RPC treats a field that could lead past the policy:
+ * Why a request field cannot be used to bypass the policies:
  *
- * - `own`: an id that works only for the identity that made it. To all others it is unknown.
- * - `place`: a position in a list or stream. A caller that uses it sees only what it may read itself.
- * - `filter`: narrows the answer, of which each entry is decided by itself.
+ * - `own`: an id that is valid only for the identity that created it. Others get "not found".
+ * - `place`: a cursor in a list or stream. Whoever presents it sees only what they may read.
+ * - `filter`: only narrows the response, whose entries are authorized one by one.
  */
 export type FieldUse = "own" | "place" | "filter";
 
@@ -27,11 +27,17 @@ export interface RpcRow<Request = never> {
   readonly needs: (request: Request) => readonly Need[];
   /** Fields by their names in the protos. */
   readonly uses: Readonly<Record<string, FieldUse>>;
-  /** Set if all messages of the stream make one change, whose labels the first has. `needs` has only the first of these. */
+  /**
+   * Set if the whole stream is one change, with its labels in the first message. Yields all needs of a message, whereas
+   * `needs` is truncated.
+   */
   readonly series?: (request: Request) => Iterable<Need>;
 }
 
-/** A request has at most 1,000 operations or targets, with three needs each. `needs` reads no further than one more. */
+/**
+ * A request has at most 1,000 operations or targets, with up to three needs each. `needs` stops just past `NEEDS_MAX`,
+ * which suffices to reject the request.
+ */
 export const REQUEST_ENTRIES_MAX = 1_000;
 export const NEEDS_MAX = 3 * REQUEST_ENTRIES_MAX;
 
@@ -55,10 +61,10 @@ const administer = row(() => [need("administer", "", "volume")]);
 
 /** The fields of MutationOptions. */
 const CHANGE = { request_id: "own", lock_id: "own" } as const;
-/** LOCK_SCOPE_SUBTREE. This folder does not know the messages; a test compares the two. */
+/** LOCK_SCOPE_SUBTREE. This folder does not import the protobuf types; a test checks the value. */
 const SUBTREE = 2;
 
-// A directory needs more: all that is in it. Only the handler finds out that it is one.
+// If the path turns out to be a directory, the handler also requires these rights on its whole subtree.
 const move = ({ path, targetPath }: Between): Need[] => [
   ...at("read", "delete")({ path }),
   need("write", targetPath, "target_path"),
@@ -94,7 +100,10 @@ function* inTransaction({ operations }: { readonly operations: readonly (At & { 
   }
 }
 
-/** A directory needs more: all that is in it. Only the handler finds out that it is one. */
+/**
+ * The needs of one ChangeTree message. For a path that turns out to be a directory, the handler also checks its
+ * subtree.
+ */
 function* changeTree({ part }: { readonly part: Part }) {
   if (part.case !== "operations") return;
   const { operations } = part.value as {
@@ -115,7 +124,7 @@ const firstOf =
 
 type Merged = Between & { readonly merge: boolean };
 
-/** A copy that merges tells whether the files at its target have the contents of their sources. */
+/** A merging copy reveals whether target files equal their sources, so it also needs `read` on the target. */
 const copyJob = (request: Merged): Need[] =>
   request.merge ? [...copy(request), need("read", request.targetPath, "target_path")] : copy(request);
 
@@ -142,12 +151,16 @@ function restore({ path, targetPath, tree, deleteExtra, makeRoom, point }: Resto
   }
   const target =
     targetPath === "" ? need("restore", path, "path", extent) : need("write", targetPath, "target_path", extent);
-  // The job asks before each deletion. So a `forbid` on deleting somewhere in the tree keeps no file from coming back.
+  // `delete` is required only on the root here, since the job authorizes each deletion. So a `forbid` on deleting one
+  // path does not block the whole restore.
   const needs = [need("read", path, "path", extent), target, ...(deleteExtra ? [need("delete", path, "path")] : [])];
   return makeRoom ? [need("administer", "", "make_room"), ...needs] : needs;
 }
 
-/** The job tells which files were there and were the same, so it needs `read`. No other call gives files away. */
+/**
+ * An import reports which files were already identical, so it needs `read`. `keepOwners` needs `administer`, since it
+ * assigns files to other users.
+ */
 function importTree({ part }: { readonly part: Part }): Need[] {
   if (part.case !== "header") return [];
   const { path, keepOwners } = part.value as At & { readonly keepOwners: boolean };
@@ -161,7 +174,10 @@ interface Adopted {
   readonly targetName: string;
 }
 
-/** An entry without a valid path counts as any other one in its directory. It may be a directory itself. */
+/**
+ * An entry without a valid path is authorized like any child of its directory that no rule names. The entry may be a
+ * directory, hence the extent `tree`.
+ */
 function adopt({ directory, name, targetName }: Adopted): Need[] {
   const target = targetName || Buffer.from(name).toString().normalize("NFC");
   const targetPath = directory === "" ? target : `${directory}/${target}`;
@@ -187,7 +203,7 @@ export const RPC_TABLE = {
         [write ?? [], writes.slice(0, NEEDS_MAX + 1)].flat().map(({ path }) => need("write", path, "write.path")),
       CHANGE,
     ),
-    // The chunks after the header name nothing.
+    // Only the header has a path. The chunks need no rights.
     uploadFile: row(
       ({ part }: { readonly part: Part }) =>
         part.case === "header" ? [need("write", (part.value as At).path, "header.path")] : [],
@@ -204,7 +220,7 @@ export const RPC_TABLE = {
     moveFile: row(move, CHANGE),
     copyFile: row(copy, CHANGE),
     makeDirectory: row(at("write"), CHANGE),
-    // The pipeline asks where the link may lead.
+    // The write pipeline checks the link's target.
     makeLink: row(at("write"), CHANGE),
     adoptFile: row(adopt, CHANGE),
     setAttributes: row(at("write"), CHANGE),
@@ -257,7 +273,7 @@ export const RPC_TABLE = {
     closeIncident: administer,
   },
   "safefile.v1.CaptureService": {
-    // It changes no live file, but it makes revisions and takes room, as a write of each file would.
+    // A capture changes no live file, but it creates revisions and uses space, so it needs `write`.
     startCapture: row(({ path }: At) => [need("read", path, "path", "tree"), need("write", path, "path", "tree")], {
       request_id: "own",
     }),
@@ -266,14 +282,14 @@ export const RPC_TABLE = {
     watchCapture: row(nothing, { capture_id: "own" }),
     cancelCapture: row(nothing, { capture_id: "own" }),
     getStatus: row(({ path }: At) => [need("read", path, "path", "tree")]),
-    // A schedule outlasts the rights of its caller, as a retention policy does.
+    // A schedule keeps running after its creator loses its rights, so it needs `administer`, like a retention policy.
     setCaptureSchedule: administer,
     deleteCaptureSchedule: administer,
     listCaptureSchedules: row(nothing, { coverage_path: "filter" }),
     checkExcludes: row(({ path }: At) => [need("read", path, "path", "tree")]),
   },
   "safefile.v1.SnapshotService": {
-    // As a capture: it makes revisions, and keeps them.
+    // Needs the same rights as a capture, since it creates revisions and protects them from retention.
     createSnapshot: row(
       ({ path }: At) => [need("read", path, "path", "tree"), need("write", path, "path", "tree")],
       CHANGE,

@@ -5,37 +5,44 @@ import { type LimitOf, QUOTAS, type Quota, type QuotaName } from "./quotas.js";
 
 declare const asked: unique symbol;
 
-/** Proves that the rights of `identity` were asked for the work at hand. A call gets it from `Rights.permit`. */
+/**
+ * Type-level proof that `identity` was authorized, which is required to take a quota slot. A call gets it from
+ * `Rights.permit`.
+ */
 export interface Permit {
   readonly identity: string;
   readonly [asked]: true;
 }
 
-/** For work that the replica does by itself, or that another place bounds already. It counts as that of no name. */
+/** The permit for the replica's own work, and for work that another quota already bounds. It counts as anonymous. */
 export const OWN_WORK = { identity: "" } as Permit;
 
-/** An operation or a job exists only after its call has asked for the rights to its paths. */
+/** The permit for an existing operation or job: the call that created it was already authorized. */
 export const permitOf = ({ identity }: Pick<Operation, "identity">): Permit => ({ identity }) as Permit;
 
-/** Only the place in which a stream waits for the check of its rights is taken without a permit. */
+/** Only `newStreams`, the quota for streams that are not authorized yet, can be taken without a permit. */
 type Holder<Name> = Name extends "newStreams" ? { readonly identity: string } : Permit;
 
-/** A part of a place, until it is disposed of. */
+/** Slots of a quota, held until disposal. */
 export interface QuotaGrant extends Disposable {
-  /** Throws, and keeps what it has, if there is no room to grow. */
+  /** Throws, and keeps the current amount, if the quota does not allow the increase. */
   resize(amount: number): void;
 }
 
-/** How much of a place is in use: by all, and by the identity that asks. */
+/** Usage of a quota: in total, and by the requesting identity. */
 export interface QuotaUse {
   readonly total: number;
   readonly own: number;
 }
 
-/** The reserve of a lent place is this part of its limit. */
+/** The fraction by which identities within their share may exceed the limit of a `lent` quota. */
 const RESERVE = 1 / 8;
 
-/** Hands out one scarce place, so that no identity can shut out the others. */
+/**
+ * Enforces one quota, so that no identity can starve the others. An identity's share is half of the limit. A `strict`
+ * quota caps it there, with the exception in `checkShare`. A `lent` quota lets it use all free slots, and keeps a
+ * reserve above the limit for identities that are within their share.
+ */
 export class Shares<Name extends QuotaName = QuotaName> {
   readonly limit: number;
   readonly share: number;
@@ -49,12 +56,12 @@ export class Shares<Name extends QuotaName = QuotaName> {
     this.share = Math.ceil(this.limit / 2);
   }
 
-  /** What all holdings add up to. */
+  /** The sum of all grants. */
   get total(): number {
     return this.held.total;
   }
 
-  /** Takes a part of a place that this object counts. Throws LIMIT_EXCEEDED. */
+  /** Takes `amount` slots of a quota whose usage is tracked in memory. Throws LIMIT_EXCEEDED. */
   take(holder: Holder<Name>, amount = 1): QuotaGrant {
     const { held } = this;
     const { identity } = holder;
@@ -68,7 +75,10 @@ export class Shares<Name extends QuotaName = QuotaName> {
     return { resize, [Symbol.dispose]: () => resize(0) };
   }
 
-  /** Throws LIMIT_EXCEEDED unless `amount` more fits. For a place whose use is on record elsewhere, as on the volume. */
+  /**
+   * Throws LIMIT_EXCEEDED unless `amount` more fits. Call it directly if usage is tracked elsewhere, such as on the
+   * volume.
+   */
   admit({ identity }: Holder<Name>, use: QuotaUse, amount = 1): void {
     const { limit, share, quota } = this;
     const beyond = use.total + amount - limit;
@@ -86,7 +96,8 @@ export class Shares<Name extends QuotaName = QuotaName> {
   checkShare(identity: string, own = this.held.of(identity), amount = 1): void {
     const { share, setting } = this;
     const { what, share: kind, retryAfterMs } = this.quota;
-    // What fills a share alone may begin beside a few others, or a busy caller could never begin it.
+    // An identity that holds at most a quarter of its share may exceed it. Otherwise a busy caller could never start a
+    // request as large as the share.
     if (identity && kind === "strict" && own + amount > share && own > share / 4)
       throw new CallerLimitError({ what, limit: share, setting, identity }, retryAfterMs);
   }

@@ -1,7 +1,7 @@
 import { chmod, lstat, rm } from "node:fs/promises";
 import { connect } from "node:net";
 
-/** Owner and group may connect, which takes the right to write. The directory can let in fewer. */
+/** Connecting needs write permission, so only owner and group can. The directory's mode can restrict that further. */
 const MODE = 0o660;
 
 export const protectSocket = (file: string): Promise<void> => chmod(file, MODE);

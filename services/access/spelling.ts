@@ -5,12 +5,12 @@ const INVISIBLE = /\p{Default_Ignorable_Code_Point}/u;
 const CHARS_MAX = 255;
 
 /**
- * Whether two names that look the same are the same: composed characters (NFC), and none that cannot be seen. Others are
- * refused and not corrected, because two subjects of an issuer could then become one identity.
+ * Whether a name is canonical: in NFC and without invisible characters. Other names are rejected, not normalized,
+ * because normalizing could merge two subjects of an issuer into one identity.
  */
 export const isInOneSpelling = (name: string): boolean =>
   name.length <= CHARS_MAX && name === name.normalize("NFC") && VISIBLE.test(name) && !INVISIBLE.test(name);
 
-/** The name as a person would type it who sees it. */
+/** Normalizes a name: strips invisible characters, collapses whitespace, and converts to NFC. */
 export const tidied = (name: string): string =>
   name.replace(new RegExp(INVISIBLE, "gu"), "").replace(/\s+/gu, " ").trim().normalize("NFC");

@@ -1,9 +1,9 @@
 import type { Caller } from "./caller.js";
 
 const CHARS_MAX = 2048;
-/** Each level is a group, so this bounds what one name costs. */
+/** Each path segment yields a group, so this bounds the groups of one caller. */
 const LEVELS_MAX = 32;
-/** The trust domain, then at least one level: without it, the name is that of an authority. */
+/** The trust domain and at least one path segment. An ID without a path names a CA, not a workload. */
 const SPIFFE_ID = /^spiffe:\/\/[a-z0-9._-]{1,255}(?:\/[A-Za-z0-9._-]+)+$/;
 
 /**

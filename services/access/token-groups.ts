@@ -4,8 +4,8 @@ import type { IssuerEntry } from "./identity-file.js";
 import { isInOneSpelling, tidied } from "./spelling.js";
 
 /**
- * The groups that a token gives its subject, or why they cannot be told. A group that went missing here could be one to
- * which a policy forbids something, so what is not certain becomes `doubtful`.
+ * Extracts the groups from a JWT, or returns why that is impossible. Dropping a group could bypass a `forbid` on it, so
+ * uncertain memberships are kept and marked `doubtful`.
  */
 export function groupsOf(payload: JWTPayload, entry: IssuerEntry): { groups: string[] } | { problem: string } {
   const { name, groupsClaim, missingGroups } = entry;
@@ -22,7 +22,7 @@ export function groupsOf(payload: JWTPayload, entry: IssuerEntry): { groups: str
     return { problem: `has groups (${groupsClaim}) that are no texts` };
   const groups = all.flatMap((group) => {
     if (isInOneSpelling(group)) return `${name}/${group}`;
-    // No policy can name this group, but one may mean it by the name that looks the same.
+    // No policy can contain this non-canonical name, but a rule about its normalized form may be meant for it.
     return isInOneSpelling(tidied(group)) ? doubtful(`${name}/${tidied(group)}`) : [];
   });
   return { groups: [...new Set(groups)] };

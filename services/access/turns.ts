@@ -1,24 +1,27 @@
 import { LRUCache } from "lru-cache";
 import { entriesAtMost } from "../model/cache-limit.js";
 
-/** How many callers are kept. The one that was quiet for longest begins anew. */
+/** Capacity of the LRU cache of callers. An evicted caller starts again without a delay. */
 const CALLERS_MAX = 10_000;
-/** So many calls of one caller begin together, so that a few parallel calls never wait. */
+/** This many calls of one caller may start at once, so that modest parallelism is never delayed. */
 const TOGETHER = 4;
-/** Turns come at this multiple of the rate. A full bucket is then served in half a second, which bounds the wait. */
+/**
+ * Calls are paced at this multiple of the rate limit. A burst of one second's calls then waits at most half a second.
+ */
 const RATE_FACTOR = 2;
 /** A caller counts as present for this long after a call. */
 const PRESENT_MS = 1_000;
 
 /**
- * Spreads the burst that a caller's rate allows, so that the calls of others begin in between and not behind it.
- * Turns go by time, not by the ends of calls: a call that waits for a lock must not hold up the one that would free it.
+ * Paces the burst that a caller's token bucket allows, so that other callers' calls interleave with it. A turn is the
+ * start time assigned to a call. Turns do not depend on earlier calls finishing: a call that waits for a lock must not
+ * block the call that would release it.
  */
 export class Turns {
   /** When each caller has its next turn. */
   private readonly nextMs = new LRUCache<string, number>(entriesAtMost(CALLERS_MAX));
   private latest = { key: "", atMs: Number.NEGATIVE_INFINITY };
-  /** The last call of any caller but the latest. */
+  /** The time of the most recent call by a caller other than `latest`. */
   private otherMs = Number.NEGATIVE_INFINITY;
 
   constructor(

@@ -38,7 +38,7 @@ export interface DownloadMessage {
     | { case: "trailer"; value: Omit<ContentTrailer, "$typeName"> };
 }
 
-/** A call makes its signal only when it is asked for, which a short read need not pay. */
+/** The call's signal is created lazily. Passing the call instead of the signal spares short reads that cost. */
 type Call = { readonly signal: AbortSignal };
 
 interface Range {
@@ -46,7 +46,7 @@ interface Range {
   readonly offset: number;
   /** 0 reads to the end. */
   readonly limit: number;
-  /** Its end ends a wait for memory. */
+  /** Cancelling this call aborts a wait for memory. */
   readonly call?: Call;
 }
 
@@ -78,7 +78,10 @@ export class ContentSender {
     return (await this.whole(range)) ?? this.opened(range);
   }
 
-  /** All of a small live file, to be sent in one write. Undefined when `opened` has to look closer. */
+  /**
+   * Fast path: all messages for a small live file, to be sent in one write. Undefined if the read must fall back to
+   * `opened`.
+   */
   private async whole(range: Range): Promise<[DownloadMessage, ...DownloadMessage[]] | undefined> {
     const known = await this.files.whole(range.path);
     if (!known) return undefined;
@@ -106,15 +109,15 @@ export class ContentSender {
     const digest = from === 0 && to === info.sizeBytes ? createHash("sha256") : undefined;
     const sentBytes = yield* chunksOf(this.bytesOf(open, info, from, to), [from, to], range.call, digest);
     const sha256 = digest?.digest();
-    // By its attributes the file is the head, but its bytes differ: it was damaged on the disk.
+    // The file's metadata matches its newest revision but its bytes do not: it is corrupt on disk.
     if (sha256 && info.sha256 && !sameBytes(sha256, info.sha256))
       throw new RevisionCorruptError({ path: range.path, revision: info.revision, where: "live file" });
     yield trailerOf(sentBytes, sha256);
   }
 
   /**
-   * The bytes of an open live file. A network file system may refuse the rest of a file that is replaced meanwhile. Then
-   * they come from the store.
+   * The bytes of an open live file. A network file system may refuse the rest of a file that is replaced meanwhile.
+   * Then they come from the store.
    */
   private async *bytesOf(open: Handle, info: FileInfo, from: number, to: number): AsyncGenerator<Uint8Array> {
     let at = from;
@@ -190,7 +193,7 @@ async function* chunksOf(
   call: Call | undefined,
   digest?: Hash,
 ): AsyncGenerator<DownloadMessage, number> {
-  // `readsMax` gives each identity its share of downloads.
+  // The memory is not charged to the caller, because `readsMax` already limits each identity's downloads.
   using _drawn = to - from > SHORT_BYTES_MAX ? await awaitMemory(OWN_WORK, "downloads", 1, call?.signal) : undefined;
   let offset = from;
   for await (const data of source) {

@@ -56,7 +56,7 @@ export const toJobFields = ({ job, status }: JobView<JobRequest, JobLogEntry>, r
   takeovers: status.takeovers,
 });
 
-/** The fields of every kind's progress that say whether the job has done all. */
+/** The progress fields, common to all kinds of job, that say whether the job completed all its work. */
 export function toCompletion<Request, Entry extends JobLogEntry>(
   kind: JobKind<Request, Entry>,
   view: JobView<Request, Entry>,

@@ -31,7 +31,10 @@ import { toFileInfo, toResult } from "./grpc/messages.js";
 
 /** Tells whether the replica takes changes at the moment. */
 export interface ChangeGate {
-  /** The error for callers while it does not: it drains, or Redis is too far behind. Undefined while it does. */
+  /**
+   * The error to return while changes are refused, as when the replica drains or the index lags too far. Otherwise
+   * undefined.
+   */
   refusal(): SafeOperationError | undefined;
 }
 
@@ -40,9 +43,9 @@ export interface Change {
   readonly intents: readonly Intent[];
   /** Paths that are not changed, but must be as the caller says when the change commits. */
   readonly checks?: readonly Check[];
-  /** In the place of both: a large transaction. It needs `asked`. */
+  /** A large transaction, instead of `intents` and `checks`. Requires `asked`. */
   readonly large?: LargeChange;
-  /** JSON that identifies the request where its intents may differ when it is repeated. */
+  /** JSON that identifies the request for idempotency, where a retry could produce different intents. */
   readonly asked?: unknown;
   /** A lease that covers all its paths already. */
   readonly standing?: Lease | undefined;
@@ -78,7 +81,7 @@ export class Mutations {
     if (refusal) throw refusal;
   }
 
-  /** Counts the data of a request until its answer. Throws when the replica has no memory for it. */
+  /** Reserves memory for a request's data until disposal. Throws if the budget is exhausted. */
   hold(sizeBytes: number, { rights, caller }: CallContext): Disposable | undefined {
     return sizeBytes < HELD_BYTES_MIN ? undefined : drawFor(rights.permit(caller), "writes", sizeBytes);
   }
@@ -122,7 +125,7 @@ export class Mutations {
   /** The result of a finished change. With a `path` it has the file and revision there. */
   async resultOf(path: FilePath | undefined, finished: Finished, context: CallContext): Promise<MutationResult> {
     const result = toResult(this.volumeName, context.traceId, finished, path);
-    // It tells of the modes from before the change.
+    // The count reveals something about the previous file modes, so it requires read access.
     if (result.modesWidened > 0n && !context.rights.mayReadAllSent()) result.modesWidened = 0n;
     if (!result.validatedOnly || path === undefined) return result;
     const found = await this.files.peek(path);
@@ -134,7 +137,7 @@ export class Mutations {
     try {
       return await this.carryOut(change, options, context);
     } catch (error) {
-      // The next holder of a lock stops the changes of the last one. Their caller must learn that its lock is lost.
+      // A lock's next holder fences the previous holder's changes. In that case, report the lost lock as the cause.
       if (error instanceof LockFencedError || error instanceof LockLostError)
         await this.assertLocks(options, context).catch((cause: unknown) => {
           if (cause instanceof LockEndedError) throw cause;

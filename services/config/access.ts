@@ -95,7 +95,9 @@ export const accessSettings = {
 
 type AccessSettings = z.infer<z.ZodObject<typeof accessSettings>>;
 
-/** Finds settings that are each valid and do not go together. Returns a sentence for each, by the setting to correct. */
+/**
+ * Finds settings that are each valid and do not go together. Returns a sentence for each, by the setting to correct.
+ */
 export function accessProblems(settings: AccessSettings): [keyof AccessSettings, string][] {
   const { tlsCertFile, tlsKeyFile, tlsClientCaFile, front } = settings;
   const problems: [keyof AccessSettings, string][] = [];

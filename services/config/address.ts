@@ -4,7 +4,7 @@ const UNIX = /^unix:(?:\/\/)?(\/.+)$/;
 /** Linux keeps the path of a socket in 108 bytes, with a zero at the end. */
 const SOCKET_BYTES_MAX = 107;
 const HOST_AND_PORT = /^(\[[^\]]+\]|[^:[\]]+):(\d{1,5})$/;
-/** With a letter, because `0` is an address, too. */
+/** A host name must contain a letter, because a bare number such as `0` resolves as an IP address. */
 const HOST_NAME = /^(?=.*[a-z])[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?$/i;
 
 /** The file of a Unix socket; undefined for any other address. */

@@ -3,7 +3,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 
 export interface DirectoryLocation {
   readonly kind: "directory";
-  /** One spelling for each place. It holds no secret. */
+  /** The canonical URL of the location. It holds no secret. */
   readonly url: string;
   readonly directory: string;
 }

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Emitter } from "../model/emitter.js";
 import { TextError, textOf } from "./text.js";
 
-/** How long changed files must stay the same before they count: a writer may be in the middle of one. */
+/** How long changed files must be stable before they are used, since a writer may not have finished. */
 const SETTLE_MS = 100;
 
 /** A file that a setting names cannot be used. The message says which setting, and why. */
@@ -18,8 +18,8 @@ export class NamedFileError extends Error {
 }
 
 /**
- * Reads a file for a setting, as editors save it, and returns it in UTF-8 with line feeds and without a byte-order mark.
- * With `isAscii`, only its ASCII counts, so bytes that are no text stay as they are. Throws NamedFileError.
+ * Reads the file of a setting, and normalizes it to UTF-8 with line feeds and no byte-order mark. With `isAscii` (for
+ * PEM), undecodable files are returned unchanged. Throws NamedFileError.
  */
 export type ReadNamed = (setting: string, file: string, isAscii?: boolean) => Promise<Buffer>;
 
@@ -52,7 +52,9 @@ async function readBytes(setting: string, file: string): Promise<Buffer> {
   }
 }
 
-/** Makes a value of files, which it reads with `read`. `inUse` is the value before; undefined at the start. */
+/**
+ * Builds a value from files, which it must read through `read`. `inUse` is the previous value; undefined at startup.
+ */
 export type Make<T> = (read: ReadNamed, inUse: T | undefined) => Promise<T>;
 
 interface Seen {
@@ -60,7 +62,7 @@ interface Seen {
   readonly bytes: Buffer;
 }
 
-/** What was made of one or more files, and is made again when one of them changes. */
+/** A value built from one or more files, and rebuilt when one of them changes. */
 export class Reloaded<T> {
   readonly renewed = new Emitter<[value: T]>();
 
@@ -81,14 +83,15 @@ export class Reloaded<T> {
   }
 
   /**
-   * Looks whether a file has changed. Throws NamedFileError, and keeps the old value, while the files cannot be used.
-   * This reads the contents: a watch misses the secrets that Kubernetes mounts, because it swaps a link above them.
+   * Reloads the value if a file has changed. Throws NamedFileError, and keeps the old value, while the files are
+   * invalid. It compares contents: a file watch misses Kubernetes secrets, which are updated by swapping a symlink
+   * above them.
    */
   async poll(): Promise<boolean> {
     if (await isSame(this.seen)) return false;
     const { value, seen } = await made(this.make, this.current);
     await sleep(SETTLE_MS);
-    if (!(await isSame(seen))) return false; // the next look takes what is there then
+    if (!(await isSame(seen))) return false; // still changing; the next poll retries
     this.current = value;
     this.seen = seen;
     this.renewed.emit(value);
@@ -111,7 +114,7 @@ async function isSame(seen: ReadonlyMap<string, Seen>): Promise<boolean> {
   return true;
 }
 
-/** What a replica learns of its files while it runs. */
+/** Receives the results of reloads. */
 export interface NamedFilesListener {
   /** Changed files are in use. */
   renewed(what: string): void;
@@ -141,7 +144,7 @@ export class NamedFiles {
         if (await reloaded.poll()) this.listener.renewed(what);
         if (this.messages.delete(what)) this.listener.accepted(what);
       } catch (error) {
-        // Whatever fails here must not keep the other files from being read: one of them may take a caller out.
+        // A failure must not prevent the other files from being reloaded: one of them may revoke a caller.
         const message = error instanceof NamedFileError ? error.message : `${what}: ${String(error)}`;
         if (this.messages.get(what) === message) continue;
         this.messages.set(what, message);

@@ -14,8 +14,8 @@ export interface KeyPair {
 export type SettingFile = readonly [setting: string, file: string];
 
 /**
- * Reads a certificate and its key. A pair that does not match would fail for every new connection, and so would one
- * that is not valid at present. That never takes the place of the pair `inUse`.
+ * Reads a certificate and its key, and checks that they match. On a reload, a certificate outside its validity period
+ * never replaces `inUse`, since every new connection would fail.
  */
 export async function readPair(
   read: ReadNamed,
@@ -65,8 +65,8 @@ export function problemOfTime({ validFromDate, validToDate }: X509Certificate): 
 const TRUSTED = Buffer.from("3016301406082b0601050507030106082b06010505070302", "hex");
 
 /**
- * The authorities for the option `ca`, marked so that each is trusted by itself. Otherwise an intermediate one would need
- * its root, and with it all others below that. Node's servers ignore `allowPartialTrustChain`, which would say the same.
+ * Marks each CA certificate as a trust anchor, for the option `ca`. Otherwise an intermediate CA would need its root,
+ * and so every CA under that root would be trusted. Node's servers ignore the equivalent `allowPartialTrustChain`.
  */
 export const trusting = (authorities: Buffer): string[] =>
   certificatesOf(authorities).map(({ raw }) => {
@@ -93,7 +93,7 @@ function keyIn([setting, file]: SettingFile, bytes: Buffer): KeyObject {
   try {
     return createPrivateKey(bytes);
   } catch (error) {
-    // In the first line, or in the header of an older form.
+    // PKCS#8 marks encryption in the BEGIN line, the legacy format in a header.
     const isEncrypted = /^-----BEGIN ENCRYPTED |^Proc-Type: 4,ENCRYPTED/m.test(bytes.toString("latin1"));
     const why = isEncrypted ? "is encrypted: store it without a passphrase" : "holds no private key in PEM";
     throw new NamedFileError(setting, `${file} ${why}`, error);

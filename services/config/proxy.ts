@@ -1,10 +1,10 @@
-/** The one rule on proxies for a replica's calls: to S3, the webhook, issuers of tokens and collectors of telemetry. */
+/** Proxy selection for all outgoing HTTP requests: to S3, the webhook, token issuers and telemetry collectors. */
 import { once } from "node:events";
 import http, { type IncomingMessage } from "node:http";
 import https, { type AgentOptions, type RequestOptions } from "node:https";
 import { BlockList, isIP } from "node:net";
 
-/** To a proxy, these would mean its own host. */
+/** Loopback is never proxied, since it would address the proxy's own host. */
 const ALWAYS_DIRECT = "localhost,127.0.0.0/8,::1";
 
 /** The proxy for `url`; undefined for a direct connection. Throws if the variable that applies is malformed. */
@@ -17,7 +17,7 @@ export function proxyFor(url: URL, env = process.env): URL | undefined {
   const port = url.port || (isSecure ? "443" : "80");
   const entries = `${ALWAYS_DIRECT},${exceptions}`.toLowerCase().match(/[^\s,]+/g) ?? [];
   if (entries.some((entry) => covers(entry, host, port))) return undefined;
-  // Node would pass by a proxy without a scheme, and would quote a malformed one with its password.
+  // Parse the URL here: Node would ignore one without a scheme, and leak the password of a malformed one in its error.
   const proxy = URL.parse(named.includes("://") ? named : `http://${named}`);
   if (proxy && /^https?:$/.test(proxy.protocol)) return proxy;
   throw new Error(`${name} must have the form http://HOST:PORT or https://HOST:PORT`);
@@ -25,7 +25,10 @@ export function proxyFor(url: URL, env = process.env): URL | undefined {
 
 const bare = (host: string): string => host.replace(/^\[|[\].]$/g, "");
 
-/** An entry is `*`, a domain, an address, a network or a range of addresses. It may end with a port. */
+/**
+ * Whether a NO_PROXY entry matches. It is `*`, a domain, an address, a network or an address range, with an optional
+ * port.
+ */
 function covers(entry: string, host: string, port: string): boolean {
   const [, named = entry, onlyPort = port] = /^(\[.*\]|[^:]*):(\d+)$/.exec(entry) ?? [];
   if (onlyPort !== port) return false;
@@ -61,7 +64,7 @@ export async function exchange<T>(
   // The signal does not close a tunnel that the proxy has not confirmed yet. The agent's timeout does.
   const agent = agentFor(url, { timeout: 2 * msMax });
   const request = (url.protocol === "https:" ? https : http).request(url, { ...options, agent, signal });
-  // Later errors also end the response.
+  // This listener can ignore errors: `once` sees early ones, and later ones also end the response stream.
   request.on("error", () => undefined).end(body);
   try {
     return await read((await once(request, "response", { signal }))[0]);

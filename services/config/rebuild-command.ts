@@ -3,7 +3,7 @@ import { shellWord } from "../model/shell-word.js";
 import type { Config } from "./config.js";
 import { mirrorProblem } from "./mirror.js";
 
-/** The command that brings a lost store back, in backticks. Undefined if the settings name no second copy. */
+/** The command that rebuilds a lost store from the mirror, in backticks. Undefined without a valid `mirrorUrl`. */
 export function rebuildCommand(config: Config, asOf?: string): string | undefined {
   const { mirrorUrl } = config;
   // A URL with a problem may hold a secret.
@@ -11,7 +11,7 @@ export function rebuildCommand(config: Config, asOf?: string): string | undefine
   return commandWith(config, ["--from", shellWord(mirrorUrl), ...(asOf ? ["--as-of", asOf] : [])]);
 }
 
-/** The same where only the tree is lost. A history root has more than the mirror. */
+/** Like `rebuildCommand`, if only the live tree is lost. It prefers `historyRoot`, because the mirror lags. */
 export const treeRebuildCommand = (config: Config): string | undefined =>
   config.historyRoot === undefined ? rebuildCommand(config) : commandWith(config, []);
 

@@ -1,4 +1,4 @@
-/** The settings of memory, heartbeats, batons and the end of a replica. */
+/** The settings for memory, heartbeats, batons (the ownership records of paths) and shutdown. */
 import { MiB, number, optionalNumber } from "./fields.js";
 
 export const replicaSettings = {

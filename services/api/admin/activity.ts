@@ -34,7 +34,7 @@ export const toMembers = (figures: Figures, family: Family): v1.ResultSummary[] 
     .sort(([, left], [, right]) => right.count - left.count)
     .map(([name]) => toResults(figures, family, name));
 
-/** The results of the member `name` of a family, or of all its members. */
+/** Summarizes the results of the RPC or operation kind `name`, or of all in `family` if `name` is empty. */
 function toResults(figures: Figures, family: Family, name = ""): v1.ResultSummary {
   const durations = new Durations();
   for (const [member, each] of figures.members(family))

@@ -73,7 +73,7 @@ export const getReport =
     };
   };
 
-/** File systems that grow on demand claim a size of 8 EiB, which is just beyond the range. */
+/** Clamps to int64. Elastic file systems report a size of 8 EiB, which is just out of range. */
 const toInt64 = (value = 0): bigint => (value >= 2 ** 63 ? 2n ** 63n - 1n : BigInt(value));
 
 const toAvailability = ({ replicasServing, outages }: AvailabilityReport): v1.Availability =>

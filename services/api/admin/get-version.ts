@@ -3,10 +3,13 @@ import { VERSION } from "../../model/version.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { Handler } from "../grpc/services.js";
 
-/** They are a hint for a person. */
+/** The readable paths are only a hint for the user, so a few suffice. */
 const PATHS_MAX = 20;
 
-/** With the hints, no page and no command has to make a call that is refused, and so recorded in the audit trail. */
+/**
+ * Returns the version, and hints about the caller's rights. With them, the console and the CLI avoid calls that would
+ * be denied and fill the audit trail.
+ */
 export const getVersion =
   ({ mirror, storeMark }: ApiDependencies): Handler<"getVersion"> =>
   async (_request, { rights }) => {

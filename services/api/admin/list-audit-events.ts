@@ -34,7 +34,7 @@ export const listAuditEvents =
     const size = checkPageSize(request.pageSize);
     const filter = hash("sha256", JSON.stringify([path, identity, method, startMs, endMs])).slice(0, 8);
     let last = keyOf(request.pageToken, filter) ?? { timeMs: endMs, chain: "", sequence: 0 };
-    // A full volume must not keep an administrator from what is there.
+    // Ignore a failed flush: the stored entries must be readable on a full volume, too.
     await trail?.flush().catch(() => undefined);
 
     const events: AuditEvent[] = [];
@@ -85,5 +85,5 @@ function keyOf(token: string, filter: string): EntryKey | undefined {
   return { timeMs: Number(timeMs), chain, sequence: Number(sequence) };
 }
 
-/** The entry of a large transaction has the trees in which its paths lie. */
+/** Whether the entry lists subtrees instead of single paths, as that of a very large transaction does. */
 const namesTrees = ({ outcome, pathCount }: CallEntry): boolean => outcome === "COMMITTED" && pathCount !== undefined;

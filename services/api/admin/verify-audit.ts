@@ -13,7 +13,8 @@ export function verifyAudit({ volumeName, audit: { catalog, trail } }: ApiDepend
     if (anchors.length > ANCHORS_MAX) refuse("anchors", `must be at most ${ANCHORS_MAX}`);
     for (const [index, anchor] of anchors.entries())
       if (!fromAnchor(anchor)) refuse(`anchors[${index}]`, "must be an anchor as the log has it: CHAIN.NUMBER:SHA256");
-    // This anchor comes from memory, so it also shows when this replica's own chain was cut off or removed.
+    // The new anchor (the hash of the latest seal) comes from memory, so it also detects truncation or removal of this
+    // replica's own chain.
     const anchor = await trail?.seal().catch(() => undefined);
     const verdict = await verifyTrail(catalog.volume, anchor ? [...anchors, anchor] : anchors, signal);
     const { problems, problemCount, chainCount, callCount, startMs, removedMs } = verdict;

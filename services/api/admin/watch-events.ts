@@ -60,7 +60,7 @@ export const watchEvents = ({ volumeName, incidents, audit, limits }: ApiDepende
   };
 
 async function followFromNow({ trail, catalog }: Audit): Promise<Follower> {
-  // Entries that wait in memory are from before the watch.
+  // Flush first, so that buffered entries from before the watch are not sent as new.
   await trail?.flush().catch(() => undefined);
   return await Follower.fromNow(catalog);
 }

@@ -12,7 +12,8 @@ import { toListedCapture, toSchedule } from "./messages.js";
 export async function schedulesFor(on: ApiDependencies, rights: Rights): Promise<CaptureSchedule[]> {
   const found: CaptureSchedule[] = [];
   for (const { name, schedule, runs } of await on.schedules.all()) {
-    // Its globs and counts tell of the whole tree. A damaged schedule has no path, and is an incident.
+    // A schedule's globs and counts reveal information about its whole tree. A damaged schedule is skipped here, and
+    // reported as an incident.
     if (!schedule || !(rights.mayAdminister() || rights.mayReadAll(schedule.request.path))) continue;
     const last = await on.schedules.capture(name, runs.at(-1));
     const isShown = last && (rights.mayAdminister() || rights.mayReadAll(last.job.request.path));
@@ -21,7 +22,7 @@ export async function schedulesFor(on: ApiDependencies, rights: Rights): Promise
   return found;
 }
 
-/** It is computed from what the caller may list, so it tells nothing more. */
+/** How schedules and captures cover `path`. It uses only data that the caller may list, so it leaks nothing. */
 export async function coverageAt(
   on: ApiDependencies,
   path: string,

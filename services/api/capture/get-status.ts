@@ -22,7 +22,8 @@ export const getStatus = (on: ApiDependencies): Handler<"getStatus"> =>
     const storedExclude = shownExcludes(exclude.slice(asked.length), rights);
     const excludeWarnings = await on.excludeCheck.warningsOfText(tree, asked);
     const entriesMax = request.entriesMax || Number.POSITIVE_INFINITY;
-    // The comparison is of use also when the record of a scheduled capture is damaged. The tree is not safe then.
+    // If the coverage cannot be read, as with a damaged job record, still compare the tree, but do not report it as
+    // safe.
     const coverage = await schedulesFor(on, rights)
       .then((schedules) => coverageAt(on, tree, schedules, rights))
       .catch(() => undefined);

@@ -11,13 +11,18 @@ import type { CallContext } from "../grpc/call.js";
 import type { Rights } from "../grpc/rights.js";
 import { followedBy, toCompletion, toJobFields } from "../jobs.js";
 
-/** As for restores. A scheduled capture is also known to all that may read its tree: they rely on it. */
+/**
+ * Who may see a capture: its creator and administrators, and for a scheduled one also everyone who may read its tree.
+ */
 export const captureFollowedBy =
   (context: CallContext): MayFollow<CaptureJobRequest> =>
   (request) =>
     (request.isScheduled === true && context.rights.mayReadAll(request.path)) || followedBy(context)(request);
 
-/** Without the excludes of a schedule further up, unless the caller may see that. */
+/**
+ * The excludes for a response. Those inherited from an ancestor's schedule are omitted unless the caller may read that
+ * whole tree.
+ */
 export const shownExcludes = (exclude: readonly string[], rights: Rights): string[] =>
   exclude.map(abridgedExclude).filter((entry) => {
     const { tree } = splitExclude(entry);
@@ -65,7 +70,7 @@ export function toCapture(volume: string, { job, status }: CaptureView, rights: 
   });
 }
 
-/** A capture as lists have it. */
+/** A capture as an item of a list: without its per-path details. */
 export const toListedCapture = (volume: string, { job, status }: CaptureView, rights: Rights): v1.Capture =>
   toCapture(volume, { job, status: { ...status, problems: [], unsteadyPaths: [] } }, rights);
 

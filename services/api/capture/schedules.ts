@@ -15,7 +15,9 @@ import { toSchedule } from "./messages.js";
 import { readTree } from "./tree.js";
 
 const INTERVAL_MS_MIN = 1_000;
-/** Well below the time for which a job is kept: the last capture tells when the next one is due. */
+/**
+ * Must stay well below the retention of job records, because the next run is computed from the last capture's record.
+ */
 const INTERVAL_MS_MAX = 7 * 24 * 3_600_000;
 /** So that all schedules fit into one answer. */
 const GLOB_BYTES_MAX = 16 * 1024;

@@ -19,11 +19,11 @@ export const startCapture =
     on.mutations.enter();
     await admitLongLists(on, asked, signal);
     await admitNames(on.history, [asked.path], signal);
-    // If the volume hung, the caller has got an error meanwhile, and the job must not start.
+    // If the volume hung, the call has already been answered with an error, so the job must not start.
     signal.throwIfAborted();
     const request = { ...asked, exclude, excludeWarnings, identity: caller.identity };
     const view = await on.captureJobs.start(
-      // With the named path, a repeat finds its job also after a deploy.
+      // Idempotency uses the path as sent, not the resolved release, so that a retry finds its job even after a deploy.
       { request, asked: { ...asked, path: canonicalDirectory(sent.path) }, requestId, traceId, groups: caller.groups },
       rights.permit(caller),
     );

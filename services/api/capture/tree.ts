@@ -7,12 +7,15 @@ interface Named {
   readonly exclude: readonly string[];
 }
 
-/** Reads the tree that a request names. A mistyped path must not pass for a protected one. */
+/**
+ * Validates the path and excludes of a request. A missing path is an error, so that a typo is not reported as
+ * protected.
+ */
 export async function readTree({ mutations, restores }: ApiDependencies, request: Named) {
   checkVolume(request.volume, mutations.volumeName);
   const path = canonicalDirectory(request.path);
   const exclude = await checkGlobs(request.exclude, "exclude");
-  // `stat` then says that the path is missing, or that it leads through a link.
+  // `stat` throws if the path is missing or leads through a symlink.
   if (path !== "" && !(await restores.isKnown(path))) await mutations.files.stat(path);
   return { path, exclude };
 }

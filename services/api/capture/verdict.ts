@@ -4,7 +4,10 @@ import type { StatusCounts } from "../../capture/status.js";
 import { isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 
-/** So large a share of changed and deleted entries is no ordinary work. It is the default of an alarm, too. */
+/**
+ * From this fraction of changed and deleted entries on, the difference is not routine. It equals the default alarm
+ * threshold.
+ */
 const LOST_SHARE = 1 / 5;
 
 /** Decides whether a tree is safe, from all entries that differ from their history. */
@@ -19,7 +22,8 @@ export class SafetyVerdict {
   ) {}
 
   add({ path, type, state }: StatusEntry): void {
-    // Each directory that a write has made as a parent lacks a revision of its own.
+    // Parent directories that a write created implicitly have no revision, so new directories do not count as
+    // unprotected files.
     if (type === "directory" && state === "new") return;
     this.hasFiles = true;
     this.hasUnscheduled ||= !this.coverage?.some((each) => each.schedule && isWithin(path, each.path));

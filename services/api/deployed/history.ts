@@ -1,4 +1,6 @@
-/** What retention and purges make of a deployed path, whose history lies in all of its releases. */
+/**
+ * Retention and purges for a deployed path: a symlink `P` to `P.releases/N`. Its history is spread over all releases.
+ */
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { hasSameRules, type Policy, policyOf } from "../../history/manifest/policy.js";
 import { type FilePath, problemOfPath, treesAbove } from "../../model/path.js";
@@ -21,14 +23,14 @@ export async function releasePathsOf(on: ApiDependencies, path: string, signal: 
     numbers.add(Number.parseInt(head.path.slice(releases.length + 1), 10));
   }
   const known = new Set(numbers);
-  // `isKnown` is true of every path while the index is away, so the loop would not end.
+  // Not `isKnown`: that is true for every path while the index is unavailable, so the loop would never end.
   const hasExisted = async (root: FilePath) =>
     (await on.mutations.files.peekAnyway(root)) ?? (await on.revisions.head(root));
   const found: number[] = [];
   for (const release of numbers) {
     signal.throwIfAborted();
     if (!(release > 0 && (known.has(release) || (await hasExisted(`${releases}/${release}` as FilePath))))) continue;
-    // Deploys count up, so releases that are not packed yet adjoin a known one.
+    // Release numbers are consecutive, so probing the neighbors finds releases that are not compacted yet.
     numbers.add(release - 1).add(release + 1);
     if (await on.restores.isKnown(inRelease(above, release))) found.push(release);
   }
@@ -40,14 +42,16 @@ export async function releasesUnder(on: ApiDependencies, paths: readonly string[
   const found: string[] = [];
   for (const tree of new Set(paths.flatMap((path) => [path, ...treesAbove(path)]))) {
     const releases = `${tree}.releases` as FilePath;
-    // A tree that the replica cannot reach may have a history.
+    // If the check fails, assume that the directory has a history.
     if (tree && !problemOfPath(releases) && (await on.restores.isKnown(releases).catch(() => true)))
       found.push(releases);
   }
   return found;
 }
 
-/** Empty unless `path` is deployed, and its files have other rules than its policy among `all`. */
+/**
+ * A warning if `path` is deployed and the retention rules for its files differ from its own policy. Otherwise empty.
+ */
 export async function policyWarning(on: ApiDependencies, all: readonly Policy[], path: string): Promise<string> {
   const found = await deploymentOf(on.mutations.files, path);
   if (!found) return "";
@@ -57,7 +61,10 @@ export async function policyWarning(on: ApiDependencies, all: readonly Policy[],
   return `The deployed files of ${path} keep more than this. To remove more, give a policy to ${found.link}.releases.`;
 }
 
-/** A purge cannot be undone, so it removes only the history of the named path, and names the paths in the releases. */
+/**
+ * Wraps PurgeRevisions. A purge is irreversible, so it is never redirected to the releases. Instead, a warning or error
+ * lists the release paths that the caller may want to purge.
+ */
 export const namingReleases =
   (on: ApiDependencies, purge: Handler<"purgeRevisions">): Handler<"purgeRevisions"> =>
   async (sent, context) => {

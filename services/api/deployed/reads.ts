@@ -1,4 +1,4 @@
-/** Reads of a deployed path. Their answers name each file by the path that the caller has used. */
+/** Reads through a deployed path: a symlink `P` to `P.releases/N`. Responses use the path that the caller sent. */
 import { isMessage } from "@bufbuild/protobuf";
 import { FileInfoSchema, type Point } from "#gen/common_pb.js";
 import { SafeOperationError } from "../../errors/index.js";
@@ -15,13 +15,16 @@ interface Read {
 }
 type Reader<Request, Answer> = (request: Request, context: CallContext) => Answer | Promise<Answer>;
 
-/** How a read fails at a link. ARGUMENT_INVALID is for a page token or a snapshot of the release. */
+/**
+ * The errors that a read through a symlink can cause. ARGUMENT_INVALID arises when a page token or snapshot belongs to
+ * the release.
+ */
 const LIVE_REASONS = ["PATH_INVALID", "ARGUMENT_INVALID"];
 const PAST_REASONS = [...LIVE_REASONS, "PATH_NOT_FOUND", "BACKUP_VERSION"];
 
 /**
- * Replaces the tree `from` by `to` in all paths of an answer. Revision numbers go: clients would read by
- * them at the named path, whose history is another one.
+ * Replaces the prefix `from` by `to` in all paths of a response. Unless `keepsNumbers`, it zeroes revision numbers:
+ * clients would apply them to the rewritten path, which has a different history.
  */
 export function renamed<Answer>(answer: Answer, from: string, to: string, keepsNumbers = false): Answer {
   if (typeof answer !== "object" || answer === null || answer instanceof Uint8Array) return answer;
@@ -44,14 +47,16 @@ async function afterFailure<Request extends Read>(
   error: unknown,
 ) {
   const reasons = sent.point ? PAST_REASONS : LIVE_REASONS;
-  // Each release numbers its revisions anew, so a number could name the content of another release.
+  // Never redirect a read by revision number: each release numbers its revisions separately.
   if (!(error instanceof SafeOperationError && reasons.includes(error.reason)) || sent.revision) throw error;
   const found = await resolve(on, sent.path, sent.point, context).catch(() => undefined);
   if (!found?.path) throw error;
   return redirected(sent, { path: found.path }, context);
 }
 
-/** It searches for a link only after a failure, so that all other reads cost no more. */
+/**
+ * Wraps a unary read, and retries it in the release if it fails. Reads that succeed pay nothing for the symlink lookup.
+ */
 export const unaryRead =
   <Request extends Read, Answer>(
     on: ApiDependencies,
@@ -63,7 +68,7 @@ export const unaryRead =
       return renamed(await read(request, context), request.path, sent.path);
     });
 
-/** The same for a download, which may fail before or at its first message. */
+/** Like `unaryRead`, for a download. It is retried only if it fails before the first message. */
 export function streamedRead<Request extends Read, Answer>(
   on: ApiDependencies,
   read: Reader<Request, Several<Answer>>,

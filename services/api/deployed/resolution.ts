@@ -1,4 +1,4 @@
-/** Finds the release that a deployed path stands for, now or at a point. */
+/** Resolves a deployed path (a symlink `P` to `P.releases/N`) to its release, now or at a point in history. */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Point } from "#gen/common_pb.js";
@@ -24,7 +24,7 @@ export const linkWarning = ({ link, target, current }: LinkAbove): string =>
     ? `this reaches only the link; the deployed files lie in ${link}.releases`
     : `this reaches only the link, and not ${spelled(target)}, to which it leads`;
 
-/** Undefined without a link that the caller may read. */
+/** Resolves the symlink at or above `path`. Undefined if there is none, or the caller may not read it. */
 export async function resolve(
   on: ApiDependencies,
   path: string,
@@ -57,7 +57,7 @@ export async function releaseAt(
   const releases = `${link}.releases`;
   if (snapshot.path === link) return { ...above, release: await servedAt(kind) };
   if (isWithin(link, snapshot.path)) return at(await servedAt(kind));
-  // A snapshot of all releases lacks the link, so its time decides.
+  // A snapshot of the releases directory does not contain the link. Use the link's target at the snapshot's time.
   if (snapshot.path === releases) return at(await servedAt({ case: "time", value: timestampFromMs(snapshot.timeMs) }));
   if (!isWithin(snapshot.path, releases)) return above;
   return at(Number(snapshot.path.slice(releases.length + 1).split("/")[0]));

@@ -25,7 +25,7 @@ async function resolvePast(on: ApiDependencies, path: string, point: Pick<Point,
   if (!found && (await on.mutations.files.peekAnyway(link))) return undefined;
   if (!(await on.restores.isKnown(releases))) return undefined;
   const gone = { link, target: new Uint8Array(), rest: "", current: undefined };
-  // The restore reports by itself what history cannot tell.
+  // Ignore errors here. The restore itself reports gaps in the history.
   return await releaseAt(on, found ?? gone, point, context).catch(() => undefined);
 }
 

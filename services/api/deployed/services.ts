@@ -1,12 +1,11 @@
 /**
- * What a deployed path means to each RPC. All others follow no link.
+ * How each RPC treats a deployed path, which is a symlink `P` to `P.releases/N`. Other RPCs follow no symlinks.
  *
- *     reads, exports                      read the release, under the named path
- *     captures, status, snapshots, usage  work on the release, and name it in their answers
- *     rollbacks, deleted files            below the link, work on the served release
- *     schedules                           capture the release that is served at each run (capture/schedule-store.ts)
- *     restores, watches                   see restore.ts and watch.ts
- *     retention, purges                   see history.ts
+ * - Reads and exports read the release, and report the path that the caller sent.
+ * - Captures, status, snapshots and usage work on the release, and report its path.
+ * - Rollbacks and RPCs for deleted files work on the served release, if the path is below the link.
+ * - Schedules capture the release that is served at each run (capture/schedule-store.ts).
+ * - Restores and watches: see restore.ts and watch.ts. Retention and purges: see history.ts.
  */
 
 import type { FilePath } from "../../model/path.js";
@@ -26,7 +25,10 @@ export function withDeployedPaths(on: ApiDependencies, services: Services): Serv
     <Request extends { readonly path: string }, Answer>(handler: (request: Request, context: CallContext) => Answer) =>
     async (sent: Request, context: CallContext): Promise<Awaited<Answer>> =>
       await handler(await inServedRelease(on, sent, context), context);
-  /** A path with revisions from before the first deploy keeps its own numbers, and so does the link. */
+  /**
+   * Redirects a path below the link to the served release, unless it has its own revisions from before the first
+   * deploy.
+   */
   const belowLink = async <Request extends { readonly path: string }>(sent: Request, context: CallContext) => {
     // The handler reports a path that the replica cannot reach.
     const { path, rest } = (await resolve(on, sent.path, undefined, context).catch(() => undefined)) ?? {};
@@ -46,7 +48,7 @@ export function withDeployedPaths(on: ApiDependencies, services: Services): Serv
       statPast: unaryRead(on, history.statPast),
       readPast: streamedRead(on, history.readPast),
       async listPast(sent, context) {
-        // The listing reports by itself what history cannot tell.
+        // Ignore errors here. The listing itself reports gaps in the history.
         const { path } = (await resolve(on, sent.path, sent.point, context).catch(() => undefined)) ?? {};
         if (!path) return await history.listPast(sent, context);
         return renamed(await history.listPast(redirected(sent, { path }, context), context), path, sent.path);
@@ -54,7 +56,7 @@ export function withDeployedPaths(on: ApiDependencies, services: Services): Serv
       async listDeleted(sent, context) {
         const request = await belowLink(sent, context);
         const answer = await history.listDeleted(request, context);
-        // UndeleteFile takes these numbers at the named path.
+        // Keep the revision numbers: UndeleteFile is redirected in the same way, so they are valid there.
         return request === sent ? answer : renamed(answer, request.path, sent.path, true);
       },
       getUsage: onRelease(history.getUsage),
@@ -67,7 +69,7 @@ export function withDeployedPaths(on: ApiDependencies, services: Services): Serv
     snapshots: {
       ...snapshots,
       async createSnapshot(sent, context) {
-        // A repeat must find its snapshot also after a deploy.
+        // Idempotency: a retry must find its snapshot even if a deploy has switched the release since.
         const { path } =
           (await on.history.snapshots()).find(
             (each) => each.name === sent.name && sent.requestId !== "" && each.requestId === sent.requestId,

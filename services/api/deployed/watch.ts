@@ -5,10 +5,16 @@ import { isInside, type WatchScope } from "../../read/watch/scope.js";
 import type { WatchEvent } from "../../read/watch/watcher.js";
 import type { ApiDependencies } from "../dependencies.js";
 
-/** Dropped changes delay the watcher's own heartbeats, so one is sent in their place at this interval. */
+/**
+ * Changes that are filtered out here still suppress the underlying watch's heartbeats, so send substitutes at this
+ * interval.
+ */
 const HEARTBEAT_MS = 1_000;
 
-/** Widens a watch by what matters if its path is deployed, now or later: links above it, and their releases. */
+/**
+ * Widens a watch in case its path is or becomes deployed (a symlink `P` to `P.releases/N`): adds its ancestors, and the
+ * corresponding paths in releases.
+ */
 export const withReleases = (scope: WatchScope): WatchScope => ({
   ...scope,
   isRelated(changed) {
@@ -17,7 +23,10 @@ export const withReleases = (scope: WatchScope): WatchScope => ({
   },
 });
 
-/** Turns a switch into a gap, names changes of the served release by the watched path, and drops other related ones. */
+/**
+ * Translates the events of a widened watch. A switch of releases becomes a gap, changes in the served release appear
+ * under the watched path, and the other added events are dropped.
+ */
 export async function* asDeployed(
   on: ApiDependencies,
   scope: WatchScope,
@@ -63,6 +72,8 @@ export async function* asDeployed(
   }
 }
 
-/** A resumed watch has not seen the link that a change has removed. */
+/**
+ * Whether `path` has a releases directory. A resumed watch has no other sign that a removed entry was a deploy link.
+ */
 const hasReleases = ({ mutations }: ApiDependencies, path: FilePath): Promise<boolean> =>
   mutations.files.peekAnyway(`${path}.releases` as FilePath).then(Boolean, () => false);

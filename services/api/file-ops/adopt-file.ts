@@ -27,7 +27,7 @@ import { moveFile } from "./move-file.js";
 
 /** An entry without a history, and the path that it gets. */
 interface Adoption {
-  /** The entry's spelling, which may be too long for a path. Errors name it, and it is locked under it. */
+  /** The entry's escaped path, which may exceed the length limit. It is used for errors and for locking. */
   readonly shown: FilePath;
   readonly target: FilePath;
   readonly entry: UnnamedEntry;
@@ -36,12 +36,13 @@ interface Adoption {
 }
 
 /**
- * Gives a plain name to an entry that needs a spelling, or whose path is too long. If the entry may have a history, that
- * is a move. Otherwise no record may name it, so it works while older replicas run, too:
+ * Renames an entry whose name needs escaping (such as invalid UTF-8), or whose path is too long. If the entry may have
+ * a history, this is an ordinary move. Otherwise no journal record may contain the old name, which keeps the RPC
+ * compatible with older replicas.
  *
- * First an ordinary operation creates the file or directory at the new path, if nothing is there. When it has
- * committed, the old name is removed. So the bytes have a name at any moment. If the replica dies in between, both
- * names are there, and the next call for the same entry removes the old one.
+ * In that case, an operation first creates the file or directory at the new path, which must not exist. The old name is
+ * removed only after the commit, so the data is always reachable. After a crash in between, both names exist, and the
+ * next call for the entry removes the old one.
  */
 export class AdoptFile {
   constructor(
@@ -103,8 +104,8 @@ export class AdoptFile {
       }
     };
     if (!found) {
-      // An earlier call with this request id may have adopted the entry. The operation finds that out before it opens
-      // its source, which fails.
+      // This may be a retry of a call that succeeded. Submit anyway: the pipeline looks up the request id before it
+      // opens the missing source.
       const source = { from: "copy" as const, path: shown, revision: 0, ...nothingAt(shown) };
       return await make({ kind: "COPY", source, mode: undefined }).catch((error: unknown) => {
         throw error instanceof AlreadyExistsError ? new PathNotFoundError({ path: shown }) : error;
@@ -214,7 +215,7 @@ function isSameTime(ns: bigint, { seconds, nanos }: Timestamp): boolean {
 
 const inDirectory = (directory: string, name: string): string => (directory === "" ? name : `${directory}/${name}`);
 
-/** A source of which nothing is left. */
+/** A copy source that always fails with PATH_NOT_FOUND. */
 function nothingAt(path: FilePath) {
   const fail = async (): Promise<never> => {
     throw new PathNotFoundError({ path });

@@ -9,7 +9,7 @@ import type { Handle } from "../../volume/volume.js";
 import { checkCondition } from "../../write/pipeline/preconditions.js";
 import { refuse } from "../grpc/fields.js";
 
-/** Finds the content for a copy when the target is locked. The source is not locked, but read as of one instant. */
+/** Supplies the content for a copy while the target is locked. The source is not locked; one version of it is read. */
 export class CopySources {
   constructor(
     private readonly files: Files,
@@ -55,7 +55,7 @@ export class CopySources {
     const { handle, info } = await this.files.open(path);
     return await copiedFrom(handle, async () => {
       checkCondition({ path, precondition }, info);
-      // The file may have become a revision since `stored` has looked.
+      // The file may have been recorded as a revision since `stored` checked.
       return info.metadata ?? (await this.revision(path, info.revision)).attributes;
     });
   }

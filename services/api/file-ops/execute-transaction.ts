@@ -55,7 +55,7 @@ function distinct(checks: readonly Check[]): Check[] {
   return [...new Map(checks.map((check) => [key(check), check])).values()];
 }
 
-/** Each leaves something out of an item, in the order that the proto states for `abridged`. */
+/** Steps that each drop some fields of an item, in the order that the proto documents for `abridged`. */
 const SPARED: readonly ((item: TransactionItem) => void)[] = [
   ({ revision }) => {
     if (revision) revision.labels = {};

@@ -14,7 +14,7 @@ import { VisibleListing } from "./visible-listing.js";
 
 /** Stands between the path and the id of the listing in a page token. No name has a NUL. */
 const BEFORE_ID = "/\0";
-/** Each holds one chunk of its file in memory. */
+/** How many files are verified at once. Each holds one chunk in memory. */
 const VERIFIED_PARALLEL = 8;
 
 export const listFiles =
@@ -47,8 +47,8 @@ export const listFiles =
   };
 
 /**
- * Version 0.2.0 takes the id for a name in `after` that comes before all others, and so goes on at the right place. It
- * would refuse a name below something that is no path, so such a token has no id.
+ * Encodes `<after>/\0<id>`. Version 0.2.0 parses the suffix as the first possible child of `after`, and so resumes
+ * correctly. It would reject a child of an invalid path, so the id is omitted in that case.
  */
 function toListingToken(after: Uint8Array, id: string): string {
   const isPath = !problemOfPath(Buffer.from(after).toString());

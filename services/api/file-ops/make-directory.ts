@@ -6,7 +6,7 @@ import type { Handler } from "../grpc/services.js";
 import { plain } from "../mutations.js";
 import { fromEdit } from "./edits.js";
 
-/** Makes a directory. `allow_existing` is decided after the attempt, so that no rival can come in between. */
+/** Creates a directory. `allow_existing` is checked after the attempt, which avoids a check-then-create race. */
 export const makeDirectory =
   ({ mutations }: ApiDependencies): Handler<"makeDirectory"> =>
   async (request, context) => {

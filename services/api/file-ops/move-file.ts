@@ -13,9 +13,11 @@ import type { Handler } from "../grpc/services.js";
 
 type MoveDependencies = Pick<ApiDependencies, "mutations" | "trees" | "outcomes" | "large">;
 
-/** Above this a large transaction is faster, although it begins with swaps of the manifest and flushes of the volume. */
+/**
+ * Above this many entries a large transaction is faster, despite its fixed cost of manifest updates and volume flushes.
+ */
 const ORDINARY_ENTRIES_MAX = 64;
-/** Each costs a copy and a flush, and then the work of compaction. */
+/** The most content objects that an ordinary move may create. Each costs a copy, an fsync and later compaction. */
 const OBJECTS_MAX = 64;
 
 /** Moves a file; or a directory, by one operation for all that is in it, with both trees locked. */
@@ -36,7 +38,7 @@ export const moveFile = (dependencies: MoveDependencies): Handler<"moveFile"> =>
       const entries = await treeToMove(dependencies, source, target);
       if (!entries) return undefined;
       refuseConditions(precondition, "options.precondition");
-      // Checked here, because paths below that file would fail with an error that tells less.
+      // Check this first: the paths below an existing file would fail with a less helpful error.
       if (hasContent((await mutations.files.peek(target))?.type)) throw new AlreadyExistsError({ path: target });
       const whole = { action: "move" as const, path: source, precondition, target, overwrite, targetPrecondition };
       return await mutations.finish({ ...changeOfTree(whole, entries), asked, standing }, options, context);
@@ -115,13 +117,17 @@ async function entriesToMove(
   if (few !== "large") return few;
   const paths = await trees.paths(source);
   const withTarget = (path: FilePath) => [path, `${target}${path.slice(source.length)}` as FilePath];
-  // For a hot path it would wait for every replica, and fail while one hangs. An ordinary move needs no other replica.
+  // If a path is hot (it still has a baton, its ownership record), a large transaction waits for every replica, and
+  // fails while one hangs. An ordinary move needs no other replica.
   if (paths === "large" || (await large.areCold(paths.flatMap(withTarget)))) return "large";
   const entries = await trees.all(source);
   return entries !== "large" && objectsFor(entries, mutations.limits) > OBJECTS_MAX ? "large" : entries;
 }
 
-/** How many files of a move neither fit into its record nor are large enough to borrow. A large transaction lends them all. */
+/**
+ * How many files an ordinary move would store as new objects: too large to inline in its record, too small for a delta.
+ * A large transaction stores them all as references.
+ */
 function objectsFor(entries: readonly TreeEntry[], limits: MoveDependencies["mutations"]["limits"]): number {
   const inlineBytes = inlineBytesOf(limits, 2 * entries.length);
   return entries.filter(

@@ -25,7 +25,7 @@ export class UploadCheck {
     });
   }
 
-  /** Checks the bytes that an earlier stream has left. That one may have had other rules. */
+  /** Checks the bytes that an earlier stream uploaded, since the rules may have changed in the meantime. */
   held(read: () => AsyncIterable<Uint8Array>): Promise<void> {
     return this.step(() => this.scan.read(read));
   }

@@ -1,11 +1,11 @@
 /**
- * How the server knows that an upload is complete. The end of its stream does not say so: gRPC for Node cancels a call
- * by an end and then a reset, and a proxy may pass the end on alone.
+ * How the server knows that an upload is complete. End-of-stream is not enough: grpc-js cancels a call with a
+ * half-close followed by a reset, and a proxy may forward only the half-close.
  */
 import type { UploadFileRequest, UploadHeader } from "#gen/file_ops_service_pb.js";
 import { refuse } from "../grpc/fields.js";
 
-/** Refuses an upload whose first part would pass for the whole. */
+/** Rejects an upload without an end marker, size or digest, since its truncation would go unnoticed. */
 export function requireEnd(header: UploadHeader): void {
   if (header.explicitEnd || header.sizeBytes !== undefined || header.sha256.length > 0) return;
   refuse(
@@ -15,8 +15,8 @@ export function requireEnd(header: UploadHeader): void {
 }
 
 /**
- * The messages after a header with `explicit_end`. Throws in place of their end, unless a chunk without data and
- * checksum came last. An empty chunk with a checksum is content: a sender whose source pauses keeps its call alive so.
+ * Yields the messages after a header with `explicit_end`, and throws unless the last is the end marker: a chunk without
+ * data or checksum. An empty chunk with a checksum is a keepalive.
  */
 export async function* toExplicitEnd(messages: AsyncIterator<UploadFileRequest>): AsyncGenerator<UploadFileRequest> {
   let hasEnded = false;

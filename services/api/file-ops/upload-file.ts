@@ -187,7 +187,8 @@ export class UploadFile {
     }
     await wanted.check?.end(source.sha256);
     const intent = writeOf(wanted, source);
-    // A change that the pipeline refuses takes the bytes with it. Refused here, they stay for another try.
+    // The pipeline consumes the uploaded file even if it rejects the change. Checking first keeps the bytes for a
+    // retry.
     const refusal = await this.refusalByPrecondition(wanted);
     if (refusal) {
       const earlier = await this.earlier(wanted, refusal, source.sha256);
@@ -254,7 +255,7 @@ export class UploadFile {
   }
 }
 
-/** Lets go of a chunk that has been written. A content rule may keep a part of it, and a small upload keeps all. */
+/** Frees the buffer of a written chunk, unless a content rule or an in-memory upload may still reference it. */
 function release(data: Uint8Array, upload: { readonly isInFile: boolean }, check: UploadCheck | undefined): void {
   spend(data.length);
   if (upload.isInFile && !check) free(data);

@@ -14,7 +14,7 @@ import {
 import { isDenied } from "../../volume/denied.js";
 import type { Rights } from "../grpc/rights.js";
 
-/** How many entries are looked at together. */
+/** How many entries are stat'ed in one batch. */
 const STATS_PARALLEL = 32;
 const SLASH = "/".charCodeAt(0);
 const NOTHING = new Uint8Array();
@@ -27,8 +27,8 @@ interface Visibility {
 }
 
 /**
- * Lists a directory for a caller that may not read everything. What it may not read is neither listed nor counted: a page
- * is as long as if it were not there. Directories in which the caller can read nothing are not even opened.
+ * Lists a directory for a caller that may not read everything. What it may not read is neither listed nor counted: a
+ * page is as long as if it were not there. Directories in which the caller can read nothing are not even opened.
  */
 export class VisibleListing {
   constructor(
@@ -40,7 +40,9 @@ export class VisibleListing {
     private readonly id?: string,
   ) {}
 
-  /** Up to `count` entries after `after`. `next` is the last one shown, so that it names nothing else. */
+  /**
+   * Up to `count` entries after `after`. The cursor `next` is the last visible entry, so that it leaks no hidden name.
+   */
   async page(directory: FilePath | "", { after, count }: { after: Uint8Array; count: number }): Promise<ListingPage> {
     const found: Shown[] = [];
     for await (const each of this.below(directory, after)) {

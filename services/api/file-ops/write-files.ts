@@ -40,7 +40,7 @@ export class WriteFiles {
   ) {}
 
   async *run(requests: AsyncIterable<WriteFilesRequest>, context: CallContext): AsyncGenerator<WriteFilesResponse> {
-    /** By request id. A write whose right can be lost has a signal of its own. */
+    /** Writes in flight, by request id. If rights can be revoked, each has its own abort controller. */
     const inFlight = new Map<string, AbortController | undefined>();
     const answers: WriteFilesResponse[] = [];
     let wake = Promise.withResolvers<void>();
@@ -74,7 +74,7 @@ export class WriteFiles {
         failure = error;
         wake.resolve();
       });
-      // Answers that the client has not taken count, too. One that only sends must not fill the memory (I14).
+      // Backpressure: unsent answers count too, so that a client that never reads cannot exhaust memory (I14).
       while (inFlight.size + answers.length >= this.limits.writesInFlightMax) {
         freed = Promise.withResolvers();
         await freed.promise;
@@ -99,7 +99,7 @@ export class WriteFiles {
 
     while (isOpen || inFlight.size > 0 || answers.length > 0) {
       if (answers.length > 0) {
-        // Writes that shared a flush end in the same turn of the event loop.
+        // Writes of one group commit finish in the same event loop turn. Wait for it, to batch their answers.
         if (isGrouped && inFlight.size > 0) await new Promise(setImmediate);
         const ready = answers.splice(0, isGrouped ? ANSWERS_MAX : 1);
         yield isGrouped ? create(WriteFilesResponseSchema, { answers: ready }) : (ready[0] as WriteFilesResponse);

@@ -7,19 +7,19 @@ import type { Rights } from "./rights.js";
 type Stop = (reason: unknown) => void;
 
 /**
- * Keeps a call within its caller's rights for as long as it lasts. Credentials that no longer count end the whole call.
- * Changed policies or groups end each part of it that they no longer allow.
+ * Reauthorizes a call while it runs. Expired or revoked credentials end the whole call. After a change of policies or
+ * groups, only those parts of the call that are no longer allowed are stopped.
  */
 export class Admission {
   private readonly parts = new Map<Rights, Stop>();
   private policiesVersion: number | undefined;
   private verifying: Promise<void> | undefined;
-  /** Set once the credentials no longer count. */
+  /** The error that ends the call, once its credentials are no longer valid. */
   private ending: unknown;
 
   constructor(
     private caller: Caller,
-    /** Finds the caller anew, by the credentials with which the call began. Undefined when no caller has a name. */
+    /** Authenticates the call's original credentials again. Undefined if the server authenticates nobody. */
     private readonly identify: (() => Caller | Promise<Caller>) | undefined,
     private readonly policies: Policies | undefined,
   ) {

@@ -24,7 +24,10 @@ function boundOf(value: unknown): number {
 /** Counts the space that is left in one answer while items are added. */
 export class AnswerBudget {
   private isEmpty = true;
-  /** Items that fit even by their bounds. Most answers are far from full, and need not be encoded twice. */
+  /**
+   * Deferred measurements of items that fit even by their upper bounds. Most responses are far below the limit, so this
+   * avoids encoding them twice.
+   */
   private readonly unmeasured: (() => number)[] = [];
   private boundBytes = 0;
 

@@ -23,16 +23,19 @@ export interface Auditing {
 
 /** RPCs that change nothing. All others are always recorded, so a new RPC cannot be forgotten. */
 const READ = /^(Check|Stat|List|Read|Get|Diff|Export|Watch|Verify|RenewLock$)/;
-/** Acts that can empty a full volume, or save what it holds. Their entries may use its reserve (I20). */
+/** RPCs that free space on a full volume, or mirror its data. Their audit entries may use the reserved space (I20). */
 const FREEING = /^(SetRetention|ApplyRetention|PurgeRevisions|WaitForMirror|PruneMirror)$/;
-/** Of a call that changed no file, the trail keeps only so much. Otherwise a caller without rights could fill it. */
+/**
+ * Limits on the paths in the entry of a call that changed no file, so that an unauthorized caller cannot fill the
+ * trail.
+ */
 const PATHS_MAX = 100;
 const PATH_LENGTHS_MAX = 4_096;
 const DENIED = "PERMISSION_DENIED";
 /** How long DrainReplica waits for its entry. */
 const FLUSH_MS_MAX = 1_000;
 
-/** The fields of answers that an entry has. */
+/** The response fields that are copied into an audit entry. */
 interface Answer {
   readonly requestId?: string;
   readonly restore?: { readonly request?: { readonly path: string; readonly targetPath: string } };
@@ -52,7 +55,7 @@ export class AuditedCall {
   rights: Rights = ALL_RIGHTS;
   private paths: readonly string[] = [];
   private request: AuditedRequest | undefined;
-  /** What the handler has told of the call's result. */
+  /** What the handler has reported about the call's result. */
   private reported: Pick<CallEntry, "note" | "outcome" | "operation" | "replayed"> = {};
   private others: readonly string[] | undefined;
   private isAdmitted = false;
@@ -72,7 +75,10 @@ export class AuditedCall {
     return Object.assign(one, { identity: this.identity, rights });
   }
 
-  /** Notes what a request names. Of a stream, the first message counts; of a series, also the first that has paths. */
+  /**
+   * Takes ids and paths from the request, or a stream's first message. For ChangeTree, the paths come from the first
+   * message that has any.
+   */
   note(message: object): void {
     if (this.request && (this.paths.length > 0 || !rowOf(this.method).series)) return;
     const read = readAudited(this.method, message);
@@ -80,12 +86,15 @@ export class AuditedCall {
     this.paths = read.paths;
   }
 
-  /** Notes the paths of a lock, job or snapshot that the request names otherwise. */
+  /** Sets the entry's paths, such as those of a lock, job or snapshot that the request refers to by id. */
   concerns(paths: readonly string[]): void {
     this.paths = paths;
   }
 
-  /** Notes that the request names another's lock or job. Its caller is told that there is none, which is a refusal. */
+  /**
+   * Notes that the request names another identity's lock or job. The caller gets "not found", but it is audited as a
+   * denial.
+   */
   conceals(paths: readonly string[]): void {
     this.others = paths;
   }
@@ -110,7 +119,7 @@ export class AuditedCall {
     return this.request?.isAdministration === true;
   }
 
-  /** The paths of what the request names and its caller must not know. The caller is told that there is none. */
+  /** The paths of a requested lock, job or snapshot whose existence is hidden from the caller. */
   private get concealed(): readonly string[] | undefined {
     return this.others ?? this.rights.concealed;
   }
@@ -124,8 +133,8 @@ export class AuditedCall {
   }
 
   /**
-   * Called when the call is admitted. Records the start of a watch, and of an administrator's act. The act must wait for
-   * the promise, since no journal has it.
+   * Called once the call is authorized. Records the start of a watch or an administrative action. The action must await
+   * the returned flush, because its entry cannot be recovered from a journal.
    */
   begin(): Promise<void> | undefined {
     this.isAdmitted = true;
@@ -166,13 +175,16 @@ export class AuditedCall {
     const entry = { ...this.shortEntry(), ...this.reported };
     entry.requestId ??= requestId;
     entry.lockId ??= lock?.lockId;
-    // The caller hears that there was nothing to remove, but what it has named is there and stays.
+    // The response says that there was nothing to remove, but the object exists and was hidden. Record a denial.
     if (this.isConcealed && entry.outcome === "NOT_COMMITTED")
       this.auditing.trail.failures.add({ ...entry, status: DENIED, reason: DENIED }, this.peer.host);
     else this.auditing.trail.record(entry);
   }
 
-  /** Whether the trail will only count this refusal of a call that was not admitted, and so needs nothing of its request. */
+  /**
+   * Whether this failure is over the caller's limit of single entries. It is then only counted, so its request need not
+   * be decoded.
+   */
   onlyCounts({ reason }: SafeOperationError): boolean {
     return this.auditing.trail.failures.isSpent({ identity: this.identity, reason }, this.peer.host);
   }
@@ -180,11 +192,11 @@ export class AuditedCall {
   failed(failure: SafeOperationError, facts: ReadonlyMap<string, string>): void {
     if (!this.isRecorded && !this.isConcealed && !isRefusal(failure)) return;
     const { status, reason, outcome, metadata } = failure;
-    // Any stranger can make a call whose credentials are refused.
+    // Anyone can cause an authentication failure, so those entries get a tighter size limit.
     const isAnonymous = reason === "UNAUTHENTICATED" && this.identity === "";
     const lengthsMax = isAnonymous ? TEXT_LENGTH_MAX : PATH_LENGTHS_MAX;
     let short = this.shortEntry(lengthsMax);
-    // Errors about locks call the root so.
+    // Lock errors write the volume's root as "/".
     const causes = [...pathsIn(metadata), ...(this.concealed ?? [])].filter((path) => path !== "/");
     if (causes.some((path) => !short.paths.includes(path))) {
       this.paths = [...causes, ...this.paths];
@@ -195,13 +207,13 @@ export class AuditedCall {
     if (failure instanceof AccessDeniedError) entry.rule = failure.rules.join(",") || undefined;
     if (!READ.test(this.method.name) && !this.isAdministration && !this.hasCommitted) entry.outcome = outcome;
     const { trail } = this.auditing;
-    // A download that was broken off has shown content, so it must not vanish in a count.
+    // An interrupted download may have disclosed content, so it always gets an entry of its own.
     const mayHaveRead = this.isAdmitted && READ.test(this.method.name) && !this.isAboutOwn;
     if (this.hasBegun || mayHaveRead || outcome !== "NOT_COMMITTED") trail.record(entry);
     else trail.failures.add(entry, this.peer.host);
   }
 
-  /** These calls are refused only by their handlers, and show no content. */
+  /** Whether this is an ownership check that failed in the handler, or RenewLock. Neither discloses content. */
   private get isAboutOwn(): boolean {
     return this.isConcealed || this.method.name === "RenewLock";
   }

@@ -5,7 +5,7 @@ import { rowOf } from "./rights.js";
 
 export const TEXT_LENGTH_MAX = 512;
 
-/** The fields of requests that an entry has. */
+/** The request fields that are copied into an audit entry. */
 interface Said {
   readonly path?: string;
   readonly targetPath?: string;
@@ -42,7 +42,7 @@ export const shortened = (text: string | undefined, lengthMax = TEXT_LENGTH_MAX)
 export const pathsIn = ({ path, targetPath, policies = [], removePaths = [] }: Said): string[] =>
   [path, targetPath, ...policies.map((policy) => policy.path), ...removePaths].flatMap((each) => each || []);
 
-/** What an act was asked for, where it leaves no revision that would tell. */
+/** Builds the entry's note for RPCs whose parameters no revision records. */
 const NOTES: Readonly<Record<string, (request: Said) => string | undefined>> = {
   PurgeRevisions: ({ revision, recursive, keepLive }) =>
     [revision ? `revision ${revision}` : "all revisions", recursive && "recursive", keepLive && "live files stay"]

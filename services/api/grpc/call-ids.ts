@@ -7,7 +7,7 @@ const ATTRIBUTES = Object.entries({
   captureId: "safefile.job.id",
   jobId: "safefile.job.id",
 } as const);
-/** The fields whose messages have ids of the call. */
+/** Nested messages that may contain such ids. */
 const NESTED = ["options", "lock", "capture", "job"];
 /** A request is not validated yet, so an id in it may have any length. */
 const ID_CHARS_MAX = 128;

@@ -4,20 +4,20 @@ import { type LimitOf, QUOTAS, type Quota, type QuotaName } from "../../access/q
 import { Shares } from "../../access/shares.js";
 import type { Rights } from "./rights.js";
 
-/** The places that the table gives to RPCs. */
+/** The names of the quotas that list RPCs in `QUOTAS`. */
 type RpcQuota = {
   [Name in QuotaName]: (typeof QUOTAS)[Name] extends { rpcs: object } ? Name : never;
 }[QuotaName];
 export type CallQuotaLimits = LimitOf<RpcQuota | "calls" | "newStreams">;
 
-/** What one call holds until its end. */
+/** The quota slots that one call holds until it ends. */
 export interface CallHoldings extends Disposable {
-  /** Takes the places of the RPC, if `rights` were asked by now. Until then the call counts as a new stream. */
+  /** Takes the RPC's slots if the call is authorized by now. Until then it holds a slot of `newStreams`. */
   take(rights: Rights): void;
   readonly isTaken: boolean;
 }
 
-/** Gives each call the scarce places of its RPC. */
+/** Charges each call to the quotas of its RPC. */
 export class CallQuotas {
   private readonly calls: readonly Shares[];
   private readonly newStreams: Shares<"newStreams">;
@@ -33,7 +33,7 @@ export class CallQuotas {
     }
   }
 
-  /** Takes nothing yet. It throws if the caller has used up a share, so that a flood is not even decoded. */
+  /** Throws if the caller has exhausted its share, so that a flood is rejected before decoding. Takes no slots yet. */
   enter(caller: Caller, method: DescMethod): CallHoldings {
     const quotas = this.of(method.name);
     for (const each of quotas) each.checkShare(caller.identity);

@@ -6,7 +6,7 @@ import type { Ended } from "./ended.js";
 import { streamsRequests } from "./method-kind.js";
 import type { Wire } from "./wire.js";
 
-/** So many fields are decoded in one step for the limits of a caller, or for the audit trail of a refusal. */
+/** The most fields that are decoded synchronously before admission: for rate limits, or to audit a rejected call. */
 const EARLY_FIELDS_MAX = 5_000;
 
 interface Call {
@@ -16,21 +16,27 @@ interface Call {
   readonly ended: Ended;
 }
 
-/** Notes the request for the audit trail. Undefined for a stream, and for what cannot be decoded. */
+/**
+ * Decodes the request if it has at most `fieldsMax` fields, and notes it for the audit trail. Undefined for a stream or
+ * a malformed request.
+ */
 function decodeUpTo({ method, wire, audit }: Call, fieldsMax?: number): object | undefined {
   if (streamsRequests(method)) return undefined;
   if (wire.request instanceof Undecoded) wire.request = readRequest(method.input, wire.request.bytes, fieldsMax);
   if (wire.request instanceof UndecodableRequest) return undefined;
-  // For the rate of bytes, all of it counts as content.
+  // Too many fields to decode now: charge the whole message against the byte rate limit.
   if (wire.request instanceof Undecoded) return { data: wire.request.bytes };
   audit?.note(wire.request);
   return wire.request;
 }
 
-/** For a call that is not admitted yet, or never. */
+/** Decodes the request of a call that has not been admitted, within `EARLY_FIELDS_MAX`. */
 export const decodeEarly = (call: Call): object | undefined => decodeUpTo(call, EARLY_FIELDS_MAX);
 
-/** For a call that has failed. Of a request with many fields, the first ones have as many paths as an entry takes. */
+/**
+ * Notes a failed call's request for the audit trail. A prefix of a large request suffices, since an entry keeps few
+ * paths.
+ */
 export function noteFailed(call: Call): void {
   const { method, wire, audit } = call;
   decodeEarly(call);

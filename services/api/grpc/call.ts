@@ -54,7 +54,7 @@ export interface CallContext {
    * begun, and a failure no longer means that nothing was changed.
    */
   readonly facts: Map<string, string>;
-  /** Notes that the change has a request id of its caller, so that any retry layer may repeat the call. */
+  /** Marks the call as idempotent: the caller supplied a request id, so any retry layer may repeat it. */
   markRepeatable?(): void;
 }
 
@@ -78,7 +78,7 @@ export type AnyHandler = (input: unknown, context: CallContext) => Promise<objec
 export interface CallLimits extends CallerLimitSettings, CallQuotaLimits {
   /** How long a download waits for a caller that takes no message. */
   readonly readIdleMs: number;
-  /** After this time a watch of a caller with a name has to begin again, so that its credentials are checked. */
+  /** An authenticated watch is ended after this time, so that its client presents credentials again. */
   readonly connectionAgeMsMax: number;
 }
 
@@ -89,7 +89,7 @@ export interface CallsDependencies {
   /** Called for every failed call. */
   failed(failure: SafeOperationError, traceId: string): void;
   readonly scheduler: Scheduler;
-  /** Finds out who calls. Undefined when all callers are without a name. */
+  /** Authenticates callers. Undefined when all callers are anonymous. */
   readonly callers: Callers | undefined;
   /** Undefined when every caller may do everything. */
   readonly policies: Policies | undefined;
@@ -97,7 +97,10 @@ export interface CallsDependencies {
   readonly auditing: Auditing | undefined;
   /** While this is false, calls that need the volume are refused, because they would hang. */
   readonly volumeAnswers: boolean;
-  /** Why a call is refused although the volume answers: what it would read may not be as it was acknowledged. */
+  /**
+   * The error for a call that must be refused although the volume responds, because it might not see acknowledged
+   * changes.
+   */
   refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined;
 }
 
@@ -128,7 +131,10 @@ export class Calls {
     }
   }
 
-  /** Ends the calls that their callers may no longer make. Called regularly, and when a file of the settings has changed. */
+  /**
+   * Ends the calls that their callers may no longer make. Called regularly, and when a file of the settings has
+   * changed.
+   */
   recheck(): void {
     for (const { admission } of this.open) void admission?.check();
   }
@@ -176,7 +182,7 @@ export class Calls {
     );
   }
 
-  /** The life of a call. */
+  /** Authenticates, rate-limits and authorizes a call, then runs its handler and sends the response. */
   private async handle(call: OpenCall, handler: AnyHandler | undefined): Promise<void> {
     const { method, ended } = call;
     const { callers } = this.dependencies;
@@ -193,7 +199,7 @@ export class Calls {
       this.authorize(call);
       call.holdings?.take(call.rights);
       this.keepAuthorized(call, credentials && (() => callers.callerOf(credentials)));
-      // The wait comes after this, so that a caller who loses its rights meanwhile gets no turn.
+      // Pace the call only after `keepAuthorized`, so that revoking its rights also cancels the wait.
       if (call.allowance?.waitMs) await turnOf(call, call.allowance.waitMs);
       this.checkVolume(call);
       const recorded = call.audit?.begin();
@@ -254,7 +260,7 @@ export class Calls {
       call.allowance = this.callerLimits.admit(caller, host, method, () => decodeEarly(call));
   }
 
-  /** Asks the policies before anything is looked at, so that the answer does not depend on what is there. */
+  /** Checks the policies before any access to the volume, so that a denial does not reveal what exists. */
   private authorize(call: OpenCall): void {
     const { policies } = this.dependencies;
     if (!policies) return;
@@ -271,7 +277,7 @@ export class Calls {
     call.admission.hold(call.rights, (reason) => {
       call.withdrawal = reason;
       call.drained?.abort(reason);
-      // Each of many changes is stopped by itself, and its answer must still be sent.
+      // WriteFiles stops its writes one by one, and the stream must stay open for their answers.
       if (!hasManyChanges(call.method)) call.ended.abort(reason);
     });
   }
@@ -322,7 +328,7 @@ export class Calls {
     const status = toServiceError(shownError(failure, call.rights), facts.set("trace_id", span.traceId));
     if (call.callback) call.callback(status, null);
     else call.wire.emit("error", status);
-    // An entry has the paths of its request. Most of a flood is only counted, and stays undecoded.
+    // Decode the request for the paths of the audit entry, unless the failure is part of a flood that is only counted.
     if (call.audit && !call.audit.onlyCounts(failure)) noteFailed(call);
     call.audit?.failed(failure, facts);
   }
@@ -347,7 +353,10 @@ const contextOf = (
   },
 });
 
-/** Node's timers, events and streams throw an error of their own when a signal stops them. Its cause is the signal's reason. */
+/**
+ * Node's timers, events and streams throw an error of their own when a signal stops them. Its cause is the signal's
+ * reason.
+ */
 const behindAbort = (error: unknown): unknown =>
   error instanceof Error && "code" in error && error.code === "ABORT_ERR" ? (error.cause ?? error) : error;
 
@@ -360,7 +369,7 @@ function inputOf({ method, wire, audit, rights, admission, allowance, holdings, 
       if (!holdings?.isTaken) holdings?.take(hasManyChanges(method) ? rights.tried(message) : rights);
       return admission?.check()?.then(pace) ?? pace();
     };
-    // Each of many changes is refused and recorded by itself, by the handler.
+    // The handler of WriteFiles authorizes and audits each write separately.
     if (hasManyChanges(method)) return goOn();
     audit?.note(message);
     return rights.admitPart(message)?.then(goOn) ?? goOn();

@@ -17,7 +17,7 @@ export interface CallerLimitSettings {
 
 /** What an admitted call holds until its end. */
 export interface Allowance extends Disposable {
-  /** How long the call waits for its turn. */
+  /** How long the start of the call is delayed, to smooth a burst. */
   readonly waitMs: number;
   /** Waits until a message of a stream is within the rates. Undefined when the call is not slowed. */
   readonly pace: ((message: object, signal: AbortSignal) => Promise<void>) | undefined;
@@ -42,9 +42,9 @@ const TRANSFERS: ReadonlySet<string> = new Set([
   "ImportTree",
 ]);
 
-/** Holds each caller to the rates and the streams that the settings allow. A caller without a name counts by its address. */
+/** Enforces the per-caller limits on rates and open streams. Anonymous callers are keyed by IP address. */
 export class CallerLimits {
-  /** Whether any limit applies to callers without a name. */
+  /** Whether any of these limits is configured. */
   readonly isSet: boolean;
   private readonly calls: Rate | undefined;
   private readonly turns: Turns | undefined;
@@ -60,7 +60,9 @@ export class CallerLimits {
     this.isSet = Boolean(this.calls ?? this.bytes ?? this.streamsMax);
   }
 
-  /** Finds the caller. Credentials that are refused, or whose signature has to be checked, count against the address. */
+  /**
+   * Finds the caller. Credentials that are refused, or whose signature has to be checked, count against the address.
+   */
   identify(callers: Callers, credentials: Credentials, host: string): Caller | Promise<Caller> {
     const count = (): void => this.calls?.take(`credentials ${host}`, 1);
     try {

@@ -5,14 +5,14 @@ import { FORWARDED_HEADER } from "../../access/forwarded.js";
 import { CallEndedError } from "../../errors/index.js";
 import type { Session, Wire } from "./wire.js";
 
-/** By session, because Node takes 60 µs to read a certificate. */
+/** Cached per session, because Node takes 60 µs to read a certificate. */
 const known = new WeakMap<Session, Connection>();
 
 /** When each socket was accepted. Neither grpc-js nor TLS keeps that, and the first call may come much later. */
 const accepted = new WeakMap<object, number>();
 subscribe("net.server.socket", (message) => accepted.set((message as { socket: object }).socket, performance.now()));
 
-/** What a call shows of its caller. */
+/** Extracts the credentials from a call's headers and connection. */
 export function credentialsOf(call: Wire): Credentials {
   const header = (name: string): string | undefined => call.metadata.get(name)[0]?.toString();
   return {
@@ -44,7 +44,7 @@ function readPeer({ socket: { remoteAddress: host, remotePort } }: Session): Pee
   return host ? { host, address: `${host.includes(":") ? `[${host}]` : host}:${remotePort}` } : NO_PEER;
 }
 
-/** grpc-js shows a verified certificate, but not its connection, nor why another certificate was not trusted. */
+/** Reads a private field: grpc-js exposes neither the connection nor the reason why a certificate was not trusted. */
 const sessionOf = (call: Wire) =>
   call.session ?? (call as Wire & { call: { stream: { session?: Session } } }).call.stream.session;
 

@@ -26,8 +26,8 @@ export class UndecodableRequest {
 }
 
 /**
- * A request as it has arrived. The one request of a call is decoded only when its caller's limits have admitted the call,
- * and one of many fields only in slices.
+ * The raw bytes of a request. Decoding is deferred until the call has passed the rate limits, and is incremental for a
+ * request with many fields.
  */
 export class Undecoded {
   constructor(readonly bytes: Uint8Array) {}

@@ -42,7 +42,10 @@ export class DirectCall implements Wire {
     return this.hasStatus || this.stream.destroyed || this.stream.closed;
   }
 
-  /** Calls `onRequest` once the caller has sent exactly one message. Any other call gets the status that grpc-js gives it. */
+  /**
+   * Calls `onRequest` once the caller has sent exactly one message. Any other call gets the status that grpc-js gives
+   * it.
+   */
   receive(bytesMax: number, onRequest: (bytes: Buffer) => void): void {
     const pieces: Buffer[] = [];
     let receivedBytes = -HEAD_BYTES;
@@ -59,7 +62,7 @@ export class DirectCall implements Wire {
     });
     this.stream.on("end", () => {
       if (this.isOver) return;
-      // Also a single piece is copied: it is a view of all that was read from the socket with it.
+      // Copy even a single piece: it is a view that would keep the whole socket read buffer alive.
       if (receivedBytes === sizeBytes) onRequest(Buffer.concat(pieces.splice(0)).subarray(HEAD_BYTES));
       else this.refuse(Code.UNIMPLEMENTED, "Received no request message");
     });

@@ -11,7 +11,7 @@ import { Undecoded } from "./definition.js";
 import { DirectCall } from "./direct-call.js";
 import type { UnaryCallback } from "./wire.js";
 
-/** None of their answers can exceed the largest message. */
+/** The RPCs of the direct path. Their responses never exceed the message size limit, which this path does not check. */
 const DIRECT: ReadonlySet<string> = new Set(["WriteFile", "ReadFile", "StatFile"]);
 const TYPES: ReadonlySet<unknown> = new Set(["application/grpc", "application/grpc+proto"]);
 const UNITS_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 };
@@ -39,7 +39,10 @@ const answerTo =
     }
   };
 
-/** Call this before `server` is bound. grpc-js has no hook for streams, so this wraps a private method of the pinned version. */
+/**
+ * Call this before `server` is bound. grpc-js has no hook for streams, so this wraps a private method of the pinned
+ * version.
+ */
 export function serveDirectly(
   server: grpc.Server,
   calls: Calls,

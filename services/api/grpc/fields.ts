@@ -178,7 +178,7 @@ export async function checkGlobs(globs: readonly string[], field: string): Promi
     if (bytesOf(others) > LINES_BYTES_MAX)
       refuse(field, `must have at most ${LINES_BYTES_MAX} bytes of patterns of a .gitignore`);
   }
-  // Version 0.4.0 cannot read the short form, so only lists that it refuses get it.
+  // Version 0.4.0 cannot read the compressed form, so compress only lists that it would reject as too long anyway.
   const stored = globs.map(bytesOf(others) > GITIGNORE_BYTES_MAX ? deflatedExclude : plainExclude);
   if (bytesOf(withoutLongLists(stored)) - bytesOf(plain) > GITIGNORE_BYTES_MAX)
     refuse(field, `must have at most ${GITIGNORE_BYTES_MAX} bytes of globs that count from other trees`);

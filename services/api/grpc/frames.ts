@@ -21,7 +21,7 @@ export class Frames {
   copy(target: Buffer, start: number): number {
     let at = start - HEAD_BYTES;
     for (const frame of this.frames) {
-      // Of the first message this replaces the prefix that grpc-js wrote: its length is that of all messages.
+      // For the first message, this overwrites the prefix from grpc-js, which has the combined length of all messages.
       target.writeUInt8(0, at);
       target.writeUInt32BE(bytesOf(frame), at + 1);
       at += HEAD_BYTES;

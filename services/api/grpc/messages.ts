@@ -71,11 +71,15 @@ function timestampFromNs(ns: bigint): Timestamp {
 export const toDuration = (ms: number): Duration =>
   create(DurationSchema, { seconds: BigInt(Math.floor(ms / 1000)), nanos: Math.trunc((ms % 1000) * 1e6) });
 
-/** Names the other end of a move only with `rights`, which say whether the caller may see it. */
+/**
+ * Converts a revision to its message. The other path of a move is included only if `rights` are given and allow reading
+ * it.
+ */
 export function toRevision(volume: string, info: RevisionInfo, rights?: Pick<Rights, "mayRead">): v1.Revision {
   const { record } = info;
   const link = info.content?.link;
-  // An EXTERNAL revision is in the record of the change that found it. The labels and source there are that change's.
+  // An EXTERNAL revision (another program's write) is stored in the record of the change that detected it, and must not
+  // inherit that change's labels and source.
   const made = record.changes.find(({ path, revision }) => path === info.path && revision === info.revision);
   const etag = info.kind === "EXTERNAL" && !info.isCaptured ? externalEtagOf(info.operation) : etagOf(info.operation);
   return create(v1.RevisionSchema, {

@@ -10,7 +10,10 @@ export const isWatch = ({ methodKind, name }: DescMethod): boolean =>
 /** Whether the RPC works while the volume hangs, because an administrator needs it then. */
 export const worksWithoutVolume = ({ name }: DescMethod): boolean => name === "DrainReplica" || name === "GetVersion";
 
-/** Whether the stream has many changes. The facts of such a call name none of them, since each has its own answer. */
+/**
+ * Whether the stream carries independent changes. Each has its own answer, so the call's error metadata names none of
+ * them.
+ */
 export const hasManyChanges = ({ name }: DescMethod): boolean => name === "WriteFiles";
 
 /** Such as "FileOpsService/WriteFile". */

@@ -36,15 +36,15 @@ export interface OpenCall {
   isRepeatable?: true;
 }
 
-/** Throws when the call ends meanwhile: a change that began after that would contradict the answer. */
+/** Delays the call by `waitMs`. Throws if it ends meanwhile: no change may start after an error was returned. */
 export async function turnOf({ ended: { signal } }: OpenCall, waitMs: number): Promise<void> {
   await pause(waitMs, signal);
   signal.throwIfAborted();
 }
 
 /**
- * Why the replica has ended the call, if it has. A handler that is stopped may throw an error of its own, but the caller
- * needs this one. Only the error of a change stands, since it has the outcome.
+ * Why the replica ended the call, if it did. This replaces whatever the aborted handler throws, except after a change
+ * has begun: that error carries the commit outcome.
  */
 export function endReasonOf(call: OpenCall): unknown {
   if (isWatch(call.method) && call.drained?.signal.aborted) return call.drained.signal.reason;

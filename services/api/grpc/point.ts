@@ -25,7 +25,7 @@ export interface PointParts {
   };
 }
 
-/** The point that the field `field` of a request for `path` names; undefined if it is not set. */
+/** Parses a point in history (a time, an operation or a snapshot) for `path`. Undefined if it is not set. */
 export async function readPoint(
   point: Pick<PointMessage, "kind"> | undefined,
   field: string,
@@ -53,7 +53,7 @@ export async function readPoint(
   return { timeMs: snapshot.timeMs, askedMs, snapshot };
 }
 
-/** Refuses a snapshot of which `path` is no part. */
+/** Finds a snapshot by name, and throws unless it covers `path`. */
 export async function readSnapshot(
   name: string,
   field: string,

@@ -6,15 +6,17 @@ import { yieldIfDue } from "../../model/event-loop.js";
 import { Serial } from "../../model/serial.js";
 
 /**
- * How many fields a request may have, with those of the messages in it. Two bytes make an entry of a list, which takes
- * hundreds in memory.
+ * The most fields in a request, nested ones included. A list entry of two bytes on the wire takes hundreds in memory.
  */
 const FIELDS_MAX = 200_000;
-/** In the maps and lists of texts of one message, which handlers take in one step. No file has so many attributes. */
+/**
+ * The most map entries and scalar values in one message. Handlers process them without yielding. No file has this many
+ * extended attributes.
+ */
 const ENTRIES_MAX = 20_000;
-/** So many fields are decoded in one step. */
+/** How many fields are decoded between two chances to yield to the event loop. */
 export const STEP_FIELDS_MAX = 500;
-/** Larger requests are decoded one after the other. Side by side they could fill the memory before any right is asked. */
+/** Requests with more fields are decoded one at a time. Concurrently they could exhaust memory before authorization. */
 const SIDE_BY_SIDE_FIELDS_MAX = 5_000;
 const large = new Serial();
 
@@ -59,7 +61,9 @@ function nextField(schema: DescMessage, reader: BinaryReader) {
   return { field, inner: undefined };
 }
 
-/** Decodes a request of many fields. Throws LIMIT_EXCEEDED for too many, and other errors for bytes that are no message. */
+/**
+ * Decodes a request of many fields. Throws LIMIT_EXCEEDED for too many, and other errors for bytes that are no message.
+ */
 export async function decodeInSlices(schema: DescMessage, bytes: Uint8Array): Promise<Message> {
   const request = reflect(schema);
   const decode = () => merge(request, bytes, { fields: 0 });

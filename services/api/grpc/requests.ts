@@ -12,7 +12,7 @@ export function readableOne(request: object): object {
   throw new ArgumentInvalidError({ field: "request", problem: "is not a well-formed message of this RPC" });
 }
 
-/** Whether this begins an upload of which only the end of the stream says that it is complete. */
+/** Whether this is the header of an upload without an end marker, size or digest. */
 function isOpenEnded(message: object): boolean {
   if (!isMessage(message, UploadFileRequestSchema) || message.part.case !== "header") return false;
   const { explicitEnd, sizeBytes, sha256 } = message.part.value;
@@ -27,8 +27,8 @@ export async function* readable(
   admit: (message: object) => Promise<void> | undefined,
 ): AsyncGenerator<object> {
   const messages = (call as AsyncIterable<object>)[Symbol.asyncIterator]();
-  // At an error, an iterator that waits would destroy the stream. Behind an answer that is still being sent, the status
-  // would then be lost, and the caller would wait for ever. grpc-js destroys the stream itself once the call is over.
+  // On an error, a pending iterator would destroy the stream. A status queued behind an unsent response would be lost,
+  // and the client would hang. grpc-js destroys the stream itself when the call is over.
   call.once("error", () => Object.assign(Reflect.get(call, "_readableState"), { autoDestroy: false }));
   /** Ends the current wait. One promise for all waits would keep every message of a long upload in memory. */
   let leave = (): void => undefined;
@@ -57,7 +57,8 @@ export async function* readable(
   } finally {
     drained.removeEventListener("abort", end);
   }
-  // A client on Node cancels by an end and then a reset, which may come in a later packet.
+  // A Node client cancels with a half-close and then a reset, possibly in a later packet. A PING round trip waits for
+  // it.
   if (needsTrueEnd) await roundTrip(call);
   // The requests of a cancelled call end like those of a finished one, and grpc-js reports the cancellation only later.
   // Sending the headers makes it check at once.

@@ -22,43 +22,51 @@ export class Rights {
   /** The tree of a snapshot that the request names and the caller must not know, for the audit trail. */
   concealed: readonly string[] | undefined;
 
-  /** Whether `admit` has let a request pass. In a stream, only a message that needs a right counts. */
+  /** Whether the call has been authorized. For a stream, that takes a message that requires some right. */
   get wereAsked(): boolean {
     return true;
   }
 
-  /** What a call needs in order to take a scarce place. */
+  /** The proof of authorization that is required to take a quota slot. */
   permit({ identity }: Caller): Permit {
     assert(this.wereAsked, "a place is taken before the rights were asked");
     return { identity } as Permit;
   }
 
-  /** Throws unless the caller may do what a request asks for. Called before anything is looked at. */
+  /** Throws unless the caller is authorized for the request. Called before any access to the volume. */
   admit(_request: object): void {}
 
-  /** The same for one message of a stream. */
+  /** Like `admit`, for one message of a stream. */
   admitPart(_message: object): Promise<void> | undefined {
     return undefined;
   }
 
-  /** The same for what only a handler finds out, such as the paths of the lock that a request names. */
+  /** Like `admit`, for rights that only the handler can determine, such as those on the paths of a lock. */
   admitNeeds(_needs: readonly Need[], _labels: Labels): void {}
 
-  /** The same for a few of the many needs of a large transaction, with the labels of its header. */
+  /** Like `admit`, for further rights that a large transaction needs. Uses the labels of its header. */
   admitMore(_needs: readonly Need[]): void {}
 
-  /** Throws unless it still may. `caller` has its present groups, which then count for the rest of the call. */
+  /**
+   * Rechecks the admitted rights, and throws if one was revoked. `caller`, with its current groups, applies from then
+   * on.
+   */
   confirm(_caller?: Caller): void {}
 
-  /** The same for the many needs of a large transaction. It decides for the caller that `confirm` got last. */
+  /** Like `confirm`, for the many rights of a large transaction. Uses the caller last passed to `confirm`. */
   confirmSeries(): Promise<void> | undefined {
     return undefined;
   }
 
-  /** Throws unless it may do the same to all that is below the paths. Called when one of them is a directory. */
+  /**
+   * Throws unless the admitted rights also hold for the whole subtrees. Called when a path turns out to be a directory.
+   */
   confirmTrees(): void {}
 
-  /** Throws unless it may do `action` to all at and below a path that it has not sent, and so perhaps must not learn. */
+  /**
+   * Throws unless the caller may do `action` to the whole subtree. The path does not count as sent, so errors may hide
+   * it.
+   */
   demandTree(_action: Need["action"], _path: string): void {}
 
   /** The rights for one of several independent changes that a call makes. */
@@ -66,7 +74,9 @@ export class Rights {
     return new Rights();
   }
 
-  /** The same for a message of such changes, asked at once. A refusal is left to the change that it concerns. */
+  /**
+   * Like `forOneOfMany`, and tries to admit `message`. A denial is ignored here; the affected change reports it later.
+   */
   tried(message: object): Rights {
     const rights = this.forOneOfMany();
     try {
@@ -81,27 +91,27 @@ export class Rights {
     return true;
   }
 
-  /** Whether it may read whatever is at and below `path`. */
+  /** Whether the caller may read everything at and below `path`. */
   mayReadAll(_path: string): boolean {
     return true;
   }
 
-  /** Whether it may read an entry of `directory` that has no valid path. */
+  /** Whether the caller may read an entry of `directory` that has no valid path. */
   mayReadUnnamed(_directory: string): boolean {
     return true;
   }
 
-  /** Whether there can be anything at or below `path` that it may read. */
+  /** Whether the policies let the caller read any path at or below `path`. */
   mayReadIn(_path: string): boolean {
     return true;
   }
 
-  /** The topmost paths that it may read, sorted; the first `count`. */
+  /** The first `count` topmost paths that the caller may read, sorted. */
   async readablePaths(_count: number): Promise<string[]> {
     return [""];
   }
 
-  /** Whether it may know of the snapshots of `tree`. */
+  /** Whether the caller may see that snapshots of `tree` exist. */
   mayKnowSnapshots(_tree: string): boolean {
     return true;
   }
@@ -114,7 +124,7 @@ export class Rights {
     return true;
   }
 
-  /** Whether it may read whatever is at and below the paths that it has sent. */
+  /** Whether the caller may read everything at and below the paths in its request. */
   mayReadAllSent(): boolean {
     return true;
   }
@@ -142,7 +152,10 @@ export class CallerRights extends Rights {
   private needs: readonly Need[] = [];
   private labels: Labels = {};
   private hasAdmitted = false;
-  /** The needs of a large transaction, which all lie in `tree`. They are too many to decide again while nothing has changed. */
+  /**
+   * The rights that a large transaction needs, with their common ancestor `tree`. They are many, so they are rechecked
+   * only if the policy version or the caller has changed.
+   */
   private series: { readonly needs: Need[]; tree?: string; version: number; caller: Caller } | undefined;
 
   constructor(
@@ -248,7 +261,7 @@ export class CallerRights extends Rights {
 
   override async readablePaths(count: number): Promise<string[]> {
     const found: string[] = [];
-    // A path sorts before all that is below it. A large policy file takes many decisions.
+    // Ancestors sort first. Yield between slices, since a large policy file needs many evaluations.
     await forEachInSlices(["", ...this.policies.paths], (path) => {
       if (found.length < count && !found.some((above) => isWithin(path, above)) && this.mayRead(path)) found.push(path);
     });

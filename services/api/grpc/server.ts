@@ -33,7 +33,7 @@ export class Server {
   private readonly server: grpc.Server;
   /** Answers health checks at an address of their own. */
   private readonly healthServer = new grpc.Server({ "grpc.enable_channelz": 0 });
-  /** Of all addresses but Unix sockets, whose files say who may connect. */
+  /** Used for TCP addresses. Unix sockets rely on file permissions instead. */
   private readonly credentials: grpc.ServerCredentials;
   private readonly narrowWindows: () => void;
   readonly health = new Health();
@@ -91,7 +91,7 @@ export class Server {
   async setListening(isListening: boolean, graceMs: number): Promise<void> {
     for (const address of this.bound.filter((each) => !each.startsWith("unix:"))) {
       if (!isListening) this.server.drain(address, graceMs);
-      // Also before a bind, because grpc-js remembers an earlier one that has failed.
+      // Unbind before binding, too, because grpc-js caches a failed bind.
       this.server.unbind(address);
       if (isListening) await bind(this.server, address, this.credentials);
     }
@@ -131,7 +131,7 @@ const routesOf = <S extends DescService>(service: S, handlers: Handlers<S>): Rou
 /** Binds an address and returns it with its port. */
 async function bind(server: grpc.Server, address: string, credentials: grpc.ServerCredentials): Promise<string> {
   const [, socket] = /^unix:(?:\/\/)?(.+)$/.exec(address) ?? [];
-  // Beforehand, because grpc-js remembers a failure and does not try again.
+  // Remove a stale socket before the first attempt, because grpc-js caches a failed bind.
   if (socket) await removeDeadSocket(socket);
   const port = await new Promise<number>((resolve, reject) =>
     server.bindAsync(address, socket ? PLAIN : credentials, (error, bound) =>

@@ -8,13 +8,13 @@ interface Made {
   readonly revision?: Revision | undefined;
 }
 
-/** The caller has sent, or was allowed to read, the content of these. */
+/** Kinds of revision whose content the caller already knows: it sent the bytes, or may read their source. */
 const KNOWN: ReadonlySet<RevisionKind> = new Set([RevisionKind.WRITE, RevisionKind.COPY, RevisionKind.MOVE]);
 const NO_BYTES = new Uint8Array();
 
 /**
- * Takes out of an answer what a caller must not learn who may write a file and not read it. It may learn what it needs
- * for preconditions and appends: size, etag and revision.
+ * Redacts a response for a caller that may write a file but not read it. Size, etag and revision stay, since
+ * preconditions and appends need them.
  */
 export function withoutUnread<T extends object>(answer: T, rights: Rights): T {
   if (!rights.isLimited) return answer;
@@ -44,7 +44,10 @@ export function hide({ file, revision }: Made, rights: Rights): void {
   delete file.gid;
 }
 
-/** The error as the caller may see it: with no path that it has neither sent nor may read, and no holder of one. */
+/**
+ * Redacts an error: hides paths that the caller has neither sent nor may read, and the holders of locks on unreadable
+ * paths.
+ */
 export function shownError(error: SafeOperationError, rights: Rights): SafeOperationError {
   if (!rights.isLimited) return error;
   const shown = withoutHidden(error, rights);
@@ -52,21 +55,25 @@ export function shownError(error: SafeOperationError, rights: Rights): SafeOpera
   return shown;
 }
 
-/** `shownError` for an error that a job has stored, and that has lost its class. A deadlock names the paths of others. */
+/**
+ * Like `shownError`, for an error deserialized from a job, where `instanceof` does not work. A deadlock names other
+ * callers' paths, so it is hidden entirely.
+ */
 export const shownStored = (error: SafeOperationError, rights: Rights): SafeOperationError =>
   error.reason === "LOCK_DEADLOCK" && !rights.mayReadAll("") ? hidden(error) : shownError(error, rights);
 
 function withoutHidden(error: SafeOperationError, rights: Rights): SafeOperationError {
   const { path: named = "", holder, waited_ms: waitedMs } = error.metadata;
-  // Errors about locks call the root so.
+  // Lock errors write the volume's root as "/".
   const path = named === "/" ? "" : named;
   const isHidden = (each: string): boolean => !rights.mayRead(each);
   if (error instanceof LockDeadlockError) return rights.mayReadAll("") ? error : error.without(isHidden);
   if (path !== "" && !rights.hasSent(path) && isHidden(path)) return hidden(error);
-  // The holder may have another path of the request, or one below it.
+  // The conflicting lock may be on any path of the request or below one, so naming its holder requires read access to
+  // all.
   if (error instanceof LockTimeoutError && holder !== undefined && (isHidden(path) || !rights.mayReadAllSent()))
     return new LockTimeoutError({ path: named, waitedMs: Number(waitedMs) });
-  // The name of an entry that no request can carry, in a tree that was to be moved or deleted.
+  // `name` is an entry without a valid path, found in a tree that was to be moved or deleted.
   if (error.metadata.name !== undefined && !rights.mayReadUnnamed(path)) return hidden(error);
   return error;
 }

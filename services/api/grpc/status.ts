@@ -23,7 +23,7 @@ export function toSafeOperationError(error: unknown): SafeOperationError {
   return volumeError(error) ?? new InternalError(error);
 }
 
-/** Metadata that is never shortened, because programs continue with it. */
+/** Metadata that is never shortened, because clients process it. */
 const KEPT: ReadonlySet<string> = new Set(["outcome", "stage", "operation_id", "request_id", "trace_id"]);
 
 /** Builds the google.rpc.Status of an error: always an ErrorInfo, then the details that apply (AIP-193). */
@@ -61,7 +61,7 @@ export function toStatus(
   return create(StatusSchema, { code: grpc.status[error.status], message: text(error.message), details });
 }
 
-/** The error of a job that has not done all. It has no outcome, since each path has its own. */
+/** The status of an incomplete job. It has no commit outcome, since each path has its own. */
 export function toIncompleteStatus(message: string, metadata: Record<string, string>): Status {
   const details = [pack(ErrorInfoSchema, { reason: "JOB_INCOMPLETE", domain: DOMAIN, metadata })];
   return create(StatusSchema, { code: grpc.status.FAILED_PRECONDITION, message, details });
@@ -85,17 +85,20 @@ export function toServiceError(
 
 type Trailers = ReturnType<typeof trailersOf>;
 
-/** The encoded refusals that are kept: about one for each limit and each millisecond of waiting. */
+/** Capacity of the cache of encoded rate limit errors: about one per limit and retry delay in milliseconds. */
 const REFUSALS_MAX = 1_000;
 const NO_TRACE_ID = "-".repeat(32);
 const refusals = new LRUCache<string, Trailers>(entriesAtMost(REFUSALS_MAX));
 
-/** The refusals of a flood differ only in their trace ids, and to encode each anew would take a quarter of its work. */
+/**
+ * Cached trailers for rate limit errors. In a flood they differ only in their trace ids, and encoding would be a
+ * quarter of each call's cost.
+ */
 function refusalTrailersOf(error: SafeOperationError, known: ReadonlyMap<string, string>): Trailers | undefined {
   const traceId = known.get("trace_id");
   if (!(error instanceof CallerLimitError) || error.stage || known.size > 1) return undefined;
   if (traceId?.length !== NO_TRACE_ID.length) return undefined;
-  // The message names all facts of the error.
+  // The message contains all details of the error, so it can be the cache key.
   const blank = refusals.get(error.message) ?? trailersOf(error, new Map([["trace_id", NO_TRACE_ID]]));
   refusals.set(error.message, blank);
   const details = Buffer.from(blank.details);

@@ -18,8 +18,8 @@ export class TlsCredentials extends grpc.ServerCredentials {
 }
 
 /**
- * Clients are asked for a certificate, and none is refused here: a refusal by TLS would reach callers as UNAVAILABLE,
- * which they repeat in vain. `Callers` refuses with a sentence.
+ * Requests a client certificate but never fails the handshake: clients would see UNAVAILABLE and retry in vain.
+ * `Callers` rejects the call instead, with an explanation.
  */
 export const clientCertificates = ({ ca }: TlsFiles) => ({ requestCert: ca !== undefined, rejectUnauthorized: false });
 

@@ -3,7 +3,10 @@ import type { ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 
 /** The channel on which Node reports every stream that a client opens, before its content is read. */
 const CREATED = "http2.server.stream.created";
-/** The window of a connection, in windows of streams. It bounds no memory, because Node reads connections at once. */
+/**
+ * The connection's flow-control window, as a multiple of a stream's. It bounds no memory, because Node reads sockets
+ * eagerly.
+ */
 const STREAMS_AT_ONCE = 4;
 
 /**

@@ -34,7 +34,7 @@ export async function summaryOf(
   // The name may have been a file and a directory in turn.
   const fileMs = file?.deletion?.createTime ? timestampMs(file.deletion.createTime) : Number.POSITIVE_INFINITY;
   if (file && !isUncaptured && fileMs >= (newestFirst[0]?.lastMs ?? 0)) return { file };
-  // History still has a directory whose deletion no capture has seen.
+  // If no capture has recorded the deletion, the history still has the directory, so restore from the present.
   const pointMs = isUncaptured || !newestFirst[0] ? Date.now() : newestFirst[0].firstMs - 1;
   const captures = captured
     .filter((tree) => isWithin(path, tree.path) || isWithin(tree.path, path))

@@ -10,7 +10,7 @@ import type { Handler } from "../grpc/services.js";
 import { checkContextLines } from "../recovery/diff-revisions.js";
 import { sentenceOf, toListedEntry } from "./messages.js";
 
-/** A message is sent once it has this much of the patch. One piece more has at most a megabyte. */
+/** A message is sent once it holds this many bytes of the patch. Its last piece adds at most a megabyte. */
 const DATA_BYTES = 256 * 1024;
 
 export const diffTree = (dependencies: ApiDependencies): Handler<"diffTree"> =>

@@ -19,7 +19,8 @@ export const getUsage = ({ volumeName, past }: ApiDependencies): Handler<"getUsa
       { tree, depth: request.depth, hasFiles: request.all, onSize: drawn.resize },
       context,
     );
-    // A share shrinks when another path has the same bytes, and so tells of that path's content.
+    // Deduplication lowers a path's stored bytes, which leaks information about other paths. So show them only to
+    // readers of the whole volume.
     const seesStore = context.rights.mayReadAll("");
     for await (const rows of batchesOf(await usage.measure(), ROWS))
       yield { usages: rows.map((row) => toUsage(row, seesStore)) };

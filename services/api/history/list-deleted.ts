@@ -17,7 +17,7 @@ import { markPinned } from "../recovery/pins.js";
 import { summaryOf } from "./deletion-summary.js";
 import { checkPagePosition, fromToken, PAGE_MS_MAX, toToken } from "./page.js";
 
-/** The id of the listing, and the last path that was looked at. */
+/** A page token: the id of the listing, and the last path that was scanned. */
 const TOKEN = /^([\w-]{16}) (.+)$/s;
 
 export const listDeleted =

@@ -16,7 +16,7 @@ import type { Handler } from "../grpc/services.js";
 import { markPinned } from "../recovery/pins.js";
 import { fromToken, toToken } from "./page.js";
 
-/** The time and the id of the last operation. */
+/** A page token: the time and id of the last operation. */
 const TOKEN = /^(-?\d{1,16}) (\S*)$/;
 const DAMAGED =
   "A part of the store is damaged, so operations may be missing here. Have an administrator run `safefile verify`.";
@@ -30,7 +30,7 @@ export function listOperations({ volumeName, past, history }: ApiDependencies): 
     if (operation && !isOperationId(operation)) refuseToken();
     const after = timeMs ? { timeMs: Number(timeMs), operation: (operation || undefined) as OperationId } : undefined;
     const shown = (logged: Logged) => toLogged(volumeName, logged, context.rights);
-    // The entry of a capture may get other revisions after it was measured.
+    // Leave headroom: the revisions listed for a capture can change after its entry was measured.
     const budget = new AnswerBudget(ANSWER_BYTES_MAX / 4);
     const fits = (logged: Logged) => budget.takes(LoggedOperationSchema, shown(logged));
     const { entries, next } = await log.page(after, checkPageSize(request.pageSize), fits);

@@ -16,14 +16,14 @@ import { sentenceOf, toListedEntry } from "./messages.js";
 import { checkPagePosition, fromToken, PAGE_MS_MAX, toToken } from "./page.js";
 import { requiredPoint } from "./stat-past.js";
 
-/** The id of the listing, the time of the point, two depths, and the place with a character for each byte. */
+/** A page token: the listing's id, the point's time, and the `ListingPosition` (two depths and a path, as Latin-1). */
 const TOKEN = /^([\w-]{16}) (-?\d{1,16}) (\d{1,5}) (-?\d{1,5}) ([\0-\xff]+)$/;
 
 const uncapturedBy = ({ snapshot }: Point): string =>
   `${snapshot ? "The snapshot has not captured it, so it" : "The capture has left it out, so that state"} may lack what other programs had written there.`;
 const moreLeftOut = (count: number): string =>
   `The capture has left out ${count} more of its paths. Those that are gone by now may be missing here.`;
-/** So many fit beside a full page, also with the longest paths. */
+/** This many notes fit beside a full page, even with the longest paths. */
 const NOTES_MAX = 20;
 
 export const listPast =
@@ -46,7 +46,8 @@ export const listPast =
     const page = create(ListPastResponseSchema);
     const budget = new AnswerBudget();
     const uncaptured = (await uncapturedIn(path, point)).filter((each) => context.rights.mayRead(each));
-    // As in an export, what a capture has left out makes the answer incomplete. Without a capture, the caller chose that.
+    // Paths that the capture missed make the listing incomplete, as in an export. If the snapshot was deliberately made
+    // without a capture, they are only notes.
     const lacking = uncaptured.filter(
       (each) =>
         point.snapshot?.hasCapture !== false &&
@@ -60,7 +61,7 @@ export const listPast =
     if (!after && lacking.length > NOTES_MAX)
       page.unknown.push(create(PathNoteSchema, { path, note: moreLeftOut(lacking.length - NOTES_MAX) }));
     if (!after) page.pointNote = noteOn(point);
-    /** What has come since the last place at which a page may end. */
+    /** The entries since the last position at which a page may end. */
     let added = create(ListPastResponseSchema);
     let last: ListingPosition | undefined;
     const take = (): void => {
@@ -94,7 +95,7 @@ export const listPast =
     return page;
   };
 
-/** The time of an operation takes a look at each of its paths, so later pages have it from their tokens. */
+/** Resolves the point. Computing an operation's time visits all its paths, so later pages take it from their token. */
 async function pointOf(
   on: ApiDependencies,
   path: FilePath | "",

@@ -2,12 +2,12 @@ import type { FileInfo } from "#gen/common_pb.js";
 import type { PastEntry } from "../../past/state.js";
 import { toFileInfo } from "../grpc/messages.js";
 
-/** An entry of the past for a list, which has no extended attributes. */
+/** Converts a historical entry to an item of a listing, without extended attributes. */
 export function toListedEntry(volume: string, { file, isDated }: PastEntry): FileInfo {
   const message = toFileInfo(volume, { ...file, xattrs: undefined, plainMode: undefined, selinuxType: undefined });
   if (!isDated) delete message.updateTime;
   return message;
 }
 
-/** Makes a sentence of words that follow a path. */
+/** Turns a predicate about a path into a sentence. */
 export const sentenceOf = (why: string): string => `It ${why}.`;

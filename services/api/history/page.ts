@@ -8,12 +8,12 @@ export const PAGE_MS_MAX = 2_000;
 /** A token is a few words, of which only the last may have a space. */
 export const toToken = (words: readonly (string | number)[]): string => toPageToken(words.join(" "));
 
-/** The groups of `form`; undefined for the first page. */
+/** Parses a token into the capture groups of `form`. Undefined for the first page. */
 export function fromToken(token: string, form: RegExp): string[] | undefined {
   return token === "" ? undefined : (form.exec(fromPageToken(token))?.slice(1) ?? refuseToken());
 }
 
-/** Refuses a place that does not lie below `tree`. Its last name need not be valid, and may be empty. */
+/** Rejects a cursor that is not below `tree`. Its last component may be invalid or empty. */
 export function checkPagePosition(position: Buffer, tree: string): Buffer {
   const end = position.lastIndexOf("/");
   const directory = position.subarray(0, Math.max(0, end)).toString();

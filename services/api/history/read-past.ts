@@ -22,7 +22,8 @@ export const readPast = (dependencies: ApiDependencies): Handler<"readPast"> =>
       if (part.case === "header" && entry.note) part.value.warnings = [entry.note];
       if (part.case === "header" && revision === 0 && part.value.file?.etag !== etag)
         throw new OvertakenReadError(range.path);
-      // The live file stands for the past only while its change time is the same. `sideOf` throws otherwise.
+      // The live file was read in place of a revision, which is valid only if its ctime is unchanged. `sideOf` throws
+      // otherwise.
       if (part.case === "trailer" && revision === 0) await sideOf(past, entry);
       yield message;
     }

@@ -42,7 +42,7 @@ export async function requiredPoint(
   return (await readPoint(point, "point", path, rights, on)) ?? refuse("point", "must be set");
 }
 
-/** What `path` held. Throws for nothing, and when history does not know. */
+/** The entry at `path` at a point in history. Throws if there was none, or if its state is unknown. */
 export async function entryAt(
   on: ApiDependencies,
   path: FilePath | "",

@@ -66,7 +66,7 @@ async function entryOf(
   };
 }
 
-/** Reads from a page token the place after which the page begins. */
+/** Decodes the position after which the page begins. */
 function positionIn(pageToken: string, filter: string): readonly [string, string] | undefined {
   const text = fromPageToken(pageToken);
   if (text === "") return undefined;

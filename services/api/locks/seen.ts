@@ -9,11 +9,11 @@ export function seenRow(row: LockRow, rights: Rights): LockRow | undefined {
   return targets.length === 0 ? undefined : { ...row, entry: { ...row.entry, targets } };
 }
 
-/** The same for all rows, so that nothing further on knows of what the caller may not read. */
+/** Applies `seenRow` to all rows, so that later steps cannot leak unreadable paths. */
 export const seenRows = (rows: readonly LockRow[], rights: Rights): LockRow[] =>
   rows.flatMap((row) => seenRow(row, rights) ?? []);
 
-/** The file of a lock with the tokens of the targets that are left. */
+/** A lock's record with only the fencing tokens of targets that the caller may read. */
 export function seenRecord(record: LockRecord | undefined, rights: Rights): LockRecord | undefined {
   if (!record || !rights.isLimited) return record;
   const { targets } = record.entry;

@@ -24,7 +24,7 @@ export const watchLocks = ({ volumeName, lockFeed }: ApiDependencies): Handler<"
       const seen = line && seenRow(line, rights);
       // The rights may have changed since the event was chosen.
       if (line && !seen) continue;
-      // The other parties of a deadlock may be known only from paths that the caller may not read.
+      // Show only the victim of a deadlock: the other parties may hold paths that the caller may not read.
       const parties = event.parties && !rights.mayReadAll("") && { parties: event.parties.slice(0, 1) };
       const shown = { ...event, ...(seen && { line: seen }), ...parties, record: seenRecord(record, rights) };
       yield messageOf(shown, volumeName);

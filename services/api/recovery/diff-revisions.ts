@@ -100,7 +100,7 @@ async function live(dependencies: ApiDependencies, path: FilePath, held: AsyncDi
   };
 }
 
-/** A target is never shown as if it were the text of a file. */
+/** Compares sides of which at least one is a symlink. A link's target is never diffed as if it were file content. */
 function linkDifference(base: Side, target: Side) {
   if (sameTarget(base.link, target.link)) return { identical: true };
   const shown = ({ link, file }: Side) => (link ? `a link to "${spelled(link)}"` : file ? "a file" : "nothing");

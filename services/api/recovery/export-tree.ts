@@ -20,7 +20,8 @@ export function exportTree(dependencies: ApiDependencies): Handler<"exportTree">
     const point = await readPoint(...pointOf(request), path, rights, dependencies);
     const hold = incarnation.nextOperation();
     try {
-      // A full volume takes no hold, and must still be exported. A revision that is then removed fails the export.
+      // A hold protects the revisions from retention. Export even if it cannot be written, as on a full volume: the
+      // export then fails only if a revision is actually removed.
       if (point)
         await history.hold(hold, path, point.snapshot ?? point.timeMs).catch((error: unknown) => {
           if (error instanceof SnapshotNotFoundError) throw error;

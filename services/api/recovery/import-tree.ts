@@ -58,7 +58,8 @@ async function start(
   drawn.resize(0);
   let isNeeded = false;
   try {
-    // It tells a repeated request from a reused request id, so it covers the options that shaped the spool.
+    // This digest distinguishes a retry from a reused request id, so it also covers the options applied while spooling
+    // the archive.
     const sha256 = hash("sha256", JSON.stringify([stream.sha256, stripComponents, allowIncomplete]));
     const shown = { path, tree: true, keepTimes: true, dryRun: header.dryRun, priority, labels };
     const asked = create(StartRestoreRequestSchema, { ...shown, overwritePolicy, volume: mutations.volumeName });

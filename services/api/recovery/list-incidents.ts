@@ -21,7 +21,7 @@ export const listIncidents =
     if (token !== "" && !PAGE.test(token)) refuseToken();
     if (token !== "" && !token.startsWith(filter)) refuse("page_token", "belongs to another value of unresolved_only");
     const isAdministrator = rights.mayAdminister();
-    // The counts of an alarm tell of its whole tree.
+    // An alarm's counts reveal information about its whole tree.
     const maySee = (incident: Incident): boolean =>
       incident.alarm ? rights.mayReadAll(incident.path) : isOfOnePath(incident) && rights.mayRead(incident.path);
     const all = (await incidents.ledger.all()).filter(

@@ -18,7 +18,7 @@ export const purgeRevisions =
     const revision = checkPosition(request.revision, "revision");
     if (revision > 0 && isRecursive) refuse("revision", "is not allowed with recursive");
     if (revision > 0 && keepsLive) refuse("revision", "is not allowed with keep_live");
-    // These come first, because a purge upgrades the volume.
+    // Validate first, because a purge upgrades the volume's format.
     if (!(await restores.isKnown(path))) throw new PathNotFoundError({ path });
     const head = revision > 0 ? (await revisions.head(path))?.change : undefined;
     if (revision > (head?.revision ?? 0)) throw new BackupVersionError({ path, revision });
@@ -42,7 +42,7 @@ export const purgeRevisions =
         reason: RemainingReason[each.reason],
         snapshots: [...each.snapshots],
       }));
-    // What remains matters more than what is gone.
+    // If the response must be truncated, the remaining revisions take priority over the removed ones.
     const budget = new AnswerBudget();
     const remaining = fitting(RemainingRevisionSchema, left, budget);
     const removed = fitting(RevisionRangeSchema, ranges, budget);

@@ -10,8 +10,10 @@ import type { Services } from "../grpc/services.js";
 import { followedBy, jobPage } from "../jobs.js";
 import { toItem, toProgress, toRestore } from "./messages.js";
 
-/** A cursor is the number of an entry of the job's log times this, plus the place in it. The progress has the last place.
- * An entry has fewer items: one bulk transaction, and the steps that were not logged before it. */
+/**
+ * A cursor is `log entry number * POSITIONS + position in the entry`; the progress event takes the last position. An
+ * entry always has fewer items: one bulk transaction, plus the unlogged steps before it.
+ */
 const POSITIONS = 10_000;
 
 /** The RPCs about restores that have been started. */

@@ -45,13 +45,13 @@ function fromPolicy(policy: RetentionPolicy, field: string): Policy {
 
 const WILDCARD = /[*?[{]/;
 
-/** Refuses a glob in place of a path: its policy would never apply. A policy may come before its directory does. */
+/** Rejects a glob given as a path, since its policy would never apply. Other nonexistent paths are allowed. */
 export async function refuseGlob(path: string, field: string, restores: Pick<Restores, "isKnown">): Promise<void> {
   if (WILDCARD.test(path) && !(await restores.isKnown(path as FilePath)))
     refuse(field, "looks like a glob, and nothing has that name: a policy is for one path and all below it");
 }
 
-/** `policies` with those of `added` in the place of their paths' own, and without those of `removed`. */
+/** Returns `policies` without those for the `removed` paths, and with `added`, which replace any for the same path. */
 export function changedPolicies(
   policies: readonly Policy[],
   added: readonly Policy[],

@@ -51,7 +51,7 @@ export const startRestore =
     const { caller, traceId, rights } = context;
     checkVolume(sent.volume, mutations.volumeName);
     const requestId = checkRequestId(sent.requestId, "request_id");
-    // The job shows the request as it was sent, so a repeat finds it also after the link has changed.
+    // The job stores the request as sent, so that a retry still matches after a deploy has switched the symlink.
     const { shown, read } =
       sent.point.case === "planId"
         ? await readPlan(sent, sent.point.value, restores, context)
@@ -62,7 +62,7 @@ export const startRestore =
     if (!request.undo && !request.planId) await restores.check(request);
     // Also for a dry run: its job is stored, and any replica may take it over.
     await admitNames(history, [request.path, request.target], context.signal);
-    // If the volume hung, the caller has got an error meanwhile, and the job must not start.
+    // If the volume hung, the call has already been answered with an error, so the job must not start.
     context.signal.throwIfAborted();
     const asked = toJson(StartRestoreRequestSchema, {
       ...shown,
@@ -85,7 +85,7 @@ export const startRestore =
     };
   };
 
-/** Reads a request with its deployed path resolved, and adds what the caller must know of its snapshot. */
+/** Parses a request, resolves a deployed path to its release, and collects warnings. */
 async function readResolved(on: ApiDependencies, sent: StartRestoreRequest, context: CallContext) {
   const { request, switchTo, missingRelease, warning } = await resolveRestore(on, sent, context);
   const read = await readRestore(request, on, context);
@@ -96,7 +96,8 @@ async function readResolved(on: ApiDependencies, sent: StartRestoreRequest, cont
   warnings.push(...(await on.excludeCheck.warningsOfText(read.path, read.exclude)));
   if (snapshot && (await suspectsFor(on, context.rights))(snapshot))
     warnings.push(`The snapshot ${snapshot.name} may hold the damage of an alarm.`);
-  // An alarm for the loss of the link is cured by the link alone.
+  // A "good state" snapshot precedes an alarm. If only the link was lost, restoring it suffices, so the release is not
+  // reported as missing.
   return { ...read, switchTo, warnings, hostRoot, ...(snapshot?.role?.is !== "good state" && { missingRelease }) };
 }
 

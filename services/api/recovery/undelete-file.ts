@@ -26,7 +26,8 @@ export const undeleteFile =
     }
     const { precondition } = options;
     const intents = [{ ...rollbackTo(path, info), createOnly: true, precondition }];
-    // A repeated call finds another newest revision, its own, and must still count as the same request (I5).
+    // On a retry, the newest revision is the one that the first call created. So identify the request by its arguments,
+    // which keeps it idempotent (I5).
     const asked = ["undelete", path, wanted, precondition];
     const result = await withRecordedParents(mutations.files, revisions, intents, (all) =>
       mutations.runAbout(path, { intents: all, asked }, options, context),
@@ -39,7 +40,7 @@ async function newestWithContent(history: Revisions, path: FilePath): Promise<Re
   for (let before = 0; ; ) {
     const { revisions, more } = await history.page(path, before, PAGE);
     const found = revisions.find(({ content, kind }) => content || kind === "LOST");
-    // An older content must not pass for the last one.
+    // If the latest content is lost, fail instead of silently restoring an older one.
     if (found?.kind === "LOST") throw new RevisionLostError(path, found.revision);
     if (found || !more) return found;
     before = revisions.at(-1)?.revision ?? 1;

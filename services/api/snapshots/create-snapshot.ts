@@ -47,7 +47,7 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
     const making = run.run({ signal, traceId: context.traceId, underLock });
     try {
       while (!(await waitFor(making, PROGRESS_MS))) {
-        // The caller goes on at another replica, so a long capture does not hold up the stop of this one.
+        // Abort, so that a long capture does not delay the shutdown. The client retries at another replica.
         if (mutations.isDraining) throw new DrainingError();
         yield { progress: { ...progress, awaitedIncarnation: currentTask()?.obstacle?.incarnation ?? "" } };
       }

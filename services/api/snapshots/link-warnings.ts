@@ -8,7 +8,7 @@ export async function linkWarnings({ revisions }: ApiDependencies, snapshot: Sna
   const { path } = snapshot;
   if (path === "" || !rights.mayRead(path)) return [];
   const revision = await revisions.numberIn(snapshot, path).catch(ignoreDamage);
-  // A restore reports by itself a revision that is lost or removed.
+  // Ignore a lost or removed revision here. The restore reports it.
   const found = revision ? await revisions.find(path, revision).catch(() => undefined) : undefined;
   return found?.content?.link ? [`The snapshot has only the link ${path}, and not the files to which it leads.`] : [];
 }

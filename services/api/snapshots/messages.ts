@@ -15,7 +15,10 @@ const ROLES = {
 
 type IsSuspect = (snapshot: Snapshot) => boolean;
 
-/** Tells whether a snapshot may hold the damage of an alarm in whose tree the caller may read something. */
+/**
+ * Returns a test for snapshots that may contain the damage behind an alarm (mass deletion or rewriting). Only alarms in
+ * trees where the caller may read something count.
+ */
 export async function suspectsFor({ alarms }: ApiDependencies, rights: Rights): Promise<IsSuspect> {
   const ids = new Set((await alarms.suspects()).flatMap((each) => (rights.mayReadIn(each.tree) ? each.snapshots : [])));
   return ({ id }) => ids.has(id);
@@ -47,7 +50,7 @@ export function toSnapshot(
   };
 }
 
-/** Oldest first. Merged states stand for many captures, which only the log of their tree tells apart. */
+/** The captured states, oldest first. States without counts are omitted: they were merged from many captures. */
 export const toCapturedStates = (trees: readonly CapturedTree[]): MessageInitShape<typeof CapturedStateSchema>[] =>
   trees
     .flatMap(({ path, states }) =>

@@ -15,7 +15,10 @@ const LEFT_OUT_MAX = 100;
 /** All captures of a process share its scanner. With several at once, a small tree need not wait for a large one. */
 const CAPTURES = new CallerQueues(4);
 
-/** The work of one call: the capture, then the instant. Its fields tell how far it has come. */
+/**
+ * One CreateSnapshot call: captures the live tree, then marks a consistent cut of the history. The fields expose its
+ * progress.
+ */
 export class SnapshotRun {
   readonly progress = create(SnapshotProgressSchema);
   /** The first entries that the capture has left out. */

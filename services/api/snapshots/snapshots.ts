@@ -10,7 +10,7 @@ import { suspectsFor, toCapturedStates, toSnapshot } from "./messages.js";
 
 /** The captures and snapshots at, above and below `path` that the caller may know, with those of its releases. */
 export async function listedAt(on: ApiDependencies, path: string, rights: Rights) {
-  // Otherwise a caller could find a tree that it may not know by trying paths.
+  // Filtering by path requires read access. Otherwise a caller could discover a snapshot's hidden path by guessing.
   const isAsked = (tree: string): boolean =>
     path === "" || ((isWithin(path, tree) || isWithin(tree, path)) && (rights.mayRead(tree) || rights.mayRead(path)));
   const shown = (await on.history.snapshots()).filter(
@@ -26,7 +26,7 @@ export const snapshotHandlers = (on: ApiDependencies): Services["snapshots"] => 
   async getSnapshot({ volume, name }, { rights }) {
     checkVolume(volume, on.volumeName);
     const snapshot = await findSnapshot(name, "name", rights, on.history);
-    // One long .gitignore fits into the answer.
+    // Decompress only the first long .gitignore, since more might not fit into the response.
     const long = snapshot.exclude.findIndex(longListOf);
     const exclude = snapshot.exclude.map((entry, at) => (at === long ? plainExclude(entry) : entry));
     return { snapshot: toSnapshot({ ...snapshot, exclude }, rights, await suspectsFor(on, rights)) };
@@ -41,7 +41,8 @@ export const snapshotHandlers = (on: ApiDependencies): Services["snapshots"] => 
     const { volumeName, history } = on;
     checkVolume(volume, volumeName);
     checkSnapshotName(name, "name");
-    // An earlier call may have removed it by a swap that is not durable yet.
+    // Read the durable manifest: an earlier call may have deleted the snapshot by a compare-and-swap that is not
+    // fsynced yet.
     const { snapshots = [] } = (await history.manifests.durable()).manifest;
     const snapshot = snapshots.find((each) => each.name === name && ["", String(each.id)].includes(snapshotId));
     if (snapshot) {

@@ -20,13 +20,15 @@ import type { Handler } from "../grpc/services.js";
 import { type Reporter, reporting, type TreeEvent } from "./reporting.js";
 import { TreeOperations } from "./tree-operations.js";
 
-/** After these the same request may well succeed, so its contents are kept. */
+/** Transient statuses. A retry may succeed, so the uploaded contents are kept. */
 const PASSING = new Set(["UNAVAILABLE", "CANCELLED", "DEADLINE_EXCEEDED", "UNAUTHENTICATED", "ABORTED"]);
 
 const isFinal = (error: unknown): boolean =>
   error instanceof SafeOperationError && (!PASSING.has(error.status) || error.reason === "PRECONDITION_FAILED");
 
-/** One call of ChangeTree. It receives all contents before it submits the change, so a slow client never holds a lease. */
+/**
+ * One call of ChangeTree. It receives all contents before it submits the change, so a slow client never holds a lease.
+ */
 class TreeCall {
   /** A replica that drains ends the transfer at once, so that the client can resume it at another. */
   private readonly signal: AbortSignal;
@@ -68,11 +70,11 @@ class TreeCall {
     const path = operations.intents[0]?.path ?? "";
     const uploadId = ownedId(identity, `${options.requestId || randomUUID()} ${asked[1]}`);
     const work = async (upload: KeptUpload): Promise<TreeEvent> => {
-      // Each staged file is compared with its own.
+      // The upload as a whole needs no digest, since each staged file is verified against its own.
       upload.skipDigest();
       if (!request.isRepeatable) upload.drop();
       await this.receive(upload, operations.sizeBytes).catch((error: unknown) => {
-        // Otherwise these bytes would keep the volume full, also for a caller that goes on file by file.
+        // Free the space, or the volume would stay full even for a client that falls back to single writes.
         if (isFull(error)) upload.drop();
         throw error;
       });
@@ -116,7 +118,7 @@ class TreeCall {
   private async list(first: TreeOperation[], count: number, load: Load): Promise<TreeOperations> {
     const operations = new TreeOperations(this.dependencies, load);
     while (operations.count < count) {
-      // The first ones are taken out, or they would stay in memory until the end of the call.
+      // Empty `first`, or its operations would stay in memory until the call ends.
       const more = first.length > 0 ? first.splice(0) : await this.nextOperations(operations.count, count);
       await forEachInSlices(more, (operation) => operations.add(operation));
     }
@@ -125,7 +127,7 @@ class TreeCall {
     return operations;
   }
 
-  /** The content rules that need no bytes, so that the caller need not send any to be refused. */
+  /** Checks the declared sizes and digests against the content rules, to reject a change before its bytes are sent. */
   private async checkAnnounced({ intents }: TreeOperations): Promise<void> {
     const { contents } = this.dependencies.mutations;
     for (const { path, source } of contents ? intents : []) {
@@ -192,7 +194,7 @@ class TreeCall {
   }
 }
 
-/** What a change needs of all that is in its directory. */
+/** The subtree rights that are required to delete, copy or move a directory. */
 function needsOf(whole: SubtreeIntent): Need[] {
   const need = (action: Need["action"], path: string): Need => ({ action, path, field: "path", extent: "tree" });
   if (whole.action === "delete") return [need("delete", whole.path)];

@@ -19,7 +19,7 @@ export function toTreeJob(volume: string, { job, status }: TreeJobView, rights: 
     jobId: job.id,
     request: { volume, path, action: TREE_JOB_ACTIONS[action], targetPath, merge, priority, labels, requestId },
     progress: {
-      // No tree job ends so: it stops at the first entry that fails.
+      // A tree job is never PARTIALLY_FAILED, since it stops at the first failure.
       state: v1.TreeJobState[state === "PARTIALLY_FAILED" ? "FAILED" : state],
       counting,
       ...toCompletion(TREE_JOBS, { job, status }, rights),
@@ -28,7 +28,7 @@ export function toTreeJob(volume: string, { job, status }: TreeJobView, rights: 
       batchesDone: BigInt(batchesDone),
       ownersNotKept: BigInt(ownersNotKept),
       attributesNotKept: BigInt(status.progress.attributesNotKept ?? 0),
-      // They name entries of the source, or their new paths.
+      // Warnings reveal the names of source entries.
       warnings: rights.mayReadAll(path) ? new Warnings(status.progress.warnings).sentences : [],
     },
     ...toJobFields({ job, status }, rights),

@@ -6,17 +6,19 @@ import { toStage } from "../grpc/messages.js";
 type Response = MessageInitShape<typeof ChangeTreeResponseSchema>;
 export type TreeEvent = NonNullable<Response["event"]>;
 
-/** Well below the time for which clients let a server be silent. */
+/** The interval of progress messages, well below the clients' idle timeout. */
 const PROGRESS_MS = 500;
 
-/** What the work of a call tells its caller. */
+/** Lets a handler send events and progress to its client. */
 export interface Reporter {
   send(event: TreeEvent): void;
-  /** Only the latest is sent, from time to time. Undefined while it is the caller's turn. */
+  /** Sent periodically. Undefined while the server waits for the client. */
   progress: LargeProgress | undefined;
 }
 
-/** The messages of a call: what `work` reports, and last what it returns. A caller that is slow misses only progress. */
+/**
+ * The messages of a call: what `work` reports, and last what it returns. A caller that is slow misses only progress.
+ */
 export async function* reporting(work: (reporter: Reporter) => Promise<TreeEvent>): AsyncGenerator<Response> {
   const events: TreeEvent[] = [];
   let wake = (): void => undefined;

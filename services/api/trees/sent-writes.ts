@@ -2,7 +2,7 @@ import type { SentRange, TreeIntent } from "../../model/large-change.js";
 import type { Precondition } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
 
-/** Where each field begins in the bytes of a write. */
+/** The offset of each field in a packed write. */
 const AT = { offset: 0, sizeBytes: 8, seconds: 16, nanos: 24, mode: 28, flags: 30, sha256: 31, end: 63 };
 const FLAG = { hasMode: 1, hasTime: 2, replacesType: 4 };
 const WRITES_IN_SLAB = 1_024;
@@ -11,7 +11,7 @@ const NS = 1_000_000_000n;
 type Fields = Pick<TreeIntent, "path" | "precondition" | "mode" | "replacesType"> &
   Omit<SentRange, "from"> & { readonly mtimeNs: bigint | undefined };
 
-/** The write of a content that was sent. Its fields are getters, so a spread does not copy them. */
+/** A view of one packed write in a slab. Most fields are getters, which an object spread does not copy. */
 class SentWrite implements TreeIntent {
   constructor(
     readonly path: FilePath,
@@ -53,7 +53,10 @@ class SentWrite implements TreeIntent {
   }
 }
 
-/** Makes the intents of sent contents. As plain objects they would take twice the room, all of it in the heap (I14). */
+/**
+ * Packs the write intents of a large transaction into buffers. Plain objects would take twice the memory, all on the JS
+ * heap (I14).
+ */
 export class SentWrites {
   private slab = Buffer.alloc(0);
   private used = 0;

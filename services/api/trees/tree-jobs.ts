@@ -34,7 +34,7 @@ export function treeJobHandlers({ volumeName, treeJobs }: ApiDependencies): Serv
       const { job } = view;
       yield { job: toTreeJob(volumeName, view, rights) };
       if (hasEnded(view.status)) return;
-      // An entry that announces a batch has nothing new for a caller.
+      // Skip log entries that only announce the next batch: they have no new progress.
       for await (const { status } of treeJobs.watch(job, view.status.entry + 1, signal))
         if (!status.pending) yield { job: toTreeJob(volumeName, { job, status }, rights) };
     },

@@ -25,7 +25,7 @@ const SHA256_BYTES = 32;
 /** What the objects of a link, an attribute or a copy of a revision take in memory, besides their texts. */
 const OBJECT_CHARACTERS = 128;
 
-/** One object for all new files (I14). */
+/** Shared by all new files, to save memory (I14). */
 const IF_MISSING: Precondition = { etag: undefined, ifRevision: 0 };
 
 function conditionOf(given: TreeOperation["precondition"], field: string): Precondition {
@@ -49,7 +49,10 @@ export class TreeOperations {
     private readonly load: Load,
   ) {}
 
-  /** Tells a repeated request from another one. It does not depend on how the operations were cut into messages. */
+  /**
+   * The digest that identifies the request for idempotency. It does not depend on how operations were split into
+   * messages.
+   */
   digest(): string {
     return this.hash.digest("hex");
   }
@@ -159,7 +162,7 @@ export class TreeOperations {
       precondition: targetPrecondition,
     });
     if (isConditional(precondition)) this.checks.push({ path, precondition });
-    // It holds several functions.
+    // Account for the memory of the closures in `source`, without counting another path.
     this.load.add(target, 2 * OBJECT_CHARACTERS);
     this.load.remove(target);
   }

@@ -1,6 +1,6 @@
 /**
- * A browser lends its place in the network, and its client certificate, to every page that it shows. These rules keep
- * the pages of other sites from using either.
+ * Protection against cross-site requests. Any page in a browser can use that browser's network access and client
+ * certificate; these rules keep other sites from using them against the console.
  */
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";

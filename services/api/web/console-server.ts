@@ -31,7 +31,7 @@ const OFFERED: ReadonlySet<string> = new Set([
   ...["ListAuditEvents", "GetReport", "GetVersion"],
 ]);
 
-/** No request of the console carries contents. Requests are read before their caller is known, so both are small. */
+/** Requests are buffered before authentication, so both limits are low. No console request carries file contents. */
 const REQUEST_BYTES_MAX = 256 * 1024;
 const CONNECTIONS_MAX = 512;
 /** For the handshake, and for a request to arrive. Answers, such as watches, may take longer. */
@@ -138,7 +138,8 @@ export class ConsoleServer {
     const route = this.routes.get(path);
     if (!route || request.method !== "POST") return refuse(404, "The console has no such page or call.");
     if (!isSameOrigin(request)) return refuse(403, "Pages of other sites may not call the console.");
-    // A form cannot send this type, and a script of another site has to ask first, which is refused above.
+    // An HTML form cannot send this content type, and a cross-origin script needs a CORS preflight, which is refused
+    // above.
     if (!CALL_TYPE.test(request.headers["content-type"] ?? ""))
       return refuse(415, `A call must have the type ${GRPC_WEB}.`);
     const length = request.headers["content-length"];

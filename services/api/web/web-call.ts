@@ -13,10 +13,10 @@ export const GRPC_WEB = "application/grpc-web+proto";
 /** The flags with which frames begin. */
 const MESSAGE = 0;
 const TRAILERS = 0x80;
-/** How long the answer on a connection gets that is to be closed. HTTP/1.1 has one at a time. */
+/** Grace period for the response in flight before a connection is closed. HTTP/1.1 has only one at a time. */
 const CLOSING_MS = 100;
 
-/** One object for all calls of a socket, because certificates and decisions are remembered by it. */
+/** One session object per socket, because it is the cache key for certificates and callers. */
 const sessions = new WeakMap<Socket, Session>();
 
 function sessionOf(socket: Socket): Session {

@@ -16,7 +16,7 @@ export interface Audit {
   readonly trail: Trail | undefined;
 }
 
-/** Joins the parts. Nothing is read or written yet. */
+/** Constructs the audit components, without any I/O. */
 export function buildAudit(
   engine: { volume: Volume; writer: JournalWriter; journals: Journals; batons: Batons; heads: Heads },
   settings: RetentionLimits & { readonly isRecording: boolean },

@@ -7,13 +7,16 @@ const TAIL_BYTES = 64 * 1024;
 /** How long a replica that was declared dead may still write to its chain, and how far clocks may differ. */
 export const LATE_MS = 600_000;
 
-/** A segment, and how it ends. */
+/** A segment file, with its size and its last entry. */
 export interface SegmentExtent extends Segment {
   readonly sizeBytes: number;
   /** `firstSequence - 1` when it has no entry. */
   readonly lastSequence: number;
   readonly lastMs: number;
-  /** Of the newest entry that is known to be durable. A later one could vanish in a power cut, and look removed. */
+  /**
+   * The anchor (position and hash) of the newest entry known to be durable. A later entry could be lost in a power cut,
+   * which would look like tampering.
+   */
   readonly anchor: string | undefined;
   readonly hasEnd: boolean;
 }
@@ -29,7 +32,10 @@ export interface Chain {
   readonly isSettled: boolean;
 }
 
-/** Knows the chains of the volume and the extents of their segments. It reads again only what can have grown. */
+/**
+ * Lists the audit hash chains on the volume (one per run of a replica) and their segments. It rereads only segments
+ * that can have grown.
+ */
 export class Catalog {
   private known = new Map<string, Chain>();
 

@@ -14,7 +14,7 @@ export interface RetentionLimits {
 /** Readers hold whole segments in memory. */
 const SEGMENT_BYTES_MAX = 4 * 1024 * 1024;
 const SEGMENT_MS_MAX = 24 * 3_600_000;
-/** Retention removes whole segments, so one is at most this part of what is kept. */
+/** Retention removes whole segments, so each covers at most this fraction of the size and age limits. */
 const SEGMENT_PART = 1 / 16;
 
 /** Entries that follow each other in one segment, and are not durable yet. */
@@ -27,7 +27,10 @@ interface Batch {
   isClosed: boolean;
 }
 
-/** The only writer of a chain. `append` links an entry in memory, and `flush` makes it durable. */
+/**
+ * The only writer of one audit hash chain. `append` links an entry in memory, and `flush` writes and fsyncs it. An
+ * entry's payload and sequence number never change after `append`, because readers may have seen a write that failed.
+ */
 export class ChainWriter implements AsyncDisposable {
   sequence = 0;
   durableSequence = 0;
@@ -80,8 +83,9 @@ export class ChainWriter implements AsyncDisposable {
   }
 
   /**
-   * Resolves when all entries so far are durable. After a failure they stay in memory for the next call. The reserve of
-   * a full volume is used for a call that `isFreeing`, and for the first entry, without which not even a delete begins.
+   * Resolves when all entries so far are durable. After a failure they stay buffered for the next call. On a full
+   * volume, the reserved space is used for calls that free space (`isFreeing`), and for the chain's first entry,
+   * without which all changes are refused, even deletes.
    */
   async flush(isFreeing = false): Promise<void> {
     for (const { sequence } = this; this.durableSequence < sequence; ) {
@@ -96,14 +100,17 @@ export class ChainWriter implements AsyncDisposable {
     return this.write(this.batches[0] as Batch);
   }
 
-  /** The reserve stands only behind a new file, so what does not fit into the open segment goes into the next one. */
+  /** Only new files can use the reserved space, so entries that do not fit into the open segment move to a new one. */
   private async writeAnywhere(): Promise<void> {
     const batch = this.batches[0] as Batch;
     if (mayUseReserve() && this.file?.leaf === batch.leaf) await this.endSegment(batch, this.file.handle);
     await this.writeNext();
   }
 
-  /** Ends the segment behind the last entry of `batch` that a failed write has left whole. Readers may have seen those. */
+  /**
+   * Truncates the segment after the last complete entry of a failed write, and moves the rest to a new segment.
+   * Complete entries stay, since readers may have seen them.
+   */
   private async endSegment(batch: Batch, handle: Handle): Promise<void> {
     const { sizeBytes } = await handle.stat();
     let count = 0;

@@ -6,14 +6,18 @@ import type { Submission, Submit } from "../../write/pipeline/submit.js";
 import type { CallEntry } from "./entry.js";
 import type { Trail } from "./trail.js";
 
-/** Beyond so many paths that a large transaction has named, its trees stand for those that lie in them. */
+/** If a request named more paths than this, those within the transaction's subtrees are not listed separately. */
 const NAMED_MAX = 100;
-/** An entry has room for twice the names of one part, were each as long as a path can be. */
+/**
+ * The limit on the total length of an entry's paths: sources and targets of `PART_CHANGES_MAX` changes, at 4,096
+ * characters each.
+ */
 const CHARACTERS_MAX = 2 * PART_CHANGES_MAX * 4096;
 
 /**
- * The paths of a committed change, after those that were `named`. Of a large transaction whose `changes` are not
- * all at hand, an entry has the trees in which they lie, and their number.
+ * The paths for the entry of a committed change: those `named` by the request, then the changed ones. If a large
+ * transaction's `changes` are incomplete or too long, the entry lists the enclosing subtrees and the number of changes
+ * instead.
  */
 export function pathsOf(
   { changes: own, large }: OperationRecord,
@@ -29,7 +33,7 @@ export function pathsOf(
   return { paths: [...new Set([...reported, ...trees])], pathCount: changeCount };
 }
 
-/** The first paths that a change has copied or moved from. No record has the source of a copy. */
+/** Up to `countMax` source paths of copies and moves. The journal record does not have the source of a copy. */
 function sourcesOf({ intents, large }: Submission, countMax: number): string[] {
   const sources = new Set<string>();
   for (const whole of large?.wholes ?? [])
@@ -40,8 +44,8 @@ function sourcesOf({ intents, large }: Submission, countMax: number): string[] {
 }
 
 /**
- * Wraps `submit`, so that each change that commits gets one entry, whatever becomes of its call. `onCommit` supplies what
- * the journal does not know.
+ * Wraps `submit`, so that each change that commits gets one entry, whatever becomes of its call. `onCommit` supplies
+ * what the journal does not know.
  */
 export const recording =
   (trail: Trail, submit: Submit, onCommit: (wanted: Submission) => Omit<CallEntry, "kind" | "identity">): Submit =>

@@ -31,16 +31,19 @@ const METHODS: Readonly<Record<ChangeKind, string>> = {
   REMOVE_DIRECTORY: "FileOpsService/DeleteFile",
 };
 
-/** An operation with a record and without an entry, and the revision of one of its paths that it wanted to make. */
+/** An operation that has a record but no audit entry, with the first path and revision that it tried to write. */
 interface Missing extends Pick<PathChange, "path" | "revision"> {
   readonly timeMs: number;
   readonly entry: CallEntry;
 }
 
 /**
- * Adds the changes that a dead replica committed and did not record. They become a chain of their own, because a replica
- * that only seemed dead may still write to the first one. That chain appears by one rename, so any number of survivors
- * may do this at once, be killed, and repeat it.
+ * Recovers the audit entries of changes that a dead replica committed but did not record. The last seal in its hash
+ * chain says how far the journal is covered (see `Trail`). Each later or in-doubt operation that committed and has no
+ * entry gets one.
+ *
+ * The entries form a separate chain, because a replica that was wrongly declared dead may still append to its own. One
+ * rename publishes that chain, so recovery is idempotent: several replicas may run it at once, crash, and retry.
  */
 export class Completion {
   constructor(
@@ -49,7 +52,7 @@ export class Completion {
     private readonly limits: RetentionLimits,
   ) {}
 
-  /** Completes the chains of all closed incarnations. Returns how many changes this replica has added. */
+  /** Completes the chains of all closed incarnations (ended runs of replicas). Returns how many entries were added. */
   async run(): Promise<number> {
     const { volume } = this.catalog;
     const failures: unknown[] = [];
@@ -73,7 +76,7 @@ export class Completion {
     const { anchor, coverage, recorded } = await this.endOf(chain);
     const missing = new Map<OperationId, Missing>();
     const meet = (record: OperationRecord | undefined): void => {
-      // A capture has the entry of the call that began it.
+      // Skip captured changes: a capture is audited once, by the call that started it.
       if (record && !record.changes[0]?.captured && !recorded.has(record.operation))
         missing.set(record.operation, missingOf(record));
     };
@@ -81,7 +84,8 @@ export class Completion {
       if (scanned.type !== "abort" && scanned.sequence > coverage.record) meet(scanned.record);
     for (const doubt of coverage.doubts.filter(isOperationId)) meet(await journals.find(doubt));
     const changes: Missing[] = [];
-    // Only committed operations are packed. Retention may have taken them out of the history of their path.
+    // An operation in a pack has committed. Check that first, since retention may have removed it from its path's
+    // history.
     for (const [operation, each] of missing) {
       if (!(await journals.packed.find(operation))) continue;
       changes.push(each);
@@ -96,7 +100,10 @@ export class Completion {
     return (await this.publish(recoveredChainOf(chain.name), changes, anchor)) ? changes.length : 0;
   }
 
-  /** Large transactions have no record in the journal, so no seal tells which of them have their entry. */
+  /**
+   * Finds large transactions without an entry. They bypass the journal, so seals do not cover them, and the chain must
+   * be searched.
+   */
   private async largeMissingIn({ name, segments }: Chain): Promise<OperationRecord[]> {
     const missing = new Map<string | undefined, OperationRecord>();
     const { packed } = this.history.journals;
@@ -114,7 +121,7 @@ export class Completion {
     return [...missing.values()];
   }
 
-  /** As in `Receipt`. */
+  /** All changes of a large transaction, like `Receipt.named`. Undefined if they are too many, or damaged. */
   private async namedBy({ operation, large }: OperationRecord): Promise<PathChange[] | undefined> {
     if ((large?.changeCount ?? 0) > NAMED_CHANGES_MAX) return undefined;
     const named: PathChange[] = [];
@@ -126,7 +133,10 @@ export class Completion {
     }
   }
 
-  /** Reads a chain backwards, as far as it can have entries of records that its last seal does not cover. */
+  /**
+   * Reads a chain backwards to the coverage of its last seal. Returns the last anchor, that coverage, and the
+   * operations audited after it.
+   */
   private async endOf({ name, segments }: Chain) {
     const recorded = new Set<string | undefined>();
     let anchor: string | undefined;
@@ -144,7 +154,10 @@ export class Completion {
     return { anchor, coverage: coverage ?? { record: 0, entry: 0, doubts: [] }, recorded };
   }
 
-  /** A record alone proves nothing, and its abort may be in any journal. The history of its path decides. */
+  /**
+   * Returns the operations that committed, judging by the history of `path`. A journal record is no proof, since any
+   * replica's journal may hold its abort.
+   */
   private async committedOf(path: FilePath, missing: readonly Missing[]): Promise<Missing[]> {
     const { batons, heads } = this.history;
     const revisionMin = Math.min(...missing.map(({ revision }) => revision));
@@ -168,7 +181,7 @@ export class Completion {
   /** Returns false when another survivor was first. */
   private async publish(chain: string, changes: readonly Missing[], anchor: string | undefined): Promise<boolean> {
     const { volume } = this.catalog;
-    // If this replica dies here, the end of its incarnation removes the draft.
+    // After a crash, the cleanup of this incarnation removes the temporary directory.
     const draft = inHistory(volume, `fenced/${this.history.journals.incarnation}.audit`);
     await removeTree(volume, draft);
     {

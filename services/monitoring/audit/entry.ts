@@ -2,13 +2,18 @@
 import { hash } from "node:crypto";
 import { z } from "zod";
 
-/** A chain is named after its incarnation. With an `r`, it has what was recovered from that incarnation's journal. */
+/**
+ * A chain is named after the incarnation (one run of a replica) that writes it. The suffix `r` marks a chain recovered
+ * from that incarnation's journal.
+ */
 export const CHAIN = "[0-7][0-9A-HJKMNP-TV-Z]{25}r?";
 export const recoveredChainOf = (chain: string): string => `${chain}r`;
 
 const ANCHOR = new RegExp(`^(${CHAIN})\\.([1-9]\\d{0,14}):([0-9a-f]{64})$`);
 
-/** An anchor names one entry and its hash. So it covers all entries before it in its chain, and the anchors in those. */
+/**
+ * An anchor names one entry and its hash. So it covers all entries before it in its chain, and the anchors in those.
+ */
 export const toAnchor = (chain: string, sequence: number, sha256: string): string => `${chain}.${sequence}:${sha256}`;
 
 export function fromAnchor(text: string): { chain: string; sequence: number; sha256: string } | undefined {
@@ -26,7 +31,10 @@ const CallEntry = z.object({
   identity: z.string(),
   method: z.string(),
   paths: z.array(z.string()),
-  /** Missing when `paths` has them all, as it has for every committed change but a large one, of which it has the trees. */
+  /**
+   * Set only if `paths` is incomplete. For a committed change, that means a large transaction, and `paths` lists its
+   * subtrees.
+   */
   pathCount: whole.optional(),
   peer: text,
   rule: text,
@@ -51,14 +59,14 @@ export type CallEntry = z.infer<typeof CallEntry>;
 const AuditCoverage = z.object({
   /** Each committed operation up to this record of the journal has its entry, unless it is in `doubts`. */
   record: whole,
-  /** The entries of later records come after this one. */
+  /** The audit entries of all later journal records have a sequence number above this one. */
   entry: whole,
   /** Operations whose outcome their replica did not learn. */
   doubts: z.array(z.string()),
 });
 export type AuditCoverage = z.infer<typeof AuditCoverage>;
 
-/** Says that retention removed `chain` up to `sequence`, an entry of `lastMs`, and did so at `removedMs`. */
+/** Records that at `removedMs` retention removed `chain` up to the entry `sequence`, whose time was `lastMs`. */
 const AuditRemoval = z.object({ chain: z.string(), sequence: whole, lastMs: whole, removedMs: whole });
 export type AuditRemoval = z.infer<typeof AuditRemoval>;
 
@@ -69,7 +77,7 @@ const Body = z.discriminatedUnion("kind", [
   /** The anchor of a seal that has become durable, for watchers. */
   z.object({ kind: z.literal("anchor"), anchor: z.string() }),
   z.object({ kind: z.literal("retention"), removals: z.array(AuditRemoval) }),
-  /** The last entry of a chain that lacks nothing. */
+  /** Ends a chain that has an entry for every committed change. */
   z.object({ kind: z.literal("end") }),
 ]);
 export type Body = z.infer<typeof Body>;

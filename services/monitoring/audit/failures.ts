@@ -3,7 +3,7 @@ import type { CallEntry } from "./entry.js";
 const WINDOW_MS = 10_000;
 /** How many failures of one caller, address and reason get entries of their own in a window. */
 const SINGLES_MAX = 100;
-/** The same for callers without a name, since any stranger can be one. */
+/** The lower limit for anonymous callers, since anyone can make such calls. */
 const UNNAMED_SINGLES_MAX = 10;
 /** Failures of further callers in a window are counted together. */
 const CALLERS_MAX = 1_000;
@@ -38,7 +38,7 @@ export class Failures {
     this.sums.set(sumKey, { kind: "call", ...caller, method, paths: [], status, reason, outcome, count: sum });
   }
 
-  /** Whether the caller has had all its entries of this window for the reason. */
+  /** Whether further failures with this caller, address and reason are only counted in the current window. */
   isSpent(kind: Kind, host: string): boolean {
     return (this.counts.get(keyOf(kind, host)) ?? 0) >= singlesMaxOf(kind);
   }

@@ -13,7 +13,7 @@ export type FollowedEvent = RecordedCall | { readonly anchor: string; readonly t
 interface Reached {
   readonly sequence: number;
   readonly timeMs: number;
-  /** Where reading goes on. A position does not have it, so a resumed watch reads its segments from their start. */
+  /** The file and offset to continue from. Resume tokens omit it, so a resumed watch rereads the segment. */
   readonly next?: { readonly name: string; readonly offset: number };
 }
 
@@ -89,7 +89,9 @@ export class Follower {
     }
   }
 
-  /** Called when all has been read that was there at `readMs`. */
+  /**
+   * Advances the horizon, and drops finished chains before it. Everything that existed at `readMs` must have been read.
+   */
   private forget(chains: readonly Chain[], readMs: number): void {
     this.horizonMs = Math.max(this.horizonMs, readMs - LATE_MS);
     const growing = new Set(chains.filter(({ isSettled }) => !isSettled).map(({ name }) => name));

@@ -3,7 +3,7 @@ import type { Catalog, SegmentExtent } from "./catalog.js";
 import { type CallEntry, decodeEntry } from "./entry.js";
 import { readSegment } from "./segment.js";
 
-/** The place of an entry in the order of the whole trail. */
+/** The sort key of an entry across all chains. */
 export interface EntryKey {
   readonly timeMs: number;
   readonly chain: string;

@@ -14,8 +14,9 @@ export interface AuditRetention {
 }
 
 /**
- * Removes the oldest segments of the trail: from complete chains, and from the chain of `writer` up to `ownSequence`.
- * Other running replicas remove their own. It records each removal first, which tells it from a manipulation.
+ * Removes the oldest audit segments: from complete chains, and from the chain of `writer` up to `ownSequence`. Other
+ * running replicas remove their own. Each removal is recorded durably first, so that verification can distinguish it
+ * from tampering.
  */
 export async function applyRetention(
   catalog: Catalog,
@@ -28,7 +29,7 @@ export async function applyRetention(
   const chains = await catalog.chains({ isExact: true });
   const removedMs = Date.now();
   const removable = new Set(chains.filter(({ isComplete }) => isComplete).map(({ name }) => name));
-  // A recovered chain outlasts the one that it completes, which would otherwise be completed again.
+  // Keep a recovered chain as long as its original chain exists, or recovery would run again.
   for (const { name } of chains) removable.delete(recoveredChainOf(name));
   const old = beyondLimits(chains, nowMs, limits)
     .filter(({ chain, lastSequence }) => (chain === writer.chain ? lastSequence <= ownSequence : removable.has(chain)))
@@ -53,7 +54,7 @@ export const furthest = (removals: readonly AuditRemoval[]): Map<string, AuditRe
 /** The segments that are too old or too many, oldest first. */
 function beyondLimits(chains: readonly Chain[], nowMs: number, limits: RetentionLimits): SegmentExtent[] {
   const dated = chains.flatMap(({ segments }) => {
-    // A chain loses only its beginning, also where its clock was set back.
+    // Make the times monotonic, so that only a prefix of a chain is removed even if the clock went backwards.
     let timeMs = 0;
     return segments.map((segment) => {
       timeMs = Math.max(timeMs, segment.lastMs);
@@ -70,7 +71,10 @@ function beyondLimits(chains: readonly Chain[], nowMs: number, limits: Retention
   return beyond;
 }
 
-/** The removals that `old` records, as far as their chains are still there or a seal may still name them. */
+/**
+ * The removal records in the `old` segments that must be carried forward: their chain still exists, or a seal may still
+ * refer to it.
+ */
 async function stillNeeded(
   volume: Volume,
   old: readonly SegmentExtent[],

@@ -10,7 +10,7 @@ const CHAIN_NAME = new RegExp(`^${CHAIN}$`);
 const LEAF = /^(\d{12,15})\.(\d{1,15})\.log$/;
 /** No replica writes a larger file. What lies beyond is not read, and counts as damage. */
 const READ_BYTES_MAX = 256 * 1024 * 1024;
-/** Where a frame has the id of its incarnation. */
+/** The offset of the writer's incarnation id in a frame header. */
 const ID_OFFSET = 24;
 
 export interface Segment {
@@ -45,13 +45,17 @@ export async function segmentsOf(volume: Volume, chain: string): Promise<Segment
 export interface SegmentContents {
   readonly frames: readonly Frame[];
   readonly sizeBytes: number;
-  /** The offset behind the last frame. What follows is a write that is under way, was torn by a crash, or is damaged. */
+  /**
+   * The offset behind the last frame. What follows is a write that is under way, was torn by a crash, or is damaged.
+   */
   readonly endOffset: number;
   /** Whether bytes between the frames are no valid frame. */
   readonly isDamaged: boolean;
 }
 
-/** Reads a segment from `offset` on; a negative one counts from the end. Undefined when the segment has been removed. */
+/**
+ * Reads a segment from `offset` on; a negative one counts from the end. Undefined when the segment has been removed.
+ */
 export async function readSegment(volume: Volume, segment: Segment, offset = 0): Promise<SegmentContents | undefined> {
   const read = await unless(["ENOENT"], readFrom(volume, segment, offset));
   if (!read) return undefined;
@@ -63,7 +67,7 @@ export async function readSegment(volume: Volume, segment: Segment, offset = 0):
   let end = offset < 0 && from > 0 ? (found[0]?.at ?? 0) : 0;
   let isDamaged = false;
   for (const { frame, at } of found) {
-    // Of a write that was never flushed, any pages may have reached the disk. A hole in it is the end, and no damage.
+    // The pages of an unsynced write can reach the disk in any order. A hole there is a torn tail, not corruption.
     if (at !== end && durableSequence <= (frames.at(-1)?.sequence ?? segment.firstSequence - 1)) break;
     isDamaged ||= at !== end;
     frames.push(frame);
@@ -80,7 +84,10 @@ async function readFrom(volume: Volume, { name }: Segment, offset: number) {
   return { sizeBytes, from, bytes: buffer.subarray(0, await open.read(buffer, from)) };
 }
 
-/** All valid frames, also those behind damage. No text of a caller can pass for one, since JSON has no zero bytes. */
+/**
+ * Yields all valid frames, resynchronizing after damage. A caller's text cannot imitate a frame header, since JSON has
+ * no zero bytes.
+ */
 function* framesIn(bytes: Buffer, { chain }: Segment): Generator<{ frame: Frame; at: number }> {
   const id = incarnationBytes(incarnationOfChain(chain));
   for (let at = 0; at >= 0 && at < bytes.length; ) {

@@ -7,9 +7,12 @@ import { type AuditRetention, applyRetention } from "./retention.js";
 
 /** How long entries wait for others, to share a flush. */
 const FLUSH_MS = 100;
-/** How many bytes of entries may wait for a volume that takes none. Then changes are refused, and other calls counted. */
+/** The most bytes to buffer while writes fail. Beyond it, changes are refused, and other calls are only counted. */
 const PENDING_BYTES_MAX = 16 * 1024 * 1024;
-/** How many operations with an unknown outcome a seal names. Further ones hold back its coverage. */
+/**
+ * The most operations with an unknown outcome that a seal lists. Further ones stay open, so the coverage stops
+ * advancing.
+ */
 const DOUBTS_MAX = 1_000;
 
 export interface TrailReport {
@@ -20,10 +23,21 @@ export interface TrailReport {
   written(): void;
 }
 
-/** Where journal and chain ended when a change began. */
+/** The last sequence numbers of the journal and of the audit chain when a change began. */
 export type OpenChange = Pick<AuditCoverage, "record" | "entry">;
 
-/** Records the calls of this replica in its chain. No change waits for its entry: the journal has what a crash loses. */
+/**
+ * Appends this replica's calls to its audit hash chain. Entries are flushed in batches, and no change waits for that:
+ * after a crash, `Completion` recovers the missing entries from the journal.
+ *
+ * At startup, at shutdown and periodically, the replica writes a seal. This entry holds the latest durable hashes of
+ * the other chains, so that their truncation or removal is detected. The seal's own position and hash form an anchor,
+ * which operators keep off the volume.
+ *
+ * A seal also holds a coverage. Invariant: each committed change up to the journal record `coverage.record` has an
+ * entry before the seal, or is listed in `coverage.doubts`. So the coverage never passes the oldest open change, and
+ * recovery need not scan the journal before it.
+ */
 export class Trail {
   readonly failures = new Failures((entry) => this.record(entry));
   private readonly writer: ChainWriter;
@@ -32,7 +46,7 @@ export class Trail {
   private readonly doubts: string[] = [];
   /** The anchors of other chains that a seal has already. */
   private sealed = new Set<string>();
-  /** A completion would read the entries after this one, so retention must leave them. */
+  /** Crash recovery reads the entries after this sequence number, so retention must keep them. */
   private coveredEntry = 0;
   private dropped = 0;
   private timer: NodeJS.Timeout | undefined;
@@ -57,7 +71,10 @@ export class Trail {
     this.flushSoon();
   }
 
-  /** Why no change may begin. Without a chain on the volume, no survivor would look for this replica's changes. */
+  /**
+   * The error for new changes while the buffer is full or no entry is durable yet. Recovery only completes chains that
+   * exist on the volume.
+   */
   get refusal(): SafeOperationError | undefined {
     const { durableSequence, pendingBytes } = this.writer;
     return durableSequence === 0 || pendingBytes > PENDING_BYTES_MAX ? new AuditUnavailableError() : undefined;
@@ -70,7 +87,7 @@ export class Trail {
     return change;
   }
 
-  /** Called when the change has its entry, or has not committed; or with its operation, when that is not known. */
+  /** Called once the change is recorded, or has failed. `doubt` is its operation id if the outcome is unknown. */
   endChange(change: OpenChange, doubt?: string): void {
     if (doubt !== undefined && this.doubts.length >= DOUBTS_MAX) return;
     if (doubt !== undefined) this.doubts.push(doubt);
@@ -84,7 +101,10 @@ export class Trail {
     }, FLUSH_MS).unref();
   }
 
-  /** Resolves when all entries so far are durable. A call that `isFreeing` may use the reserve of the volume. */
+  /**
+   * Resolves when all entries so far are durable. Calls that free space (`isFreeing`) may use the volume's reserved
+   * space.
+   */
   async flush(isFreeing = false): Promise<void> {
     try {
       await this.writer.flush(isFreeing);
@@ -104,7 +124,7 @@ export class Trail {
 
   /** Records how far the other chains have come, so that none can be cut or removed unnoticed. Returns the anchor. */
   async seal(): Promise<string> {
-    // Seals must not pile up while the volume takes nothing.
+    // Flush first, so that seals do not pile up in memory while writes fail.
     await this.flush();
     const others = (await this.catalog.chains()).filter(({ name }) => name !== this.writer.chain);
     const all = others.flatMap(({ segments }) => segments.findLast(({ anchor }) => anchor)?.anchor ?? []);
@@ -126,7 +146,10 @@ export class Trail {
     return applyRetention(this.catalog, this.writer, this.coveredEntry, this.limits, nowMs);
   }
 
-  /** Ends the chain. While the outcome of a change is open, it gets no end, so that a survivor completes it. */
+  /**
+   * Closes the chain. If a change's outcome is still unknown, the end marker is omitted, so that another replica
+   * completes the chain.
+   */
   async close(): Promise<void> {
     this.failures.endWindow();
     if (this.writer.sequence > 0) await this.seal();

@@ -6,12 +6,15 @@ import { furthest } from "./retention.js";
 import { bookkeepingIn, chainsOn, readSegment, segmentsOf } from "./segment.js";
 
 const PROBLEMS_MAX = 100;
-/** How many anchors of one chain are compared from the seals of another one. The newest cover the older ones. */
+/**
+ * How many anchors (recorded hashes) are checked per pair of chains. The newest suffice, since a hash covers all
+ * earlier entries.
+ */
 const ANCHORS_MAX = 16;
 const GIVEN = "its anchor";
 
 export interface AuditVerdict {
-  /** The first of them. */
+  /** The first `PROBLEMS_MAX` problems. */
   problems: string[];
   problemCount: number;
   chainCount: number;
@@ -52,7 +55,8 @@ class Verifier {
   ) {}
 
   async run(anchors: readonly string[]): Promise<AuditVerdict> {
-    // Seals are read first, so that all entries which they name are there when their chains are read.
+    // Read the seals (entries with the hashes of other chains) first, so that every entry they refer to exists when its
+    // chain is read.
     await this.readBookkeeping((anchor, chain) => this.expect(anchor, `a seal in chain ${chain}`));
     for (const anchor of anchors) this.expect(anchor, GIVEN);
     for (const chain of new Set([...(await chainsOn(this.volume)), ...this.expected.keys()])) await this.check(chain);
@@ -120,7 +124,7 @@ class Verifier {
         else if (sequence <= last.sequence) wrong(`follows entry ${last.sequence}`);
         else if (sequence > last.sequence + 1) this.absences.push({ chain, from: last.sequence + 1, to: sequence - 1 });
         else if (entry.previous !== last.sha256) wrong("does not have the hash of the entry before it");
-        // Listings trust the name, so another one could hide entries from them.
+        // Listings select segments by file name, so renaming one could hide its entries.
         const isAsNamed = sequence === segment.firstSequence && entry?.timeMs === segment.firstMs;
         if (frame === contents.frames[0] && !isAsNamed) wrong("is not the first one that the file's name says");
         for (const [wanted, source] of expected?.get(sequence) ?? [])

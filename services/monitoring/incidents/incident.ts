@@ -72,7 +72,7 @@ export const isOfOnePath = ({ path, kind }: Incident): boolean => path !== "" &&
 /** Follows the path in a message about `count` paths. */
 export const andMore = (count: number): string => (count > 1 ? ` and ${count - 1} more` : "");
 
-/** The incident without the number of its other paths, which the reader of the first one need not be allowed to see. */
+/** Removes "and N more" from the message, since a reader of the first path may have no access to the others. */
 export function withoutMore(incident: Incident): Incident {
   const [before = "", ...after] = incident.message.split(` on ${incident.path} and `);
   if (after.length === 0) return incident;

@@ -47,7 +47,7 @@ export class Incidents {
   private working: Promise<void> | undefined;
   /** A condition has begun, or has ended. */
   readonly conditionChanged = new Emitter<[incident: Incident]>();
-  /** The condition of this key does not hold, whether or not it was open in this replica. */
+  /** Emitted by every `close`, even if the condition was not open in this replica. */
   readonly closed = new Emitter<[key: string]>();
 
   constructor(
@@ -84,7 +84,10 @@ export class Incidents {
     await this.attempt(incident.message, () => this.ledger.add(incident));
   }
 
-  /** Records an incident that lasts until `end` in any replica. False if one with this id exists. Throws if it cannot. */
+  /**
+   * Records an incident that stays open until any replica calls `end`. Returns false if the id exists. Throws if the
+   * write fails.
+   */
   async keep(id: string, noticed: Noticed): Promise<boolean> {
     const isNew = await this.ledger.add({ ...this.complete(noticed), id });
     if (isNew) this.notify();
@@ -132,9 +135,9 @@ export class Incidents {
   }
 
   /**
-   * Records that an incarnation died, and closes those of its incidents that no other replica can judge. Survivors call
-   * this before they close the incarnation: if they die as well, the next one records it again, under the same id.
-   * Never throws.
+   * Records the death of an incarnation (one run of a replica), and resolves those of its incidents that no other
+   * replica can recheck. It is idempotent, and runs before the incarnation is closed, so another replica repeats it
+   * after a crash. Never throws.
    */
   async died(subject: string): Promise<void> {
     const message = `Replica ${subject} died. Each of its unfinished changes was stopped or completed. Look in its log for the reason.`;

@@ -18,7 +18,7 @@ const DIRECTORY = "incidents";
 const ID = /^[0-9A-HJKMNP-TV-Z]{26}$/;
 const RESOLVED = ".resolved";
 const DRAFT = "draft.";
-/** An older draft was left behind by a replica that died. */
+/** A temporary file older than this was left behind by a crashed replica. */
 const DRAFT_MS_MAX = 3_600_000;
 /** The share of `incidentsMax` that stays when old incidents are removed, so that not every new one removes another. */
 export const KEPT_PART = 0.9;
@@ -58,13 +58,16 @@ export class Ledger {
     return this.reading.run(() => this.readAll());
   }
 
-  /** Stores marks durably. They are not in the manifest, because version 0.4.0 refuses one with a new field. */
+  /**
+   * Durably stores which snapshots an alarm has marked as suspect. This is not in the manifest, because version 0.4.0
+   * rejects unknown fields there.
+   */
   async addSuspects(suspects: Suspects): Promise<void> {
     const { name, text } = encodeSuspects(suspects);
     await this.create(name, text);
   }
 
-  /** The files of the stored marks, by their names. They stay when their incident is pruned. */
+  /** The contents of all files from `addSuspects`, by name. They outlive the pruning of their incident. */
   async suspects(): Promise<Map<string, string>> {
     const found = new Map<string, string>();
     for (const name of (await this.volume.list(this.volume.control(DIRECTORY))) ?? []) {
@@ -139,7 +142,7 @@ export class Ledger {
     return leaf;
   }
 
-  /** Removes the oldest incidents when there are too many, but no open alarm, and drafts of dead replicas. */
+  /** Removes stale temporary files, and the oldest incidents if there are too many. Open alarms are kept. */
   private async prune(): Promise<void> {
     const names = (await this.volume.list(this.volume.control(DIRECTORY))) ?? [];
     for (const name of names) {

@@ -1,6 +1,6 @@
 /**
- * The file with the marks of a closed alarm. Its name has the range of the marked ids and a digest of the content, so
- * damage is noticed and loses no mark.
+ * The name of the file that lists the suspect snapshots of a closed alarm. It contains a digest, to detect corruption,
+ * and the range of snapshot ids, to fall back on.
  */
 import { hash } from "node:crypto";
 import { z } from "zod";

@@ -1,6 +1,6 @@
 import type { ReplicaStatus } from "./page.js";
 
-/** An incarnation, as the replica that answers judges it. */
+/** One run of a replica, as assessed by the replica that builds the report. */
 export interface JudgedReplica {
   readonly incarnation: string;
   /** The last status that it wrote. */
@@ -37,7 +37,7 @@ export const hasReplicaEnded = ({ state }: JudgedReplica): boolean => state === 
 export function availabilityOf(replicas: readonly JudgedReplica[]): AvailabilityReport {
   const oldestFirst = replicas.toSorted((left, right) => left.status.startMs - right.status.startMs);
   const serving = oldestFirst.filter(({ state, isSilent }) => state === "SERVING" && !isSilent);
-  // A replica that was killed while it drained had been told to stop, so nobody misses it.
+  // A replica that was killed while draining was meant to stop, so it is no outage.
   const missing = unreplaced(oldestFirst).filter(
     ({ state, status, isSilent }) => isSilent || (state === "DEAD" && status.state !== "DRAINING"),
   );

@@ -9,7 +9,7 @@ export const WINDOW_MS_MAX = 7 * 24 * HOUR_MS;
 
 const amount = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
 const count = z.int().min(0);
-/** A week has millions of buckets, for which `z.record` would take seconds. */
+/** Validated without `z.record`, which would take seconds for the millions of histogram buckets in a week. */
 const buckets = z.custom<Record<string, number>>(
   (value) => typeof value === "object" && value !== null && Object.values(value).every(Number.isSafeInteger),
 );
@@ -79,7 +79,7 @@ export const startOf = (timeMs: number, stepMs: number): number => timeMs - (tim
 
 export const pageName = (timeMs: number, incarnation: string): string => `${startOf(timeMs, PAGE_MS)}.${incarnation}`;
 
-/** Undefined for the name of a draft, or of any other file. */
+/** Undefined for a temporary or unrelated file. */
 export function parsePageName(name: string): { name: string; startMs: number; incarnation: string } | undefined {
   const [, startMs, incarnation] = /^(\d{1,15})\.([0-9A-Z]{26})$/.exec(name) ?? [];
   return incarnation === undefined ? undefined : { name, startMs: Number(startMs), incarnation };

@@ -9,20 +9,23 @@ export interface Probed<T> {
   readonly timeMs: number;
 }
 
-/** Asks something that may be slow or hang, one question at a time, so that unanswered ones do not pile up (I14). */
+/** Queries a source that may be slow or hang. At most one query is in flight, so hung ones do not pile up (I14). */
 export class Probe<T> {
   private last: Probed<T> | undefined;
   private dueMs = 0;
   private isAsking = false;
   private waited: Promise<unknown> = Promise.resolve();
 
-  /** An answer is used again for `pauseFactor` times as long as it took, and then until there is a newer one. */
+  /**
+   * A result is cached for `pauseFactor` times the query's duration. If the factor is above 0, the stale result is also
+   * used when a refresh is slow.
+   */
   constructor(
     private readonly ask: () => Promise<T>,
     private readonly pauseFactor = 0,
   ) {}
 
-  /** Undefined when the question failed, or has no answer in time. */
+  /** Undefined if the query failed, or timed out without a usable cached result. */
   async read(): Promise<Probed<T> | undefined> {
     if (!this.isAsking && performance.now() >= this.dueMs)
       this.waited = waitFor(this.refresh(), WAIT_MS_MAX, undefined, false);

@@ -5,14 +5,14 @@ import type { ExpendableFiles } from "../../volume/expendable.js";
 import { type Family, Figures, takeFigures } from "../telemetry/figures.js";
 import { HOUR_MS, MINUTE_MS, pageName, type ReplicaStatus, type ReportPage, startOf, WINDOW_MS_MAX } from "./page.js";
 
-/** How many pages wait for a volume that takes none: those of a day. */
+/** How many pages (files with ten minutes of metrics) are buffered while writes fail: one day's worth. */
 const UNWRITTEN_MAX = 144;
 /** How many pages the volume keeps: a week of 50 replicas. */
 export const PAGES_MAX = 50_000;
 /** The interval of the timer whose lateness is the delay of the event loop. */
 const RESOLUTION_MS = 20;
 
-/** What the parts of the replica say of themselves. */
+/** The current state of the replica's components. */
 export interface Gauges {
   readonly state: ReplicaStatus["state"];
   readonly address?: string | undefined;
@@ -26,7 +26,7 @@ export interface Gauges {
   readonly tasks?: TaskStatus[];
 }
 
-/** Sorts the figures of this replica into minutes, and keeps them on the volume, where all replicas read them. */
+/** Aggregates this replica's metrics per minute, and stores them on the volume, where all replicas read them. */
 export class ReportRecorder {
   /** The present page, and earlier ones that are not written yet; by name. */
   readonly pages = new Map<string, ReportPage>();
@@ -47,7 +47,7 @@ export class ReportRecorder {
     readonly incarnation: string,
     private readonly host: string,
     readonly gauges: () => Gauges,
-    /** The time by which pages expire. */
+    /** The clock for the expiry of pages. */
     private readonly nowMs = (): number => Date.now(),
   ) {
     this.loop.enable();
@@ -81,7 +81,7 @@ export class ReportRecorder {
     const status = { host, address, version: VERSION, state, startMs, timeMs: Date.now(), journalBytes, load };
     this.pages.set(name, { status, minutes: [...minutes] });
     if (this.pages.size > UNWRITTEN_MAX) this.pages.delete(this.pages.keys().next().value!);
-    // Never back, also when the clock is set: an earlier page would be overwritten.
+    // Stay monotonic if the clock is set back, or an earlier page would be overwritten.
     this.minuteMs = Math.max(this.minuteMs, startOf(status.timeMs, MINUTE_MS));
   }
 

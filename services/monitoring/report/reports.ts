@@ -32,7 +32,7 @@ export interface ReportSources {
   readonly recorder: ReportRecorder;
   readonly fileSystem: Probe<FileSystem>;
   readonly backup: Probe<BackupSize>;
-  /** For metrics, which are asked for all the time: this reads no pack. */
+  /** A cheaper `backup` that reads no packs, for frequent metric scrapes. */
   readonly backupBytes: Probe<Pick<BackupSize, "logicalBytes" | "storedBytes">>;
   readonly locks: Probe<{ readonly held: number; readonly waiting: number }>;
   readonly incidents: Probe<readonly Incident[]>;

@@ -5,14 +5,20 @@ import { parsePageName, type ReplicaStatus, type ReportPage, readPage } from "./
 const INCARNATIONS_MAX = 1_000;
 const READS_PARALLEL = 8;
 
-/** The last status of each incarnation that has a page on the volume, whatever the window of a report is. */
+/**
+ * The last status of each incarnation (one run of a replica) that has a report file, regardless of the report's time
+ * window.
+ */
 export class Roster {
   /** The statuses of incarnations that have ended, which need no second read. */
   private ended = new Map<string, ReplicaStatus>();
 
   constructor(private readonly files: ExpendableFiles) {}
 
-  /** By incarnation. `own` has pages that are newer than their files. An unreadable page is left out. */
+  /**
+   * Returns the statuses by incarnation. `own` has this replica's in-memory pages, which override their files.
+   * Unreadable pages are skipped.
+   */
   async read(own: ReadonlyMap<string, ReportPage>, signal: AbortSignal): Promise<Map<string, ReplicaStatus>> {
     const newestFirst = [...own.keys(), ...(await this.files.list())]
       .flatMap((name) => parsePageName(name) ?? [])

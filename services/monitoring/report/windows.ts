@@ -27,14 +27,14 @@ export interface Window {
   readonly warnings: readonly string[];
 }
 
-/** Adds up the pages on the volume. */
+/** Aggregates report pages (files with ten minutes of one replica's metrics) over a time window. */
 export class Windows {
   /** Pages that will not change any more, as JSON, each with its minutes added up. */
   private readonly sums = new Cache<string, string>("reportPages", { unitsOf: (text) => text.length });
 
   constructor(private readonly files: ExpendableFiles) {}
 
-  /** `own` has pages that are newer than their files. */
+  /** `own` has this replica's in-memory pages, which override their files. */
   async read(
     nowMs: number,
     lengthMs: number,

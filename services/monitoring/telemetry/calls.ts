@@ -29,7 +29,7 @@ export function called(service: string, method: string, ms: number, error: unkno
     "rpc.system.name": "grpc",
     ...(error !== undefined && { "error.type": reasonOf(error) }),
   });
-  // Looking at the figures must not change them.
+  // GetReport is excluded, so that reading the report does not change it.
   if (method === "GetReport") return;
   figures.durationsOf(`call ${method}`).record(ms);
   results[error === undefined ? "succeeded" : resultOf(error)] += 1;

@@ -1,4 +1,4 @@
-/** Applies the rule on proxies to the exporters. The SDK makes them itself, and takes no agent for them. */
+/** Applies the proxy settings to the telemetry exporters. The SDK constructs them itself, and accepts no HTTP agent. */
 import http from "node:http";
 import https, { type RequestOptions } from "node:https";
 import { syncBuiltinESMExports } from "node:module";
@@ -28,7 +28,10 @@ function route(endpoint: string, isGrpc: boolean): void {
 
 const hasOwnGrpcProxy = Boolean(env.grpc_proxy);
 
-/** gRPC prefers these two variables to the common ones, of which it knows only the small letters. */
+/**
+ * Sets `grpc_proxy` or `no_grpc_proxy`. grpc-js prefers them to the standard variables, which it reads only in lower
+ * case.
+ */
 function routeGrpc({ hostname }: URL, proxy: URL | undefined): void {
   if (hasOwnGrpcProxy) return;
   if (proxy) env.grpc_proxy = proxy.href;

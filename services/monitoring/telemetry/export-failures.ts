@@ -1,9 +1,12 @@
 import type { DependencyReport } from "../../model/dependency-report.js";
 
-/** OpenTelemetry tells of no export that succeeds. So a failure counts as over when there was none for three of its intervals. */
+/**
+ * OpenTelemetry does not report successful exports, so a failure counts as resolved after three export intervals
+ * without one.
+ */
 const QUIET_MS = 3 * Math.max(60_000, Number(process.env.OTEL_METRIC_EXPORT_INTERVAL) || 0);
 
-/** What OpenTelemetry could not export. It starts before the replica, which asks here from time to time. */
+/** Remembers export failures. OpenTelemetry starts before the replica, so the replica polls this object. */
 class ExportFailures {
   private closedPort: string | undefined;
   private last: { readonly cause: string; readonly atMs: number } | undefined;

@@ -27,7 +27,7 @@ export class Durations {
     this.maxMs = Math.max(this.maxMs, maxMs);
   }
 
-  /** The duration that the share `part` of all did not exceed; zero when there are none. */
+  /** The quantile `part` (0 to 1) of the durations; zero if there are none. */
   quantileMs(part: number): number {
     let left = Math.ceil(part * this.count);
     for (const [bucket, count] of [...this.buckets].sort(([one], [other]) => one - other)) {
@@ -61,7 +61,7 @@ type SumName =
 type PeakName = "memoryBytes" | "eventLoopDelayMs";
 type DurationsName = `${Family} ${string}` | "lockWait" | "lockHold";
 
-/** What happened within some time. Its names are stored on the volume, so they must not change. */
+/** The counters, maxima and histograms of one interval. Their names are stored on the volume, and must not change. */
 export class Figures {
   readonly sums = new Map<SumName, number>();
   readonly peaks = new Map<PeakName, number>();

@@ -36,7 +36,7 @@ const leases = meter.createObservableGauge("safefile.lock.leases", {
 /** The part of the result of the stage `lock` that telemetry reads. */
 export interface LockResult {
   readonly wait: LeaseWait;
-  /** A change that rides in a group holds no lease of its own. */
+  /** Missing for a follower in a group commit, which holds no lease of its own. */
   readonly released?: Emitter<[heldMs: number]>;
 }
 

@@ -1,6 +1,6 @@
 import { OverloadedError, SafeOperationError } from "../../errors/index.js";
 
-/** A stage ends with this when its change leaves a group. The change begins again, so no call does. */
+/** The reason of a stage whose change drops out of a group commit. The change is retried, so no call fails with it. */
 export const NOT_GROUPED = "NOT_GROUPED";
 
 /**

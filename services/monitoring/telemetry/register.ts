@@ -1,5 +1,6 @@
 /**
- * Starts OpenTelemetry before the service is loaded: `node --import ./dist/services/monitoring/telemetry/register.js main.js`.
+ * Starts OpenTelemetry before the service is loaded:
+ * `node --import ./dist/services/monitoring/telemetry/register.js main.js`.
  *
  * The standard variables (OTEL_TRACES_EXPORTER, OTEL_EXPORTER_OTLP_ENDPOINT, …) and the setting `metricsListen` say
  * what is exported. When they name no exporter, the SDK is not loaded and no spans are made. Calls have a trace id all
@@ -46,7 +47,9 @@ function setDefault(name: string, value: string): void {
   if (!env[name]?.trim()) env[name] = value;
 }
 
-/** Turns `metricsListen` into OpenTelemetry's variables. Other exporters stay. The replica refuses a malformed value. */
+/**
+ * Turns `metricsListen` into OpenTelemetry's variables. Other exporters stay. The replica refuses a malformed value.
+ */
 function addPrometheus(address: string | undefined): void {
   const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(address?.trim() ?? "") ?? [];
   if (host === undefined) return;
@@ -105,7 +108,10 @@ async function defaultSampler() {
   return new ParentBasedSampler({ root: { shouldSample, toString: () => "SpanBudget" } });
 }
 
-/** OpenTelemetry tells only its own log, which is off, that it cannot open the Prometheus endpoint or export in time. */
+/**
+ * Hooks into OpenTelemetry's diagnostic log, the only place where it reports a failed Prometheus listener or an export
+ * timeout.
+ */
 async function warnOfClosedPort(): Promise<void> {
   const { diag, DiagLogLevel } = await import("@opentelemetry/api");
   const error = (problem: unknown): void => {

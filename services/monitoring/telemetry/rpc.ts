@@ -98,7 +98,10 @@ class MeasuredCall implements RpcSpan {
     this.span?.setAttributes(attributes);
   }
 
-  /** Only the first failure counts, and at once: the handler of an answered call may hang on the volume. */
+  /**
+   * Records the first failure immediately, not in `end`, because the handler may hang on the volume after the call was
+   * answered.
+   */
   fail(error: unknown): void {
     const status = statusOf(error);
     const reason = reasonOf(error);

@@ -2,7 +2,9 @@
 const SPANS_PER_SECOND = 35;
 const BURST_SPANS = 1_050;
 
-/** The default sampling: a quiet replica traces every call, and a busy one no more than that. A token bucket. */
+/**
+ * The default sampler, a token bucket: an idle replica traces every call, and a busy one a bounded number per second.
+ */
 export class SpanBudget {
   /** False while another sampler decides. */
   isInUse = false;

@@ -3,10 +3,10 @@ import { nowMs } from "./clock.js";
 import { reasonOf } from "./reason.js";
 import { spanBudget } from "./span-budget.js";
 
-/** They must not hold paths, labels or content (I15). */
+/** Span attributes. They must not hold paths, labels or content (I15). */
 export type OwnAttributes = Readonly<Record<`safefile.${string}`, string | number | boolean | undefined>>;
 
-/** The path is not as the request demands. The stage that finds this out has done its work. */
+/** Expected rejections, which do not mark the stage's span as failed. */
 const REFUSALS = new Set(["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND"]);
 
 const tracer = trace.getTracer("safefile");

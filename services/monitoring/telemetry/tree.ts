@@ -12,7 +12,7 @@ export interface TraceSpan {
   readonly status: { readonly code: number; readonly message?: string };
 }
 
-/** Width of a bar: it shows 3 % of a call, and a line still fits into a terminal. */
+/** Width of a bar. One character is about 3 % of the call, and a line still fits a terminal. */
 const BAR_CHARS = 32;
 
 /** How many children of one span are drawn. A restore of a tree has one for each stage and file. */

@@ -5,7 +5,7 @@ import { exchange } from "../../config/proxy.js";
 import { VERSION } from "../../model/version.js";
 
 const REQUEST_MS_MAX = 15_000;
-/** A receiver that asks for a longer pause gets this one, so that a wrong date does not silence it for good. */
+/** Caps `Retry-After`, so that a wrong date does not stop deliveries indefinitely. */
 const RETRY_AFTER_MS_MAX = 3_600_000;
 const SECRET = /^(?:whsec_)?([A-Za-z0-9+/]{32,86}={0,2})$/;
 

@@ -6,31 +6,33 @@ import type { Incidents } from "../incidents/incidents.js";
 import type { DeliveryFailure, Endpoint } from "./endpoint.js";
 import { bodyOf, eventOf, type WebhookEvent } from "./event.js";
 
-/** An older event is given up. */
+/** Undelivered events are dropped at this age. */
 const AGE_MS_MAX = 24 * 3_600_000;
 const PAUSE_MS_MAX = 300_000;
-/** How many events wait in memory. Further ones are found on the volume when there is room. */
+/** How many events are queued in memory. Further ones are read from the volume once the queue has space. */
 const PENDING_MAX = 1_000;
 /** Begins the name of the file that says when the volume first had a webhook. */
 const SINCE = "since.";
-/** Begins the message of the incident about the receiver itself. Sending that one could fail, and make the next one. */
+/**
+ * Prefix of the incident about failed deliveries. It is never sent, since that failure could cause another incident.
+ */
 const OWN_INCIDENT = "The receiver of the webhook";
 
 export interface WebhookDependencies extends DependencyReport {
   /** The incarnations that are not closed. */
   incarnations(): Promise<readonly string[]>;
-  /** The time by which events are given up. */
+  /** The clock for the expiry of events. */
   nowMs(): number;
   warn(what: string, facts: object): void;
 }
 
 /**
- * Sends each incident at least once. An event is
+ * Delivers each incident at least once. An event passes through these states:
  *
- *     recorded   in the ledger; `poll` finds those of this replica, and those that ended replicas have left
- *     pending    in memory; a condition starts here, since a full or hung volume records nothing
- *     taken      the receiver has answered with 2xx
- *     noted      `poll` has made its file in `.safefile/notified/`, so that no replica sends it again
+ * - recorded: on the volume. `poll` finds the events of this replica, and those that ended replicas left behind.
+ * - pending: queued in memory. Ongoing conditions start here, since a full or hung volume cannot record them.
+ * - taken: the receiver has answered with 2xx.
+ * - noted: `poll` has written a marker file in `.safefile/notified/`, so that no replica sends the event again.
  */
 export class Webhook {
   private readonly pending = new Map<string, { readonly event: WebhookEvent; failures: number; dueMs: number }>();
@@ -141,7 +143,7 @@ export class Webhook {
     for (const name of noted) {
       this.pending.delete(name);
       const id = /^([0-7][0-9A-HJKMNP-TV-Z]{25})_/.exec(name)?.[1];
-      // A recent incident may be noted before it is recorded.
+      // Keep recent markers: an incident may be delivered before it is recorded on the volume.
       if (id && !kept.has(id) && this.dependencies.nowMs() - decodeTime(id) > AGE_MS_MAX) await this.notes.remove(name);
     }
   }
