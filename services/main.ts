@@ -16,7 +16,10 @@ import { volumeError } from "./storage/protocol/client-error.js";
 import { asControlOwner } from "./volume/control-owner.js";
 import { stallDetector } from "./volume/stall-detector.js";
 
-/** When the process ends, it does not wait for file calls that take longer. Its exit code is then that of a kill. */
+/**
+ * At exit, file calls that have been stalled for longer than this are not awaited: the process kills itself with
+ * SIGKILL.
+ */
 const HUNG_MS = 1_000;
 
 // libuv reads this at the first file call. Its 4 threads are too few: each flush occupies one, a large content two, and
@@ -118,7 +121,8 @@ if (
 const config = readConfig();
 const asOwner = command && (await asControlOwner(config.volumeRoot));
 if (asOwner) {
-  // That user may signal the process, and must not get a debugger with root's powers that way.
+  // The command runs again as the owner of `.safefile`. That user may signal the process, and must not get a debugger
+  // with root's capabilities through SIGUSR1.
   const node = [process.execPath, "--disable-sigusr1", ...process.execArgv];
   process.execve!(asOwner[0], [...asOwner, ...node, ...process.argv.slice(1)], process.env);
 }

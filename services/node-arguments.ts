@@ -17,7 +17,8 @@ export const HEAP_ARGUMENTS: readonly string[] = [
   "--heap-growing-percent=100",
   // By default the young generation grows to 128 MiB under load, which saves a write hardly any CPU time.
   "--max-semi-space-size=16",
-  // Lets transfers and captures collect their spent buffers (model/spent-buffers.ts), and the governor the heap.
+  // Lets transfers and captures collect their spent buffers (model/spent-buffers.ts), and lets the memory governor
+  // collect the heap.
   "--expose-gc",
 ];
 
@@ -36,7 +37,10 @@ export const NODE_ARGUMENTS: readonly string[] = [
   here("./monitoring/telemetry/register.js").href,
 ];
 
-/** The argument that lets the heap hold the whole budget, if V8's own choice is smaller. One in NODE_OPTIONS stays. */
+/**
+ * The argument that lets the heap hold the whole budget, if V8's own choice is smaller. A limit in NODE_OPTIONS is not
+ * overridden.
+ */
 export function heapLimitFor({ memoryBytesMax }: { readonly memoryBytesMax?: number | undefined }): string[] {
   const budgetBytes = budgetBytesOf(memoryBytesMax);
   if (/--max.old.space.size/.test(process.env.NODE_OPTIONS ?? "")) return [];
@@ -44,7 +48,9 @@ export function heapLimitFor({ memoryBytesMax }: { readonly memoryBytesMax?: num
   return isEnough ? [] : [`--max-old-space-size=${Math.ceil(budgetBytes / 2 ** 20)}`];
 }
 
-/** The variables that go with NODE_ARGUMENTS. glibc and telemetry start before the replica reads its file of settings. */
+/**
+ * The variables that go with NODE_ARGUMENTS. glibc and telemetry start before the replica reads its file of settings.
+ */
 export const nodeVariables = ({ metricsListen }: { readonly metricsListen?: string | undefined }) => ({
   // By default glibc makes eight arenas for each core, and each new thread gets the next. Each arena keeps up to 16 MiB
   // at its end, which no trim gives back. So a replica would grow for hours, as its threads for packs come and go.

@@ -21,7 +21,7 @@ export const failingFast = (commandTimeout: number): RedisOptions => ({
 const DISCONNECT_MS = 2_000;
 
 /**
- * Connects with the present user, password and certificates. Each reconnection takes those that are present then.
+ * Connects with the current user, password and certificates. Each reconnection reads them again.
  * `volumeId` is the hash tag of all keys, which decides the node in a cluster.
  */
 export function connectAs(login: () => RedisLogin, volumeId: string): Connect {
@@ -62,14 +62,17 @@ const either = (settings: RedisCredentials, url: RedisCredentials): RedisCredent
   password: settings.password ?? url.password,
 });
 
-/** Node sends no server name (SNI) by itself, and a router in front of Redis may need it. An address is no such name. */
+/**
+ * Node sends no server name (SNI) by itself, and a router in front of Redis may need it. An IP address is not valid as
+ * SNI.
+ */
 function tlsFor(host: string | undefined, { ca, pair }: RedisLogin): ConnectionOptions {
   return { ...(host && !isIP(host) && { servername: host }), ...(ca && { ca: trusting(ca) }), ...pair };
 }
 
 /**
  * Sentinels and nodes name each other by IP address unless told otherwise, and certificates seldom have those. So a
- * certificate for a name in the URL counts as well.
+ * certificate for a name in the URL is accepted as well.
  */
 function tlsInGroup(host: string, { seeds }: RedisGroup, login: RedisLogin): ConnectionOptions {
   const names = seeds.map((seed) => seed.host).filter((each) => !isIP(each));

@@ -48,8 +48,9 @@ export class RedisErrors {
 }
 
 /**
- * Makes a client reconnect when its server has become a replica, or has given the keys to another node: pass it as `reconnectOnError`. After a failover the
- * address leads to the new primary, but an open connection still leads to the old one.
+ * Makes a client reconnect when its server has become a replica, or has given the keys to another node: pass it as
+ * `reconnectOnError`. After a failover the address leads to the new primary, but an open connection still leads to the
+ * old one.
  */
 export function reconnectToPrimary(): (error: Error) => boolean {
   let lastMs = Number.NEGATIVE_INFINITY;

@@ -10,13 +10,13 @@ const RIGHTS =
   "~safefile:* resetchannels &safefile:* -@all +@read +@write +@pubsub +@connection -@dangerous +eval +evalsha +info +time";
 const ANOTHER = "Allow that on the server, or use another one: docs/production.md says which servers work.";
 
-/** Failures that do not pass by themselves. */
+/** Failures that are not transient. */
 const NEEDS_OPERATOR =
   /^(WRONGPASS|NOAUTH|DENIED|NOPROTO|CROSSSLOT|NO_SENTINEL|NO_SUCH_PRIMARY|SENTINEL_LOGIN|NO_CLUSTER|CLUSTER_RIGHTS)$/;
 
 /**
- * Calls all that the service's scripts use, on a key that it removes again. Returns what has failed, each with its reply.
- * ZUNIONSTORE is left out: it only saves memory, and its script goes on without it.
+ * A script that calls every command that the service's scripts use, on a key that it removes again. Returns what has
+ * failed, each with its reply. ZUNIONSTORE is left out: it only saves memory, and its script goes on without it.
  */
 const PROBE = `
 local key, failed = KEYS[1], {}
@@ -49,7 +49,7 @@ export interface ServerSettings {
   readonly policy: string;
   readonly isReplica: boolean;
   readonly isSentinel: boolean;
-  /** Names the process. */
+  /** The `run_id` of the Redis process. */
   readonly run: string;
 }
 
@@ -74,7 +74,7 @@ export const isEvicting = (policy: string): boolean => policy.startsWith("allkey
 
 /**
  * Checks whether a server can be used, before anything relies on it. Throws RedisSettingError for what an operator has
- * to change, and RedisFailure for what may pass by itself. Returns the `run_id` of the server.
+ * to change, and RedisFailure for transient failures. Returns the `run_id` of the server.
  */
 export async function examine(url: string, volumeId: string, timeoutMs: number, connect: Connect): Promise<string> {
   const server = redisServer(url);
@@ -137,7 +137,8 @@ async function examineOver(client: Redis, server: RedisServer, prefix: string): 
   for (const [what, reply] of (inScripts ?? []) as [string, string][]) {
     const { code } = redisFailure(server, new Error(reply));
     if (code === "NOPERM") missing.push(rightIn(reply, `+${what.toLowerCase()}`));
-    // Redis 6.2 begins these replies with no code. A full server, or a cluster that moves keys, will take the command later.
+    // Redis 6.2 gives these replies no error code. Errors of a full server, or of a cluster that moves keys, are
+    // transient and so ignored.
     else if (["ERR", "CLOSED"].includes(code) && !/cluster|non local key/i.test(reply)) refused.add(what);
   }
   if (refused.size > 0)

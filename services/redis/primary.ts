@@ -16,10 +16,10 @@ import { clusterView, sentinelError, sentinelView, type View } from "./views.js"
 const POLL_MS = 1_000;
 /** How long a sentinel or node may take to accept a connection, and again to answer. */
 const ANSWER_MS_MAX = 2_000;
-/** How many are asked at once: enough that one which is cut off from the others does not decide. */
+/** How many sentinels or nodes are asked at once: enough that a partitioned one does not decide alone. */
 const ASKED_MAX = 3;
 
-/** What is read anew for each connection, since passwords and certificates change. */
+/** Credentials that are read again for each connection, since passwords and certificates change. */
 export interface GroupLogin {
   /** The user at the sentinels, or at the nodes of the cluster. */
   credentials(): RedisCredentials;
@@ -28,7 +28,7 @@ export interface GroupLogin {
 
 /**
  * Follows the primary that has the keys of a volume, behind sentinels or in a cluster. It opens the sockets of all
- * clients of one URL, and ends them when the primary is another one. It asks the group only while sockets are open.
+ * clients of one URL, and closes them when the primary changes. It asks the group only while sockets are open.
  *
  * So each client stays a plain one, whose connection leads to one process, and for which a failover or a moved slot is
  * a restart of Redis. Leases and the index rely on that. The `Cluster` of ioredis sends INFO and SCAN to any node,
@@ -101,7 +101,7 @@ export class Primary {
       if (!newest) continue;
       const answering = asked.filter((_, index) => answers[index]?.status === "fulfilled");
       this.learn(answering, newest.peers);
-      // With this reason, calls wait for the next connection and are not refused.
+      // The code NEW_PRIMARY makes calls wait for the next connection instead of failing.
       for (const [socket, to] of this.sockets)
         if (to !== addressText(newest.primary)) socket.destroy(new RedisFailure(this.server, "NEW_PRIMARY"));
       return newest.primary;
@@ -110,7 +110,10 @@ export class Primary {
     throw failures.find(({ isReply }) => isReply) ?? failures[0];
   }
 
-  /** Those that have answered are asked again. The others take turns, and those that have left the group go. */
+  /**
+   * Reorders the known sentinels or nodes. Those that answered stay first, the others rotate, and those that have left
+   * the group are dropped.
+   */
   private learn(answering: readonly RedisAddress[], peers: readonly RedisAddress[]): void {
     const byText = (all: readonly RedisAddress[]) => new Map(all.map((each) => [addressText(each), each]));
     const members = byText([...answering, ...this.group.seeds, ...peers]);

@@ -14,7 +14,7 @@ import { type Connect, failingFast } from "./connecting.js";
 import { examine, isEvicting, RedisSettingError, settingsOf } from "./examination.js";
 
 const RETRY_MS = 500;
-/** One late answer is no incident. */
+/** Failed polls in a row before a server is reported. One late answer is not worth an incident. */
 const SILENCES_MAX = 3;
 /** A lock server with another kind of `run_id` never votes. */
 const RUN_ID = /^[0-9a-f]{40}$/;
@@ -30,7 +30,7 @@ interface Watched {
   isEvicting: boolean;
   /** Why the connection failed last. */
   error?: unknown;
-  /** How many looks in a row it has not answered. */
+  /** How many polls in a row it has not answered. */
   silences: number;
 }
 
@@ -38,7 +38,7 @@ export interface ServersLimits {
   readonly redisUrls: readonly string[];
   /** The servers that may hold the index. */
   readonly indexUrls: readonly string[];
-  /** The one that does. */
+  /** The server that holds the index now. */
   indexUrl(): string;
   readonly timeoutMs: number;
 }
@@ -86,7 +86,7 @@ export class Servers {
 
   /**
    * Resolves once a server for the index and a majority of the lock servers can be used. Throws RedisSettingError when
-   * an operator has to change something on any of them; waits for what may pass by itself.
+   * an operator has to change something on any of them; retries transient failures.
    */
   async usable(): Promise<void> {
     const { indexUrls, redisUrls, timeoutMs } = this.limits;
@@ -127,7 +127,8 @@ export class Servers {
   private async pollOne(each: Watched): Promise<void> {
     const server = redisServer(each.url);
     const info = await each.client.info().catch((error: unknown) => {
-      // The heartbeat tells of the server of the index. Any other one can be away without a failed call.
+      // The heartbeat already reports a failed index server. Another lock server can be down without any call failing,
+      // so it is reported here.
       if (++each.silences < SILENCES_MAX || each.url === this.limits.indexUrl()) return;
       this.report.failed(
         `Redis ${server}`,
@@ -150,10 +151,10 @@ export class Servers {
     const failure = new RedisFailure(server, "EVICTS");
     if (!wasEvicting) this.onError(failure);
     this.report.failed(`settings of Redis ${server}`, `${failure.message}.`);
-    await this.takeVote(each.client).catch(() => undefined); // the next look tries again
+    await this.takeVote(each.client).catch(() => undefined); // the next poll tries again
   }
 
-  /** Takes the vote of a lock server, as after a restart: it may have evicted leases. */
+  /** Revokes the vote of a lock server, as after a restart: it may have evicted leases. */
   private async takeVote(client: Redis): Promise<void> {
     const prefix = `safefile:{${this.volumeId}}:lock:`;
     await client.del(`${prefix}ready`, `${prefix}since`);
@@ -176,7 +177,10 @@ export class Servers {
   }
 }
 
-/** Three sentinels or nodes, each in a URL of its own, look like three lock servers and are one. */
+/**
+ * Refuses URLs that lead to the same Redis process. Three sentinels or nodes in separate URLs would give one server
+ * three votes.
+ */
 function refuseDoubleVotes(urls: readonly string[], runs: ReadonlyMap<string, string>): void {
   for (const url of urls.filter((each) => isGroupUrl(each) && runs.get(each))) {
     const same = urls.filter((each) => runs.get(each) === runs.get(url));

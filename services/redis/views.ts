@@ -5,7 +5,7 @@ import type { RedisAddress } from "../errors/index.js";
 /** What one sentinel or node knows. */
 export interface View {
   readonly primary: RedisAddress;
-  /** Grows with each failover. One that was cut off from the others has a lower one, and names the old primary. */
+  /** Grows with each failover. A partitioned sentinel or node has a lower epoch, and names the old primary. */
   readonly epoch: number;
   /** The other sentinels or nodes. */
   readonly peers: readonly RedisAddress[];
@@ -25,7 +25,8 @@ function fieldsOf(pairs: unknown): Map<string, string> {
 }
 
 export async function sentinelView(client: Redis, name: string): Promise<View> {
-  // During a failover `MASTER` has the new epoch beside the old address, so the address is asked for apart, and later.
+  // During a failover `MASTER` returns the new epoch with the old address, so the address comes from a separate, later
+  // command.
   const [state, address, others] = await Promise.all(
     ["MASTER", "GET-MASTER-ADDR-BY-NAME", "SENTINELS"].map((what) => client.call("SENTINEL", what, name)),
   ).catch((error: unknown) => {

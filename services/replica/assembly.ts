@@ -61,7 +61,7 @@ export interface Components extends Served, Readonly<ReturnType<typeof serve>> {
   readonly guard: StoreGuard;
 }
 
-/** How long the end of the process waits for the incident. A volume that takes no flush may not take that either. */
+/** After a failed fsync, how long the exit waits for the incident to be written. That write may fail or hang, too. */
 const FAIL_STOP_MS = 500;
 
 const VOLUME_RETRY_MS = 500;
@@ -96,7 +96,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   });
   const failures = new Dependencies(log);
   const dependencies = failures.reportAs("ACCESS");
-  // Before anything is begun, because a replica with a wrong file must not start.
+  // Load the configured files first: a replica with an invalid one must not start.
   const access = await openAccess(config, files, dependencies);
   const redisLogin = await openRedisLogin(config, files);
   const contentRules = await ContentRules.open(config, files);
@@ -220,7 +220,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const certificates = new CertificateEnds(certificateFiles, dependencies);
   const outer = { endpoint, certificates, dependencies, checkIssuers: access.checkIssuers };
   const monitoring = new Monitoring({ engine, incidents, redis, state, underWay, ...outer }, config, log);
-  // After the webhook listens for conditions.
+  // This must follow `Monitoring`, whose webhook has to see the incidents that are opened here.
   failures.recordIn(incidents);
   const report = failures.reportAs("MIRROR");
   const mirror = store && buildMirror(engine, config, { store, volumeId, report, incidents, log });

@@ -12,14 +12,19 @@ const PEERS_MS_MAX = 250;
 const IN_FLIGHT_MS = 100;
 
 const CONNECT_POLL_MS = 50;
-/** An ordinary start has ended this long after its first refused call. */
+/** A normal start completes within this time after its first refused call. */
 const QUICK_START_MS = 500;
 
-/** Tells callers and balancers whether to use this replica: by health, by GOAWAY, and by ending what can go on elsewhere. */
+/**
+ * Tells callers and balancers whether to use this replica: by health, by GOAWAY, and by ending streams and jobs that
+ * can resume on another replica.
+ */
 export class Availability {
-  /** From the end of the recovery until the drain. */
+  /** True from the end of the recovery until the drain. */
   isServing = false;
-  /** False when the server of the index has refused the last heartbeat. A full one answers probes, but takes no write. */
+  /**
+   * False when the server of the index has refused the last heartbeat. A full one answers probes, but takes no write.
+   */
   private indexTakesWrites = true;
   private isVolumeFull = false;
   private storeFailure: unknown;
@@ -48,8 +53,9 @@ export class Availability {
   }
 
   /**
-   * The answer to a call before the replica has recovered. A proxy sends calls as soon as the port is open, and sends
-   * their repeats to other replicas, so its callers need not wait long. In a slow start they do, to save their attempts.
+   * The error for a call before the replica has recovered. A proxy sends calls as soon as the port is open, and sends
+   * retries to other replicas, so behind one the suggested retry delay is short. Once the start proves slow, the
+   * default delay applies, so that callers do not use up their attempts.
    */
   startRefusal(): VolumeUnavailableError {
     this.firstRefusalMs ??= performance.now();
@@ -58,7 +64,7 @@ export class Availability {
     return new VolumeUnavailableError(undefined, what, {}, undefined, isBrief ? 200 : undefined);
   }
 
-  /** Every read of the history begins with the manifest. */
+  /** Checks free space, and that the manifest is readable: every read of the history begins with it. */
   async checkStore(): Promise<void> {
     const { archive, reserve } = this.components.engine;
     const [read, free] = await Promise.allSettled([archive.manifests.current(), reserve.leastFreeBytes()]);
@@ -96,7 +102,7 @@ export class Availability {
     this.report();
     if (isCutOff) this.log.error("this replica has lost Redis, which others reach; it sends its callers to them");
     else this.log.info("this replica is no longer cut off from Redis");
-    // A proxy such as nginx asks for no health, and leaves a replica only when its port is closed.
+    // A proxy such as nginx makes no health checks, and avoids a replica only when its port is closed.
     if (this.config.front === "trusted") await server.setListening(!isCutOff, this.config.drainMs);
     if (isCutOff) server.calls.endStreams(new CutOffError());
     for (const jobs of [restores, capturing.jobs, treeJobs]) jobs.setYielding(isCutOff);

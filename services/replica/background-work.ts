@@ -17,10 +17,13 @@ import { notPublished } from "../write/pipeline/published.js";
 import type { Components } from "./assembly.js";
 import { LeftIncidents } from "./left-incidents.js";
 
-/** Stands for the owner of the changes that a replay could not bring back. */
+/** The key in `Notices.obstacles` for changes that a journal replay could not reapply. */
 const REPLAY = "replay";
 
-/** What a replica does in the background: it recovers dead replicas, sends the index what it has lost, compacts, and cleans up. */
+/**
+ * What a replica does in the background: it recovers dead replicas, sends the index what it has lost, compacts, and
+ * cleans up.
+ */
 export class BackgroundWork {
   constructor(
     private readonly components: Components,
@@ -28,7 +31,7 @@ export class BackgroundWork {
     private readonly log: Logger,
   ) {}
 
-  /** The work of the periodic tasks (scheduler/table.ts), but for those that change the state of the replica. */
+  /** The work of the periodic tasks (scheduler/table.ts), except those that change the state of the replica. */
   get periodicWork() {
     const { components, log } = this;
     const { engine, restores, capturing, treeJobs, imports, verifier, mirror, audit } = components;
@@ -85,7 +88,7 @@ export class BackgroundWork {
     } satisfies Partial<PeriodicWork>;
   }
 
-  /** The first run begins this replica's chain. */
+  /** Seals the audit trail and applies its retention. The first run starts this replica's hash chain. */
   private async sealAudit(): Promise<void> {
     const { audit, engine } = this.components;
     await audit.trail?.seal();
@@ -117,7 +120,10 @@ export class BackgroundWork {
       });
   }
 
-  /** Tries the committed changes of all replicas that have met an obstacle, and keeps their incidents up to date. */
+  /**
+   * Retries publishing the committed changes, of any replica, that the file system has refused, and updates their
+   * incidents.
+   */
   private async publishWaiting(): Promise<void> {
     const { engine, notices } = this.components;
     const { volume, archive, waiting } = engine;
@@ -128,7 +134,10 @@ export class BackgroundWork {
     }
   }
 
-  /** It only looks: each try to redo a path would write its whole content. */
+  /**
+   * Updates the incident for paths that the replay could not restore. It does not retry them, since each attempt would
+   * write the whole content.
+   */
   private async checkReplay(): Promise<void> {
     const { engine, notices } = this.components;
     const error = await engine.replay.firstObstacle();
@@ -156,7 +165,7 @@ export class BackgroundWork {
   private async checkClock(): Promise<void> {
     const { time, index } = this.components.engine;
     await time.check();
-    // The heartbeat reports a Redis that is away.
+    // Ignore a failure: the heartbeat reports an unreachable Redis.
     await index.membership.trust(time.nowMs).catch(() => undefined);
   }
 

@@ -3,10 +3,12 @@ import type { DependencyReport } from "../model/dependency-report.js";
 import type { IncidentKind } from "../monitoring/incidents/incident.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 
-/** An incident gives way to one with a newer cause only after this time, since some causes take turns. */
+/** An open incident is replaced by one with a newer cause only after this time, since causes may alternate. */
 const REOPEN_MS = 60_000;
 
-/** Shows each failure of something on which the replica depends, with its cause: in the log, and as an open incident. */
+/**
+ * Shows each failure of something on which the replica depends, with its cause: in the log, and as an open incident.
+ */
 export class Dependencies {
   private readonly failing = new Map<string, { readonly kind: IncidentKind; readonly message: string }>();
   /** The message of each open incident, and since when it is open. */
@@ -15,7 +17,10 @@ export class Dependencies {
 
   constructor(private readonly log: Logger) {}
 
-  /** Incidents lie on the volume, which is opened after the first of these parts. */
+  /**
+   * Starts recording incidents, including the current failures. Incidents are stored on the volume, which is opened
+   * after some dependencies.
+   */
   recordIn(incidents: Incidents): void {
     this.incidents = incidents;
     for (const [what, { kind, message }] of this.failing) this.show(what, kind, message);

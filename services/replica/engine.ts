@@ -75,7 +75,7 @@ export interface EngineDependencies {
   readonly observer: Observer;
   readonly contentRules?: ContentRules | undefined;
   readonly packs?: StorageOptions["packs"];
-  /** Where replicas share what they know of the time. */
+  /** The files in which replicas share the trusted time, to detect clock jumps. */
   readonly timeNotes?: ExpendableFiles | undefined;
 }
 
@@ -85,7 +85,7 @@ export interface EngineListener {
   leave(reason: string): void;
   /** Something failed, and is tried again. */
   warn(what: string, error: unknown): void;
-  /** A dead incarnation cannot be ended yet. */
+  /** The cleanup after a dead incarnation (run of a replica) cannot be completed yet. */
   stuck(incarnation: IncarnationId, error: unknown): void;
   /** The operations of a dead incarnation are resolved, and it is about to be closed. */
   died?(incarnation: IncarnationId): Promise<void>;
@@ -95,15 +95,18 @@ export interface EngineListener {
   unfinished?(): void;
   /** An operation that had failed after its commit point is finished. */
   published?(operation: OperationId): void;
-  /** That path had lost its baton, which was made anew. */
+  /** The baton (ownership record) of `path` was missing, and was recreated. */
   batonRepaired?(path: FilePath): void;
-  /** A barrier has not passed for a long time; undefined once one has. */
+  /**
+   * A barrier, which waits for all replicas' earlier changes to be packed, has been stuck for long. Called with
+   * undefined once one passes.
+   */
   barrierHeld?(error: Error | undefined): void;
   /** This replica has completed the upgrade to format 3. */
   upgraded?(): void;
   /** Receives what is found out about wrong clocks. */
   clock?: ClockReport;
-  /** A jump of the clock holds back every expiry by that much; by 0 when that is over. */
+  /** A clock jump postpones every expiry by `heldMs`. Called with 0 when that is over. */
   held?(heldMs: number): void;
 }
 
@@ -117,7 +120,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   await assertServable(volume, dependencies.packs);
   const incarnation = await Incarnation.begin(volume, host, await layoutOf(volume));
   leases.incarnation = incarnation.id;
-  // A segment is removed only when all of it is packed, so the reserve must hold a few.
+  // A journal segment is removed only when all of it is packed, so the reserved disk space must hold a few segments.
   const stepBytes = Math.min(reserve.stepBytes, reserve.journalStepBytes);
   const segmentBytesMax = Math.min(config.segmentBytesMax, segmentBytesOf(stepBytes, config));
   const limits = { ...config, segmentBytesMax };
@@ -152,7 +155,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     notes: dependencies.timeNotes,
     onHeld: (heldMs) => listener.held?.(heldMs),
   });
-  // Before dead incarnations are closed, which would hide how long the volume was not served.
+  // Check the time before dead incarnations are closed, which would hide how long the volume was not served.
   if (dependencies.timeNotes) await time.check();
   index.restOn(journals);
   const resolver = new Resolver(volume, journals);
@@ -227,7 +230,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   );
 
   const durable = async (): Promise<number> => (await archive.manifests.durable()).manifest.generation;
-  // The index may be all that shows a lost baton, so the look takes its hint. A failure proves nothing.
+  // Whether a path has no history. The index may be the only evidence of a lost baton, so the probe consults it. After
+  // an error the path counts as known.
   const isUnknown = (path: FilePath): Promise<boolean> =>
     batons
       .probe(path, () => index.headOf(path))
@@ -267,7 +271,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     config.incarnationDeadMs,
     listener.stuck,
     async (dead) => {
-      // After a failure the next capture does this.
+      // Send the dead replica's pending watch notifications. If that fails, the next capture sends them.
       await captures.notifier.catchUp(dead).catch(() => undefined);
       await listener.died?.(dead);
     },

@@ -2,9 +2,9 @@ import type { Logger } from "pino";
 import type { Components } from "./assembly.js";
 
 /**
- * Releases the leases and closes the incarnation, so that no other replica has to wait until they expire. If the
- * outcome of a change is in doubt, the incarnation stays open and a survivor resolves it. In a closed one, the change
- * would count as not committed even if it was (I1, I7).
+ * Releases the leases and closes the incarnation (this run of the replica), so that no other replica has to wait until
+ * they expire. If the outcome of a change is in doubt, the incarnation stays open and another replica resolves it. In a
+ * closed incarnation, the change would count as not committed even if it was (I1, I7).
  */
 export async function handOver(
   { engine, notices, audit, peers }: Components,
@@ -24,7 +24,7 @@ export async function handOver(
   const changes = engine.pipeline.size + engine.large.size;
   if (changes > 0) throw new Error(`${changes} changes have not ended`);
   const left = whatIsLeft(announcer.backlog, notices.allResolved);
-  // Survivors add what the chain of a closed incarnation lacks, also when this fails.
+  // Ignore a failure: other replicas add the missing audit entries of a closed incarnation.
   await audit.trail?.flush().catch(() => undefined);
   await checkpointer.stop(left ? "next" : "final");
   await writer.close();
@@ -33,7 +33,7 @@ export async function handOver(
   log.info("closed this run of the replica; nothing of it is left to resolve");
 }
 
-/** Why a survivor has to resolve this incarnation although its changes have ended; undefined when none has to. */
+/** Why another replica has to resolve this incarnation although its changes have ended; undefined when none has to. */
 function whatIsLeft(backlog: number, allResolved: boolean): string | undefined {
   if (backlog > 0) return "Redis does not have all changes yet";
   return allResolved ? undefined : "the outcome of a change is in doubt";

@@ -27,11 +27,14 @@ import { readPackKeys } from "./pack-keys.js";
 import { assertServable } from "./storage.js";
 
 const LOCK = "move.lock";
-/** What `found/` has of the history. A repair looks for it beside the packs. */
+/**
+ * The quarantined files in `found/` that belong to the history. They move too, because a repair expects them beside the
+ * packs.
+ */
 const FOUND_OF_HISTORY = /^([0-9A-Z]{26}\.)?(history|objects)\./;
 
 /**
- * Moves the history between `.safefile` and a history root. The features of `format` say which of them counts:
+ * Moves the history between `.safefile` and a history root. The features of `format` say which copy is authoritative:
  *
  *     neither                         `.safefile`; replicas serve
  *        ↕
@@ -41,7 +44,8 @@ const FOUND_OF_HISTORY = /^([0-9A-Z]{26}\.)?(history|objects)\./;
  *        ↕
  *     history-root                    the history root; replicas serve
  *
- * A run goes down, or with `isBack` up, from any state. So it continues or undoes one that was killed.
+ * A run moves down through these states, or with `isBack` up, from any of them. So it can continue or undo a move that
+ * was killed.
  */
 export class HistoryMove {
   readonly copy = new StoreCopy();
@@ -59,11 +63,11 @@ export class HistoryMove {
     this.target = isBack ? this.roots.tree : this.roots.history;
   }
 
-  /** False if the history was there already. Throws HistoryRootError. */
+  /** Returns false if the history was already at the destination. Throws HistoryRootError. */
   async run(): Promise<boolean> {
     const { tree } = this.roots;
     await orFromReserve(() => succeeded(tree.createWith(tree.control(LOCK), "", false), ["EEXIST"]));
-    // The file stays: after its removal, two processes could lock different files.
+    // The lock file is never removed: otherwise two processes could lock different files of this name.
     await using lock = await lockFile(tree.control(LOCK));
     if (!lock) throw new HistoryRootError("Another move is at work. Wait for it, or end it.");
     const { volumeId, features } = await this.format();
@@ -98,7 +102,8 @@ export class HistoryMove {
     await makeFound(target);
     for (const name of await this.names()) await this.copy.run(source.control(name), target.control(name));
     for (const name of [FOUND, "."]) await target.syncDirectory(target.control(name));
-    // A replica reads `format` again after it has registered. So it has refused the volume, or shows here.
+    // A replica reads `format` again after it has registered. So one that started meanwhile has either refused the
+    // volume, or changed the heartbeats.
     if ((await this.heartbeats()) !== beats)
       throw new HistoryRootError("A replica has run meanwhile. Stop it, and run the same command again.");
     await this.setFeature(HISTORY_ROOT, !this.isBack);
@@ -127,7 +132,7 @@ export class HistoryMove {
 
   private async emptySource(): Promise<void> {
     const { source, roots } = this;
-    // A run that was killed at the commit point may not have flushed it.
+    // A run that was killed at the commit point may not have fsynced the rename of `format`.
     await roots.tree.syncDirectory(roots.tree.control("."));
     const top = (await source.list(source.control("."))) ?? [];
     const rest = this.isBack
@@ -136,7 +141,7 @@ export class HistoryMove {
     for (const name of [...(await this.names()), ...rest]) await removeAll(source.control(name));
     await source.syncAll();
     if (!this.isBack) return;
-    // Last, because only the mark allows a later run to remove anything there.
+    // Remove the history root's marker file last: a later run removes nothing from a directory without it.
     await removeAll(source.control(HISTORY_MARK));
     await source.syncDirectory(source.control("."));
   }
@@ -165,7 +170,7 @@ export class HistoryMove {
   private async setFeature(feature: string, isSet: boolean): Promise<void> {
     const format = await this.format();
     const features = [...format.features.filter((each) => each !== feature), ...(isSet ? [feature] : [])];
-    // A full disk is the usual reason for a move.
+    // Use the reserved space if necessary: a full disk is the usual reason for a move.
     await orFromReserve(() => writeFormat(this.roots.tree, { ...format, features }));
   }
 }

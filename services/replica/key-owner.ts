@@ -20,12 +20,13 @@ const CACHED_MS = 3_000;
 /**
  * Decides whether the keys of a volume id in Redis belong to this directory or to another copy of it (I19).
  *
- * No name or number proves that: a snapshot keeps every inode, and a remount changes the device. So a replica that is
- * running decides it, by whether its heartbeat shows here. With none running, the keys are another's if they know of
- * an incarnation or a record that is not here, or of another inode. A wrong guess then costs a rebuild of the index.
+ * No identifier proves that: a file system snapshot keeps every inode, and a remount changes the device. So if a
+ * replica has a live heartbeat in Redis, the keys are ours exactly if its heartbeat also appears in this directory. If
+ * none runs, the keys belong to another copy if they name an incarnation (run of a replica) or a record that is not
+ * here, or another inode. A wrong guess then costs a rebuild of the index.
  */
 export class KeyOwner {
-  /** Incarnations that an earlier look has judged. */
+  /** Incarnations that an earlier check has accepted, and that need no second check. */
   private readonly cleared = new Set<IncarnationId>();
 
   constructor(
@@ -37,7 +38,8 @@ export class KeyOwner {
 
   /** Throws INDEX_UNAVAILABLE. */
   async isThisVolume(index: Index, own?: IncarnationId): Promise<boolean> {
-    // Redis comes first: an incarnation is on the volume before it is there.
+    // Read Redis before the volume: an incarnation registers on the volume first, so a new one is not mistaken for a
+    // foreign one.
     const { mounts, watermarks } = await index.membership.read();
     const isNew = (id: IncarnationId): boolean => id !== own && !this.cleared.has(id);
     const open = (await membersOf(this.volume)).filter(isNew);
@@ -47,7 +49,7 @@ export class KeyOwner {
       [...new Set([...mounts.keys(), ...watermarks.keys()])].filter(isNew),
       (id) => (id < rebuilt ? "earlier" : "users"),
     );
-    // The volume that was taken for lost may still be served elsewhere.
+    // This volume may have been rebuilt while the original, presumed lost, is still served elsewhere.
     if ((await this.runsHere(index, earlier)) === false) return false;
     const isSuspect = async (): Promise<boolean> =>
       users.some((id) => !known.has(id) || inodeOf(mounts.get(id) ?? this.mount) !== inodeOf(this.mount)) ||
@@ -76,13 +78,16 @@ export class KeyOwner {
         if (beat !== undefined) beats.add(beat);
         if ((await beatMs(this.volume, id)) !== touchedMs) return true;
       }
-      // Between two of its beats in Redis, a replica touches its volume.
+      // A replica touches its volume between two heartbeats in Redis. Two new heartbeats without a touch here mean that
+      // it serves another copy.
       if (!mayBeCached && watched.some(({ beats }) => beats.size > 2)) return false;
     }
     return undefined;
   }
 
-  /** Whether Redis has heard of records after the end of a journal, as when a snapshot of a served volume is restored. */
+  /**
+   * Whether Redis has indexed records after the end of a journal, as when a snapshot of a served volume is restored.
+   */
   private async lacksRecords(open: readonly IncarnationId[], watermarks: ReadonlyMap<IncarnationId, number>) {
     const { volume } = this;
     for (const id of open.filter((each) => watermarks.has(each))) {
@@ -94,7 +99,7 @@ export class KeyOwner {
     return false;
   }
 
-  /** Undefined where the journal does not tell. */
+  /** The sequence of the last record in the journal; undefined if its last segment has none. */
   private async lastSequenceOf(id: IncarnationId): Promise<number | undefined> {
     const { volume, limits } = this;
     const names = (await volume.list(volume.control(journalDirectory(id)))) ?? [];

@@ -9,17 +9,21 @@ import { changeVolumeId, FormatError, openFormat } from "../storage/protocol/for
 import { ignoreRefusal, type Volume } from "../volume/volume.js";
 import { KeyOwner } from "./key-owner.js";
 
-/** The recovery of a volume does not wait for Redis. A replica that has not reached it by then looks later. */
+/**
+ * How long the start waits for Redis, since recovery must not depend on it. After a timeout, `claim` checks the keys
+ * later.
+ */
 const CONNECT_MS_MAX = 2_000;
-/** Each copy that has the inode of the original, and shares its Redis, takes one more id. */
+/** The most ids to try. Each copy that has the original's inode and shares its Redis needs one more. */
 const IDS_MAX = 10_000;
 const ULID_LETTERS = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
 type OpenIndex = (volumeId: string, onError: (error: Error) => void) => Index;
 
 /**
- * The volume id under which a replica uses Redis. A copy of a volume begins with the id of the original, and takes another
- * one when it finds those keys in use (I19). The id stands in `format`, where replicas of all versions read it.
+ * The volume id under which a replica uses Redis. A copy of a volume begins with the id of the original, and takes
+ * another one when it finds those keys in use (I19). The id is stored in `format`, where replicas of all versions read
+ * it.
  */
 export class KeySpace {
   /** The id that the volume had at the start. */
@@ -54,14 +58,17 @@ export class KeySpace {
     return space;
   }
 
-  /** Shows in Redis that `own` uses the keys, which Redis may lose. Returns why the replica must start again, if it must. */
+  /**
+   * Registers `own` in Redis as a user of the keys. It is repeated, since Redis may lose the entry. Returns a reason if
+   * the replica must restart.
+   */
   async claim(index: Index, own: IncarnationId): Promise<string | undefined> {
     const { volumeId } = await openFormat(this.volume);
     if (![this.volumeId, this.formerId].includes(volumeId)) return "another replica has given the volume a new id";
     await this.store();
     const open = await membersOf(this.volume);
     try {
-      // Before the look, so that of two copies that start at once, one sees the other.
+      // Register before checking, so that of two copies that start at once, at least one sees the other.
       if (open.includes(own)) await index.membership.add(own, this.mount);
       if (this.isJudged) return undefined;
       if (!(await this.owner.isThisVolume(index, own))) {
@@ -78,13 +85,13 @@ export class KeySpace {
     return undefined;
   }
 
-  /** This incarnation stands for those that were closed before it. */
+  /** Removes closed incarnations from the membership. This incarnation's entry now identifies the volume. */
   private async dropClosed(index: Index): Promise<void> {
     const closed = new Set(await this.volume.list(this.volume.control("closed")));
     await index.membership.remove([...(await index.membership.read()).mounts.keys()].filter((id) => closed.has(id)));
   }
 
-  /** False also when Redis does not answer. */
+  /** Whether another copy of the volume uses the keys. False when Redis does not answer. */
   private async isTaken(openIndex: OpenIndex): Promise<boolean> {
     const failed = Promise.withResolvers<false>();
     const index = openIndex(this.volumeId, () => failed.resolve(false));
@@ -99,13 +106,13 @@ export class KeySpace {
     }
   }
 
-  /** Not random, so that replicas that start on a copy at once take the same. */
+  /** Derives the next id deterministically, so that replicas that start on the same copy at once agree. */
   private nextId(): string {
     const digest = hash("sha256", `${this.volumeId} ${this.mount.split(" ").at(-1)}`, "buffer");
     return this.volumeId.slice(0, 10) + Array.from(digest.subarray(0, 16), (byte) => ULID_LETTERS[byte % 32]).join("");
   }
 
-  /** A full or read-only copy is served under its new id all the same. */
+  /** Writes the new id to `format`. If the copy is full or read-only, it is still served under the new id. */
   private async store(): Promise<void> {
     if (this.volumeId === this.formerId) return;
     await changeVolumeId(this.volume, this.volumeId).catch(ignoreRefusal);

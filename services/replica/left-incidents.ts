@@ -4,9 +4,12 @@ import type { Incident } from "../monitoring/incidents/incident.js";
 import { membersOf } from "../storage/journal/members.js";
 import type { Components } from "./assembly.js";
 
-/** Conditions that no replica finds again soon by itself. They last until one has seen their end. */
+/**
+ * Conditions that another replica would not soon detect again. Their incidents stay open until a replica has seen the
+ * condition end.
+ */
 const UNTIL_CLOSED = ["VOLUME_FULL", "barrier", "foreign"];
-/** Any other one shows again within so many rounds of the check that finds it. */
+/** Any other condition that persists is detected again within this many rounds of its check. */
 const ROUNDS = 3;
 
 /** Resolves the open incidents of replicas that have stopped or died, once their conditions are over. */
@@ -15,7 +18,10 @@ export class LeftIncidents {
   private readonly closedMs = new Map<string, number>();
   /** By the monotonic clock. */
   private firstCheckMs: number | undefined;
-  /** The members at a check that has left nothing open. Until they change, the ledger needs no listing. */
+  /**
+   * The set of replicas at the last check that found no orphaned incident. Until it changes, the incidents need not be
+   * listed again.
+   */
   private settledWith: string | undefined;
 
   constructor(
@@ -32,7 +38,7 @@ export class LeftIncidents {
     const { volume } = engine;
     const { incidents } = notices;
     this.firstCheckMs ??= performance.now();
-    // A replica may have come and gone between two checks.
+    // The ctime of `closed/` reveals a replica that started and ended between two checks.
     const closedNs = (await volume.stat(volume.control("closed")))?.ctimeNs;
     const seen = `${closedNs} ${await membersOf(volume)}`;
     if (seen === this.settledWith) return;
@@ -70,7 +76,7 @@ export class LeftIncidents {
   private async hasCaptured(name: string, sinceMs: number): Promise<boolean> {
     const { schedules } = this.components.capturing;
     const stored = (await schedules.all()).find((each) => each.name === name);
-    // The newest one may still run.
+    // Check the last two runs, since the newest may not have ended.
     for (const run of stored?.runs.slice(-2) ?? []) {
       const { status } = (await schedules.capture(name, run)) ?? {};
       if (status?.progress.state === "SUCCEEDED" && (status.endTimeMs ?? 0) > sinceMs) return true;

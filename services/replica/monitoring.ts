@@ -24,10 +24,10 @@ import { fileSystemOf } from "../volume/file-system.js";
 import type { Engine } from "./engine.js";
 import type { ReplicaState } from "./state.js";
 
-/** Counting the history takes at most a hundredth of the time. */
+/** Measuring the history's size pauses for this many times as long as it took, so it uses about 1 % of the time. */
 const COUNT_PAUSE_FACTOR = 100;
 const PING_MS_MAX = 2_000;
-/** How long a replica whose store is lost tries to reach the webhook. No other one can send that event later. */
+/** How long a replica whose store is lost tries to reach the webhook. No other replica can send that event later. */
 const LAST_SEND = { msMax: 10_000, pauseMs: 100 };
 
 /** The parts of a replica that are monitored. */
@@ -114,7 +114,7 @@ export class Monitoring {
     });
   }
 
-  /** They begin before the volume is recovered, so that other replicas show a long recovery. */
+  /** These tasks begin before the volume is recovered, so that other replicas show a long recovery. */
   get periodicWork() {
     const { webhook } = this;
     return {

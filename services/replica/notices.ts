@@ -35,9 +35,9 @@ export class Notices {
   allResolved = true;
 
   readonly incidents: Incidents;
-  /** What keeps committed changes from being visible, by their owners. */
+  /** The errors that keep committed changes from becoming visible, by operation or dead incarnation. */
   readonly obstacles = new Map<string, SafeOperationError>();
-  /** Tells whether all committed changes are visible. */
+  /** Emits whether all committed changes are visible. */
   readonly publication = new Emitter<[isPublished: boolean]>();
 
   constructor(ledger: Ledger, limits: IncidentLimits, onError: (incident: string, error: unknown) => void) {
@@ -111,7 +111,7 @@ export class Notices {
     this.incidents.close(`unpublished ${owner}`);
   }
 
-  /** Records a failed flush before the process ends. If that fails, too, survivors still record its death. */
+  /** Records a failed flush before the process ends. If that fails, too, other replicas still record its death. */
   durabilityLost(): Promise<void> {
     const message = "A write to the volume could not be made durable, so the replica ended at once.";
     this.incidents.report({ kind: "DURABILITY", message }, "durability");
@@ -127,7 +127,7 @@ export class Notices {
 
   rebuilt({ paths, records }: RebuiltIndex): void {
     if (records === 0) return; // A new volume has no index yet.
-    // Replicas drop the index themselves, too, and the one that rebuilds it cannot tell who did.
+    // Replicas also invalidate the index on purpose, and the one that rebuilds it cannot know why it was missing.
     const message = `The index of ${paths} paths was rebuilt from the volume, and nothing is lost. That is expected after a repair, a rebuild or an upgrade. Otherwise check whether Redis has restarted or evicts keys, or whether one of its servers has failed.`;
     this.incidents.report({ kind: "INDEX", message });
   }
@@ -203,7 +203,7 @@ export class Notices {
   }
 
   private stageFailed(stage: StageName, operation: Operation, error: unknown): void {
-    // `recover` throws the failures of the stages in between again.
+    // Failures of the stages between `lock` and `recover` are rethrown by `recover`, and are counted only there.
     if (stage !== "lock" && stage !== "recover") return;
     if (!(error instanceof SafeOperationError)) {
       this.allResolved &&= error instanceof Error && ["EarlierOutcome", "NotGroupedError"].includes(error.name);
@@ -220,7 +220,8 @@ export class Notices {
 
   private committed(operation: Operation, { record, unpublished }: Receipt): void {
     if (unpublished instanceof SafeOperationError) this.unpublished(operation.id, unpublished, operation.traceId);
-    // A delete also commits on a full volume. A new incident after each would take the inode that it has freed (I20).
+    // A delete commits even on a full volume, so it does not close VOLUME_FULL. Reopening the incident would use up the
+    // inode that the delete has freed (I20).
     for (const reason of Object.keys(VOLUME_REASONS))
       if (reason !== "VOLUME_FULL" || !isFreeing(operation)) this.incidents.close(reason);
     if (record?.operation !== operation.id) return;

@@ -10,7 +10,10 @@ import { openStorage } from "./storage.js";
 
 type Storage = Awaited<ReturnType<typeof openStorage>>;
 
-/** The incarnation of a command that works on a volume without Redis, and then ends: `recover`, and `repair`. */
+/**
+ * The incarnation (registered run, with its own journal and heartbeat) of a command that works on a volume without
+ * Redis: `recover` or `repair`.
+ */
 export class OfflineSession {
   private opened: Promise<Storage> | undefined;
 
@@ -21,7 +24,10 @@ export class OfflineSession {
     private readonly fail: (reason: unknown) => void,
   ) {}
 
-  /** Runs `work` with a heartbeat. If that fails with an open journal, the next replica ends the incarnation. */
+  /**
+   * Runs `work` with a heartbeat. If `work` fails after the journal was opened, the next replica cleans up as after a
+   * crash.
+   */
   static async run<T>(volume: Volume, config: Config, work: (session: OfflineSession) => Promise<T>): Promise<T> {
     const { promise: failed, reject: fail } = Promise.withResolvers<never>();
     failed.catch(() => undefined);
@@ -57,7 +63,7 @@ export class OfflineSession {
   /** Shows that this incarnation lives. Replicas end an incarnation that is silent for too long. */
   private async beat(ended: AbortSignal): Promise<void> {
     while (!ended.aborted) {
-      // On a full volume there is no heartbeat before the recovery has made room.
+      // On a full volume the heartbeat cannot be written until recovery has freed space.
       const isAlive = await this.incarnation.beat().catch((error: unknown) => {
         if (!refusalIn(error)) throw error;
         return true;

@@ -111,7 +111,7 @@ export async function runRebuild(config: Config, request: RebuildRequest): Promi
       request,
       report,
     ).finally(() => clearInterval(showing));
-    // The volume is whole by now, so a failure here must not advise another rebuild.
+    // The volume is complete by now, so a failure here must not advise another rebuild.
     const given = await giveControlAway(directory, historyRoot).catch((error: unknown) => causeOf(error).trim());
     if (typeof given === "number")
       await print(
@@ -130,7 +130,7 @@ export async function runRebuild(config: Config, request: RebuildRequest): Promi
     const why = (isRefused ? (error as Error).message : causeOf(error)).replace(/\.?$/, ".");
     const isLocked = error instanceof PackRefusedError && why.includes("encrypted");
     const next = isRefused ? (isLocked ? " Name that file with --key-file." : "") : adviceOf(error);
-    // The process ends next, and a pipe may not have taken the lines before yet.
+    // Flush stdout: the process exits next, and a pipe may not have accepted the earlier lines yet.
     await new Promise((resolve) => stdout.write("", resolve));
     await print(stderr, `${directory} is not rebuilt: ${why}${next}`);
     return isRefused ? EXIT_CONFIG : EXIT_LEFT;

@@ -17,11 +17,11 @@ export type Recovered = Exclude<BootState, "BEHIND"> | "NO_VOLUME" | Replayed;
 
 /**
  * Recovers a volume after a power cut, so that its files are right before other programs start and read them. It needs
- * neither Redis nor a port. It is an incarnation like any other: replicas may run, start or recover at the same time,
- * and it may be killed at any point and repeated.
+ * neither Redis nor a port. It registers on the volume as a replica does: replicas may run, start or recover at the
+ * same time, and it may be killed at any point and repeated.
  */
 export async function recoverVolume(config: Config): Promise<Recovered> {
-  // To open the directory would turn it into a volume, but it may be a mount point that is not mounted yet.
+  // Opening the directory would turn it into a volume, but it may be a mount point that is not mounted yet.
   if (!(await hasControl(config.volumeRoot))) return "NO_VOLUME";
   const { promise: failed, reject: fail } = Promise.withResolvers<never>();
   failed.catch(() => undefined);

@@ -1,4 +1,4 @@
-/** What the log says about a start that has failed: the cause and the way out, and no stack. */
+/** What the log says about a start that has failed: the cause and the remedy, and no stack. */
 import path from "node:path";
 import { ListenError } from "../api/grpc/listen-error.js";
 import { NamedFileError } from "../config/named-files.js";
@@ -29,7 +29,7 @@ export interface Refusal {
   readonly advice?: string | undefined;
 }
 
-/** Errors after which the operator has to act, the line of the log for each, and whether a repair may be the way out. */
+/** Errors after which the operator has to act, the line of the log for each, and whether a repair may be the remedy. */
 const REFUSALS = [
   [HistoryRootError, "the history root cannot be used", false],
   [VolumeRefusedError, "volumeRoot cannot be used", false],
@@ -51,7 +51,7 @@ export function causeOf(error: unknown): string {
   return cause instanceof Error ? `${message} (${cause.message})` : message;
 }
 
-/** Undefined for a failure that no check has foreseen. */
+/** Describes a known cause of a failed start; undefined for an unexpected error. */
 export function refusalOf(error: unknown, root: string, historyRoot?: string): Refusal | undefined {
   const advice = repairAdvice(root, historyRoot);
   const [, what, isRepairable] = REFUSALS.find(([type]) => error instanceof type) ?? [];
@@ -65,7 +65,10 @@ export function refusalOf(error: unknown, root: string, historyRoot?: string): R
 const hasDeniedCause = (error: unknown): boolean =>
   error instanceof Error && (isDenied(error) || hasDeniedCause(error.cause));
 
-/** What to say instead if the start was denied a file, and `.safefile` has one of another user. That is no damage. */
+/**
+ * The message for a start that failed for lack of permission while `.safefile` contains a file of another user. It
+ * replaces the advice to repair, since nothing is damaged.
+ */
 export async function foreignFileOf(
   error: unknown,
   root: string,

@@ -31,7 +31,7 @@ export async function runRepair(config: Config, flags: readonly string[]): Promi
   const print = (line: string): void => void process.stdout.write(`${line}\n`);
   try {
     const report = await repairVolume(config, options, print);
-    // The process ends next, and a pipe may not have taken a long report yet.
+    // Wait for the write: the process exits next, and a pipe may not have accepted a long report yet.
     await new Promise((resolve) =>
       process.stdout.write(`${volumeRoot} ${sentenceOf(report, !skipsContents)}\n`, resolve),
     );

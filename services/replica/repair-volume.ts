@@ -39,8 +39,8 @@ export interface RepairOptions extends PackChoiceOptions {
 }
 
 /**
- * Makes again what a volume has lost, as far as the rest tells. It needs neither Redis nor a port, and may be killed and
- * repeated. `print` gets each line of the report at once. Throws RepairRefusedError.
+ * Recreates the lost or damaged files of a volume's store, as far as the remaining ones allow. It needs neither Redis
+ * nor a port, and may be killed and repeated. `print` gets each line of the report at once. Throws RepairRefusedError.
  */
 export async function repairVolume(config: Config, options: RepairOptions, print: (line: string) => void) {
   const noVolume = () =>
@@ -48,11 +48,11 @@ export async function repairVolume(config: Config, options: RepairOptions, print
       `it holds no volume. If it is a mount point, mount the volume first. A repair cannot bring back a .safefile that is gone, but a mirror can. ${rebuildAdvice(config)}`,
     );
   await assertNewTreeMayBegin(config);
-  // To open the directory would turn it into a volume.
+  // Opening the directory would turn it into a volume.
   if (!(await unless(["ENOENT", "ENOTDIR"], hasControl(config.volumeRoot)))) throw noVolume();
   const keys = await readPackKeys(config);
   const store = await openMirrorStore(config);
-  // A failed flush also rejects its call, which ends the repair.
+  // No handler for failed fsyncs is needed: the call itself rejects, which ends the repair.
   const real = await openPaired(config, undefined, true);
   try {
     if (!(await wasServed(real))) throw noVolume();
@@ -64,7 +64,7 @@ export async function repairVolume(config: Config, options: RepairOptions, print
     const foreign = await describeForeign(real);
     if (foreign) report.note(foreign);
     const { volume } = await Reserve.open(real, config);
-    // A full volume that no replica can serve could never be emptied (I20).
+    // Use the reserved space: otherwise a full, damaged volume could be neither repaired nor emptied (I20).
     await fromReserve(async () => {
       const format = await repairFormat(volume, await surveyManifests(volume), report, mirrored);
       const { roots } = volume;
@@ -97,7 +97,10 @@ interface Work {
   readonly mirrored: MirrorState | undefined;
 }
 
-/** `dead` are the members of which the caller knows that they do not run. */
+/**
+ * Repairs while a marker file keeps replicas from starting. `dead` are the registered incarnations that are known not
+ * to run.
+ */
 async function repairAlone(work: Work, dead: readonly string[]): Promise<void> {
   const { volume, config } = work;
   const mark = new RepairMark(volume);
@@ -118,7 +121,7 @@ async function repairAlone(work: Work, dead: readonly string[]): Promise<void> {
   });
 }
 
-/** Without a visit nothing can be written. */
+/** `session` is undefined in a dry run, which must write nothing. */
 async function runRepair(work: Work, session: OfflineSession | undefined): Promise<void> {
   const { volume, config, format, options, report, packs } = work;
   const writing = (): OfflineSession => {
@@ -187,7 +190,7 @@ async function consultMirror(volume: Volume, config: Config, reader: MirrorReade
   if (current && isSameVolume && numberOf(current.name) < state.epoch) throw refusal("its store is an older copy");
   const remains = new DamagedStore(volume);
   if (format || !(await unless(["EIO"], remains.isWiped()))) return state;
-  // A rebuild would lose these.
+  // The journals have records that are newer than the mirror's state. A rebuild would lose them, so allow the repair.
   for await (const _record of remains.recordsSince(state.endMs)) return state;
   throw refusal("its store is deleted or overwritten");
 }

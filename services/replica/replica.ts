@@ -28,7 +28,7 @@ import { READS } from "./reads.js";
 import type { ReplicaState } from "./state.js";
 
 const DRAIN_STEP_MS = 10;
-/** How many times as long as an attempt to recover a full volume the pause after it is. */
+/** After an attempt to recover a full volume, the pause is this many times as long as the attempt. */
 const PAUSE_FACTOR = 10;
 
 /**
@@ -40,10 +40,10 @@ const PAUSE_FACTOR = 10;
  *   recovering   The port is open, health says NOT_SERVING, and calls are refused. The volume is recovered first, which
  *                needs no Redis; then dead incarnations are resolved, and the index is completed.
  *   serving      Calls are answered. Only while the volume is `silent`, they are refused. So are changes while the
- *                recovery of a full or read-only volume is `unfinished`, and reads of what it has not brought back.
+ *                recovery of a full or read-only volume is `unfinished`, and reads of what it has not restored.
  *   draining     Callers have got GOAWAY, if other replicas run. New changes are refused; calls under way go on.
  *   stopping     Changes that have not reached the journal stop. The others finish.
- *   closed       The leases are released. The incarnation is closed, unless a survivor has to resolve something of it.
+ *   closed       The leases are released. The incarnation is closed, unless another replica has to clean up after it.
  *
  * A signal and DrainReplica begin to drain. `stop()` does the same, then waits for `closed` and ends reads and
  * connections. After a failed flush, or when another replica has declared this one dead, `leave` ends the process from
@@ -61,7 +61,9 @@ export class Replica implements ReplicaState {
   private isConnected = false;
   private recovered = false;
   private silent = false;
-  /** What the volume takes too little for, so that the replica serves reads alone. Undefined once it is recovered. */
+  /**
+   * Set while a full or read-only volume keeps the journal replay from finishing. The replica then serves only reads.
+   */
   private unfinished: UnfinishedReplayError | undefined;
   private takesChanges = false;
   /** Whether it stops because a replica of version 0.1.0 has started. */
@@ -74,7 +76,7 @@ export class Replica implements ReplicaState {
   private background!: BackgroundWork;
   private timetable!: Timetable;
   private old: OldReplicas | undefined;
-  /** Work beside the timetable that ends when the replica drains. */
+  /** Background work, other than the periodic tasks, that ends when the replica drains. */
   private readonly ending: Promise<void>[] = [];
 
   private constructor(
@@ -165,7 +167,7 @@ export class Replica implements ReplicaState {
     await this.replay();
     await this.components.redis.usable();
     await this.availability.connect();
-    // Before the first heartbeat in Redis, which vouches for the keys to replicas that start later.
+    // Check who owns the keys before the first heartbeat in Redis, which later replicas take as proof of ownership.
     await this.claimKeys();
     await repair.clear(() => this.withRetries(() => index.invalidate()));
     this.isConnected = true;
@@ -194,7 +196,10 @@ export class Replica implements ReplicaState {
     this.onRefused(found);
   }
 
-  /** Replays after a restart of the host. What a full or read-only volume keeps from that stays in `unfinished`. */
+  /**
+   * Replays the journals after a restart of the host. If a full or read-only volume prevents that, the error is kept in
+   * `unfinished`.
+   */
   private async replay(): Promise<void> {
     const { engine, notices } = this.components;
     try {
@@ -211,16 +216,17 @@ export class Replica implements ReplicaState {
     }
   }
 
-  /** Begins what a replica does beside reads, once the volume is recovered: changes, and care for other replicas. */
+  /** Once the volume is recovered, starts accepting changes and cleaning up after dead replicas. */
   private async takePart(): Promise<void> {
     const { engine, mirror } = this.components;
     await this.withRetries(() => this.background.recoverOthers());
     // Earlier incarnations may have committed changes that they did not send to Redis. The index and watches need them.
     await this.withRetries(() => engine.tails.indexAll());
-    // No change comes before the chain of the audit trail, or before the reserve.
+    // Start the audit trail and fill the reserved disk space before the first change is accepted.
     await this.timetable.begin("recovered");
     this.takesChanges = true;
-    // The periodic note reports a failure.
+    // Acknowledge a barrier as soon as another replica asks. Failures are ignored here, since the periodic task reports
+    // them.
     engine.leases.woken.subscribe(
       () => this.draining.signal.aborted || engine.history.barrier.note().catch(() => undefined),
     );
@@ -228,7 +234,7 @@ export class Replica implements ReplicaState {
     if (mirror) this.ending.push(mirror.closeAt(this.draining.signal));
   }
 
-  /** Serves reads alone until the replay ends, then takes part. */
+  /** Retries the replay while the replica serves only reads, then calls `takePart`. */
   private async takePartLater(): Promise<void> {
     try {
       for (let tookMs = 0; this.unfinished; ) {

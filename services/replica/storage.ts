@@ -24,7 +24,7 @@ import { WaitingOperations } from "../storage/protocol/waiting.js";
 import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { ignoreRefusal, type Volume } from "../volume/volume.js";
 
-/** How many damages are remembered, so that each is reported once. */
+/** How many damage errors are remembered, so that each is reported once. */
 const DAMAGES_MAX = 10_000;
 
 export interface StorageOptions {
@@ -35,14 +35,14 @@ export interface StorageOptions {
   onCheckpointFailed(error: unknown): void;
   /** A record or a pack is damaged or missing, and the work has gone on without it (I18). */
   onDamage?(error: unknown): void;
-  /** That segment of the journal had lost its name, and has it again. */
+  /** Another program had unlinked the open journal segment `name`, and it was saved from the open file. */
   readonly onRescue?: (name: string) => void;
   readonly indexedHead?: IndexedHead;
 }
 
 /**
- * Throws ManifestLostError, PackKeyError or UnfinishedRepairError if a replica would do harm to the history (I19). It comes
- * before an incarnation begins, so that a refused start leaves nothing on the volume.
+ * Throws ManifestLostError, PackKeyError or UnfinishedRepairError if a replica would do harm to the history (I19). It
+ * runs before an incarnation begins, so that a refused start leaves nothing on the volume.
  */
 export async function assertServable(volume: Volume, packs: StorageOptions["packs"] = {}): Promise<void> {
   await new RepairMark(volume).assertNotBegun();

@@ -15,11 +15,20 @@ import { isHistoryLost, isOutdated, LOSSES, lossOf, type StoreLoss } from "./sto
 
 /** A volume that hangs must not keep a replica from ending. */
 const DIAGNOSIS_MS_MAX = 500;
-/** The caches of a network volume may hide a replaced file for some seconds. */
+/**
+ * Failed checks of `format` in a row before an incident. A network volume's caches may hide a replaced file for some
+ * seconds.
+ */
 const FORMAT_CHECKS = 3;
-/** The other program may still be at work, and only its result tells a deletion from a replacement. */
+/**
+ * The wait before a loss is diagnosed again. The other program may still be running, and a replacement looks like a
+ * deletion until it ends.
+ */
 const SETTLE_MS = 1_000;
-/** The pause between two searches for foreign names, in heartbeats. It grows with the time that a search takes. */
+/**
+ * The pause between two searches for files of other programs in the store, in heartbeats. It grows with the time that a
+ * search takes.
+ */
 const SEARCH_BEATS = { min: 30, perMs: 0.1, max: 1_800 };
 /** How long a `chmod -R` may take from the root of the volume to the store. */
 const CHMOD_MS_MAX = 3_600_000;
@@ -32,7 +41,7 @@ interface Guarded extends Pick<Served, "engine" | "notices" | "monitoring"> {
 
 /** Notices what other programs do to the store under a running replica, and reports it. */
 export class StoreGuard {
-  /** When the store was last seen closed to other users. */
+  /** When the store's mode was last seen to deny access to other users. */
   private closedMs: number | undefined;
   private checksWithoutFormat = 0;
   private beatsToSearch = 0;
@@ -62,7 +71,10 @@ export class StoreGuard {
     });
   }
 
-  /** For a replica that has to end for `reason`. If a loss of the store is the cause, reports and returns that. */
+  /**
+   * Returns the reason to log for a replica that must exit. If the store is lost, it reports the loss and returns that
+   * message instead of `reason`.
+   */
   async explain(reason: string): Promise<string> {
     const loss = await this.diagnose();
     return await (loss ? this.report(loss) : (this.reported ?? reason));
@@ -110,8 +122,9 @@ export class StoreGuard {
   }
 
   /**
-   * `chmod -R` changes the root first, and may reach the store long after many files. So the root's change time dates
-   * its start, unless a new or removed entry has set that time, together with the modification time.
+   * Estimates the time just before a `chmod -R` began. It changes the root first, and may reach the store long after
+   * many files. So the root's ctime dates its start, unless it equals the mtime: then a new or removed entry has set
+   * both.
    */
   private async beforeRootChmodMs(): Promise<number | undefined> {
     const root = await this.parts.engine.volume.peek("." as FilePath).catch(() => undefined);

@@ -19,7 +19,10 @@ export const LOSSES = {
 } as const;
 export type StoreLoss = keyof typeof LOSSES;
 
-/** Undefined for a store that is in use as ever, and also when another replica has declared this one dead. */
+/**
+ * Diagnoses how the store was lost. Undefined if it is intact, and also when another replica has declared this one
+ * dead.
+ */
 export async function lossOf(engine: Engine): Promise<StoreLoss | undefined> {
   const { volume, incarnation } = engine;
   const { id } = incarnation;
@@ -29,18 +32,25 @@ export async function lossOf(engine: Engine): Promise<StoreLoss | undefined> {
   if (!(await formatLeft(volume)) && !(await identityOf(volume, id)))
     return (await has("format")) ? "overwritten" : "wiped";
   if (await isOutdated(engine)) return "outdated";
-  // A survivor removes the staging directory, makes the name in `closed/`, and then removes the member's file.
+  // A replica that declares this one dead removes its staging directory, creates its entry in `closed/`, and then
+  // removes its membership file. Any other state is damage.
   if (!(await isMember(volume, id))) return (await has(closedName(id))) ? undefined : "partial";
   if (await has(stagingOf(id))) return undefined;
   return !(await has("staging")) || (await isAlone(volume, id)) ? "partial" : undefined;
 }
 
-/** A repair makes the mark or the manifest again, if the other one is left. */
+/**
+ * Whether the history root has lost both its marker file and its manifest. If one is left, a repair can recreate the
+ * other.
+ */
 export async function isHistoryLost({ volume }: Engine): Promise<boolean> {
   return !!volume.roots && !(await readHistoryMark(volume.roots)) && !(await new DamagedStore(volume).manifest());
 }
 
-/** Whether the tree is older than its history root, or both the manifest and its witness have gone back. */
+/**
+ * Whether the tree is older than its history root, or both the manifest and its witness (a separate record of the
+ * manifest's epoch) are older than this replica has seen.
+ */
 export async function isOutdated({ volume, archive }: Engine): Promise<boolean> {
   if (await new Witness(volume).isTreeOutdated()) return true;
   const read = (manifests: Manifests) =>

@@ -66,7 +66,10 @@ function temporaryVolume(): string {
   }
 }
 
-/** Sets the variables that the replicas inherit. A project's safefile.yaml may name its production Redis or mirror. */
+/**
+ * Sets the variables that the replicas inherit. A project's safefile.yaml is ignored, since it may name a production
+ * Redis or mirror.
+ */
 function settings(volume: string, { listen = FREE_PORT }: DevOptions): Config {
   const { env } = process;
   for (const key of Object.keys(redisSettings)) delete env[variableOf(key)];

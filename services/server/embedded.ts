@@ -16,15 +16,15 @@ import { RunFile } from "./run-file.js";
 import { StartError } from "./start-error.js";
 import { type SupervisedRun, supervise } from "./supervisor.js";
 
-/** For how many heartbeats a replica is watched. */
+/** How many heartbeat intervals the start waits to see whether another replica is alive. */
 const BEATS = 2;
 const SEVERAL_REPLICAS = `Several replicas need a shared Redis. End that server, and start each replica with:
   safefile-server DIR --redis redis://HOST:6379 --listen HOST:PORT
 For development, one command starts them all: safefile-server dev DIR --replicas 2`;
 
 /**
- * Serves a volume with a Redis of its own. The files of Redis are on the volume, so that a snapshot or a container needs
- * no second directory, and a restored volume never meets the index of a later one.
+ * Serves a volume with a Redis of its own. The files of Redis are on the volume, so that a snapshot or a container
+ * needs no second directory, and a restored volume never meets the index of a later one.
  */
 export async function serveEmbedded(
   config: Config,
@@ -39,7 +39,8 @@ export async function serveEmbedded(
   const state = path.join(volume, ".safefile/server");
   const redisProgram = findRedis(process.env);
   const checkAddresses = () => checkListen(config.listen, "--listen 127.0.0.1:7430");
-  // A refused start leaves a new directory as it was. On a used one, the replica of a killed server may hold the port.
+  // Check the ports early for a new directory, so that a refused start leaves it untouched. On a used one, an orphaned
+  // replica may hold the port until `takeVolume` ends it.
   if (!existsSync(state)) await checkAddresses();
   const runFile = await takeVolume(config, volume, state, notices).catch((error: Error) => {
     if (error instanceof UnfinishedRebuildError) throw new StartError(`${error.message}.`);
@@ -65,7 +66,7 @@ async function takeVolume(
   notices: SupervisedRun["notices"],
 ): Promise<RunFile> {
   await assertNotLost(config);
-  // A failed flush also rejects its call, and nothing is acknowledged here.
+  // No handler for failed fsyncs is needed: the call itself rejects, and nothing is acknowledged here.
   const volume = await openPaired({ ...config, volumeRoot: root });
   await openFormat(volume);
   const { volume: reserved } = await Reserve.open(volume, config);

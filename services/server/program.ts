@@ -1,4 +1,7 @@
-/** The command `safefile-server`. Its arguments become variables, which the replica reads with its other settings. */
+/**
+ * The command `safefile-server`. Its arguments become environment variables, which the replica reads with its other
+ * settings.
+ */
 import { existsSync, statSync } from "node:fs";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { type Config, loadConfig } from "../config/config.js";
@@ -21,7 +24,10 @@ interface Options {
 
 const { env } = process;
 
-/** Variables are trimmed, and an empty one counts as not set. Such an argument would silently mean something else. */
+/**
+ * Refuses an empty or padded argument. It becomes an environment variable, which is trimmed and counts as unset if
+ * empty.
+ */
 function exact(value: string): string {
   if (value !== "" && value === value.trim()) return value;
   throw new InvalidArgumentError("It is empty, or begins or ends with a space.");

@@ -14,7 +14,7 @@ export function findRedis(env: NodeJS.ProcessEnv): string {
   let problem = named
     ? `REDIS_SERVER_BIN is ${JSON.stringify(named)}, which is no Redis server that can be started.`
     : "No Redis is configured, and there is no redis-server on the PATH to start one.";
-  // Redis starts in another directory.
+  // Resolve a relative path now, because Redis starts in another directory.
   for (const program of named ? [named.includes("/") ? path.resolve(named) : named] : PROGRAMS) {
     const { stdout } = spawnSync(program, ["--version"], { argv0: "redis-server", env, timeout: ANSWER_MS_MAX });
     const [, major, minor] = / v=(\d+)\.(\d+)/.exec(String(stdout)) ?? [];

@@ -48,7 +48,10 @@ const isAlive = ({ pid, startTicks }: ProcessName): boolean => nameOf(pid)?.star
  */
 export class RunFile {
   #children: ProcessName[] = [];
-  /** The process ids in the file mean nothing after a restart of the host, in another container, or in a copy of it. */
+  /**
+   * Identifies the boot, the PID namespace and this file. The process ids in the file are valid only while all three
+   * are the same.
+   */
   readonly #scope: string;
 
   private constructor(private readonly fd: number) {
@@ -73,7 +76,7 @@ export class RunFile {
     }
     if (errno !== 0)
       throw new StartError(`${file} cannot be locked (${getSystemErrorName(-errno)}): its file system needs flock.`);
-    // The last one first: that is the replica, which needs Redis to stop in good order.
+    // End the children in reverse order: the replica needs a running Redis to shut down cleanly.
     for (const child of holder?.children.toReversed() ?? []) await endOrphan(child, launcher);
     taken.#write();
     return taken;
@@ -91,7 +94,7 @@ export class RunFile {
     ftruncateSync(this.fd, 0);
   }
 
-  /** One write covers the old text, so a kill leaves the old one or the new one. */
+  /** Overwrites the old text with one padded write, so a kill leaves either the old text or the new one. */
   #write(): void {
     const text = JSON.stringify({ scope: this.#scope, pid: process.pid, children: this.#children });
     try {

@@ -29,7 +29,7 @@ const REPLICA_STOP_MS_MORE = 5_000;
 const REDIS_OUTPUT_CHARS_MAX = 4_096;
 /** What Redis logs before it ends because its files are damaged, or one of them is missing. */
 const REDIS_DAMAGED = /reading the (append only|AOF)|AOF (manifest|file)|append log file|RDB|loading (the )?DB/i;
-/** What Redis logs when its files find no room. It ends then, because it cannot flush a write. */
+/** What Redis logs when the disk is full. It ends then, because it cannot flush a write. */
 const REDIS_FULL = /No space left on device|[Qq]uota exceeded|Short write while writing to the AOF/;
 const LEVELS = { silent: 100, fatal: 60, error: 50, warn: 40, info: 30, debug: 20 } as const;
 
@@ -101,7 +101,7 @@ export async function supervise(run: SupervisedRun): Promise<void> {
 
 /** Starts Redis and the replicas, restarts them when they end, and stops them. */
 class Supervisor {
-  /** Other users of this host can reach the port of Redis, and Redis can write files. */
+  /** Redis needs a password: other users of this host can reach the port of Redis, and Redis can write files. */
   readonly #password = randomBytes(32).toString("hex");
   #stopping = false;
   #redis: ChildProcess | undefined;
@@ -192,7 +192,7 @@ class Supervisor {
       child.stderr?.on("data", keep);
     });
     const late = sleep(REDIS_READY_MS_MAX, "It was not ready in time.", { ref: false });
-    // Its last words may come after its exit.
+    // Read stdout to its end: the last output of Redis may arrive after its exit event.
     const foundNoSpace = finished(child.stdout)
       .catch(() => undefined)
       .then(() => !this.#isInMemory && REDIS_FULL.test(output));
@@ -221,7 +221,10 @@ class Supervisor {
     );
   }
 
-  /** Reads and deletes need Redis, and all that it holds comes back from the volume (I8, I20). */
+  /**
+   * Switches Redis to memory only on a full volume. Reads and deletes need Redis, and all its data can be rebuilt from
+   * the volume (I8, I20).
+   */
   async #giveUpFiles(): Promise<void> {
     this.#isInMemory = true;
     this.#say("The volume is full. Redis goes on without its files until the next start, and the index is rebuilt.");

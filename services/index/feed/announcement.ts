@@ -2,27 +2,31 @@ import type { OpenOperation } from "../../storage/journal/open-operations.js";
 import type { Appended } from "../../storage/journal/writer.js";
 
 /**
- * What the index must learn of one operation. The stage `commit` begins it, and the last stage says how it ended:
+ * Tracks one operation for the index in Redis, and holds back the watermark (the sequence up to which this replica's
+ * journal is indexed) until it is resolved. The stage `commit` creates it, and the last stage reports the outcome:
  *
  *     begun ──committed()──▶ committed ──finished()──▶ finished
  *       ├──────────────finished()──────────────────────▶ finished
  *       └──stopped()──▶ stopped
  *
- *   begun       The record may be in the journal. The watermark that Redis is told stays below it.
+ *   begun       The record may be in the journal. The watermark in Redis stays below it.
  *   committed   The change passed the commit point, but is not published everywhere. Its records go to Redis.
  *   finished    The change is published and its batons are passed on. The watermark may pass the record.
- *   stopped     The operation did not commit. Redis hears nothing of it, and the watermark may pass the record.
+ *   stopped     The operation did not commit. Redis gets no record, and the watermark may pass the record.
  *
- * An operation whose outcome is unknown stays begun until the volume has told it.
+ * An operation whose outcome is unknown stays begun until its outcome is read from the volume.
  */
 export class Announcement {
   constructor(
     private readonly open: OpenOperation,
-    /** Dropped once it has run, with the records that it holds: a kept baton keeps this object for a while. */
+    /**
+     * Cleared after its call, to free the records that it references: a cached baton (a path's ownership record) may
+     * keep this object alive.
+     */
     private send: (() => void) | undefined,
   ) {}
 
-  /** The record is durable, at this place of the journal. */
+  /** The record is durable, at this position of the journal. */
   journaled(appended: Appended): void {
     this.open.journaled(appended);
   }
@@ -34,7 +38,7 @@ export class Announcement {
   }
 
   finished(): void {
-    // Closed first, so that the batch with its records carries the watermark past them.
+    // Close the operation first, so that the batch with its records also advances the watermark past them.
     this.open.close();
     this.committed();
   }

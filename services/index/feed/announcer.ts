@@ -99,7 +99,7 @@ export class Announcer {
       const earlyMs = this.sentMs + this.limits.indexGatherMs - performance.now();
       if (earlyMs > 0 && this.waiting.length < BATCH_MAX) await pause(earlyMs, undefined, false);
       const batch = this.waiting.slice(0, BATCH_MAX);
-      // With the last of the waiting records in, everything before the oldest open operation is indexed.
+      // If this batch has all waiting records, the watermark may advance to just before the oldest open operation.
       const sequence = this.waiting.length > batch.length ? 0 : this.journal.end.sequence;
       try {
         await this.sendNext(batch, sequence);

@@ -9,20 +9,21 @@ import type { Index } from "../redis/index.js";
 
 const PAGE = 256;
 const RELEASED_MAX = 32;
-/** A trim ends after so many pages without a packed revision: all that follow are younger still. */
+/** A trim ends after this many pages without a packed revision: later pages are newer, so hardly packed either. */
 const EMPTY_PAGES_MAX = 4;
 /** A trim and a refill aim at this share of the budget, so that the next change does not begin another trim. */
 const FILLED_SHARE = 0.9;
-/** How long the other replicas leave the work to one that has stopped doing it. */
+/** The term of the claim to trim or refill. Another replica may take over when it expires. */
 const CLAIM_MS = 5_000;
 
 /**
- * Keeps a bounded index near `indexBytesMax`. Beyond it, packed revisions go, the oldest first. After a rebuild they come
- * back, the newest first. All others always stay, so the index may be larger until the next compaction.
+ * Keeps the memory of a bounded index near `indexBytesMax`. Above it, revisions that are in packs are evicted, oldest
+ * first (a trim). After a rebuild they are loaded again, newest first (a refill). Revisions that are only in journals
+ * are never evicted, so the index may exceed the budget until the next compaction.
  */
 export class IndexBudget {
   private readonly id = randomUUID();
-  /** The generation of the manifest in which nothing more could go. */
+  /** The manifest generation in which a trim found nothing more to evict. No trim runs until it changes. */
   private spent: number | undefined;
 
   constructor(
@@ -31,7 +32,7 @@ export class IndexBudget {
     /** Makes the manifest durable, and returns its generation. */
     private readonly durable: () => Promise<number>,
     private readonly limits: { readonly indexBytesMax: number },
-    /** Whether the volume has no revision of a path. Without it, what Redis has of such paths stays. */
+    /** Whether the volume has no revision of a path. If omitted, the entries of such paths are never evicted. */
     private readonly isUnknown?: (path: FilePath) => Promise<boolean>,
   ) {}
 
@@ -65,7 +66,7 @@ export class IndexBudget {
     return (sizeBytes !== undefined) !== this.index.coverage.isBounded;
   }
 
-  /** An index from before the upgrade of the volume has not counted its entries, so it is built anew. */
+  /** An index from before the volume's format upgrade has no size accounting, so this has it rebuilt. */
   private async convert(built: string): Promise<void> {
     await this.packed.refresh();
     const state = await this.index.bounds.state();
@@ -79,7 +80,7 @@ export class IndexBudget {
     if ((await this.packed.refresh()) === this.spent || !(await this.claim())) return;
     // After a power cut, a path that Redis has dropped must still be in the head tables.
     const durable = await this.durable();
-    // A replica that announces a revision after it was dropped would tell watchers of it again.
+    // If a replica indexed a revision after its eviction, watchers would be notified of it twice.
     if (await coverage.isAnyBehind()) return;
     for (let offset = 0, empty = 0; empty < EMPTY_PAGES_MAX; ) {
       const page = await bounds.oldest(offset, PAGE);
@@ -100,9 +101,9 @@ export class IndexBudget {
   }
 
   /**
-   * Releases the chunks of forgotten paths, which come back when Redis goes back in time, or a refill reads a pack that is
-   * being replaced. They would never be packed, and some pages of them would end every trim. It stops at the first path
-   * that waits for its first pack, since the others are younger.
+   * Evicts the chunks of paths whose history was removed from the volume. They reappear when Redis loses recent writes,
+   * or when a refill reads a pack that is being replaced. They will never be packed, so a few pages of them would end
+   * every trim early. Stops at the first path that still has a history, since later chunks are newer.
    */
   private async releaseLeftOvers(unpacked: readonly IndexedRange[]): Promise<number | undefined> {
     const { isUnknown } = this;
@@ -116,7 +117,7 @@ export class IndexBudget {
     return sizeBytes;
   }
 
-  /** Releases few ranges at a time, so that a small budget is not undercut by far. */
+  /** Evicts a few ranges at a time, so that the size does not fall far below a small budget. */
   private async release(ranges: IndexedRange[]): Promise<number | undefined> {
     let sizeBytes: number | undefined;
     while (ranges.length > 0 && (sizeBytes ?? Number.POSITIVE_INFINITY) > this.targetBytes)
@@ -135,7 +136,8 @@ export class IndexBudget {
     let startMs = performance.now();
     for await (const batch of batchesOf(this.packed.newest(), PAGE)) {
       if (sizeBytes >= this.targetBytes) break;
-      // First, since a revision that is indexed here does not enter the log for watchers any more.
+      // Index the packed changes that were never announced first: once `reapply` has indexed a revision, it can no
+      // longer enter the log for watchers.
       await coverage.cover();
       await this.index.reapply(batch);
       onBatch(batch);

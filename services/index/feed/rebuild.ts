@@ -27,13 +27,19 @@ export interface RebuiltIndex {
 
 /** What has been read from the journals. */
 interface Found {
-  /** An operation of each path that has a record in a journal. It shows a lost baton. */
+  /**
+   * For each path, one operation with a record in a journal. If such a path has no baton (ownership record), the baton
+   * may be lost.
+   */
   readonly recorded: Map<FilePath, OperationId>;
   /** For each path, the lowest revision of its records. */
   readonly paths: Map<FilePath, number>;
   /** Up to where each journal was read. */
   readonly read: Map<IncarnationId, Mark>;
-  /** Spares the walk along a chain a second read of each record, while changes wait for the rebuild. */
+  /**
+   * A cache of the scanned records, so that walking a path's history need not read them again while changes wait for
+   * the rebuild.
+   */
   readonly scanned: Cache<OperationId, IndexedRecord>;
   records: number;
   revisions: number;
@@ -48,8 +54,12 @@ const CLAIM_RETRY_MS = 100;
  * Rebuilds the index from the volume (I8): for each path, the operation that its baton names, and the chain of those
  * before it in the journals; then what the packs have kept. It reads no packed content.
  *
- * Of the packs, a bounded index needs only the request ids that have not expired. Changes go on after those, so their
- * pause does not grow with the history. `IndexBudget` brings packed revisions back afterwards.
+ * Of the packs, a bounded index needs only the request ids that have not expired. Changes resume once those are
+ * indexed, so their pause does not grow with the history. `IndexBudget` brings packed revisions back afterwards.
+ *
+ * The replica that holds the claim `rebuilder` reads all journals, clears the index, and then reads what was appended
+ * since. So each change is either read here, or sent by its replica after the clearing. The index is marked ready only
+ * if the claim still exists, so a FLUSHALL in the middle restarts the rebuild.
  */
 export class IndexRebuild {
   private readonly rebuilding = new SingleFlight<Found | undefined>();
@@ -89,7 +99,8 @@ export class IndexRebuild {
         if (await this.index.isReady()) return undefined;
         const claim = randomUUID();
         if (!(await this.index.claimRebuild(claim, CLAIM_MS))) return undefined;
-        // Another replica may have ended its rebuild since the first look. A second one would refuse changes again.
+        // Another replica may have ended its rebuild since the first check. A second rebuild would refuse changes
+        // again.
         if (await this.index.isReady()) {
           await this.index.renewRebuild(claim, 0);
           return undefined;
@@ -130,8 +141,8 @@ export class IndexRebuild {
     await this.readOn(found);
     const { isBounded } = this.index.coverage;
     if (await this.index.isReady()) for await (const _ of await this.packedRecords(isBounded));
-    // The old index must go before the journals are read on. Replicas announce what they commit after this, and
-    // everything that was committed before is in the journals.
+    // The old index must be cleared before the second read of the journals. Replicas announce what they commit after
+    // this, and everything that was committed before is in the journals.
     if (!(await this.index.clear(claim))) return undefined;
     const { connection } = this.index;
     const ended = await this.checkpoints.ends(await this.journals.incarnations());
@@ -144,13 +155,14 @@ export class IndexRebuild {
       countPacked(found, batch);
       await this.index.reapply(batch);
     }
-    // Without these, the next look behind a watermark would read all that a running replica has ever committed.
+    // Set the watermarks. Otherwise the next scan for unindexed records would read all that a running replica has ever
+    // committed.
     for (const [incarnation, mark] of marks) await this.index.account(incarnation, mark?.at.sequence ?? 0, connection);
     for (const [incarnation, sequence] of ended) await this.index.account(incarnation, sequence, connection);
     return found;
   }
 
-  /** Reads what the journals have got since the last call. */
+  /** Reads the records appended to the journals since the last call. */
   private async readOn(found: Found): Promise<void> {
     for (const incarnation of await this.journals.incarnations()) {
       let at = found.read.get(incarnation) ?? JOURNAL_START;
@@ -222,7 +234,10 @@ export class IndexRebuild {
     return true;
   }
 
-  /** Never a record that is packed by now, since retention may have removed it. */
+  /**
+   * The previous change of the path, from the cache. Undefined if it may be packed by now, since retention may then
+   * have removed it.
+   */
   private scannedBase({ path, baseOperation, baseRevision }: IndexedChange, { scanned }: Found): Announced | undefined {
     const record = scanned.peek(baseOperation);
     const change = record?.changes.find((each) => each.path === path && each.revision === baseRevision);
@@ -230,7 +245,7 @@ export class IndexRebuild {
   }
 }
 
-/** Counts packed records, and those of their revisions that no chain has brought. */
+/** Counts packed records, and those of their revisions that `indexPaths` has not counted already. */
 function countPacked(found: Found, batch: readonly OperationRecord[]): void {
   for (const { path, revision, baseRevision } of batch.flatMap((record) => record.changes)) {
     const lowest = found.paths.get(path) ?? Number.POSITIVE_INFINITY;

@@ -5,12 +5,15 @@ import type { Announcer } from "./announcer.js";
 import type { Tails } from "./tails.js";
 
 /**
- * Sends again what Redis lost when it went back in time: it restarted or failed over without the last writes, and still looks complete. Each
- * replica indexes its own journal again, from the watermark that is left. Any of them does it for ended incarnations
- * (I8).
+ * Indexes again what Redis has lost when it restarted or failed over without its last writes, so that the index still
+ * looks complete. Each replica resends its own journal from the surviving watermark (the sequence up to which it is
+ * indexed). Any replica does so for incarnations that have ended (I8).
  */
 export class Resender {
-  /** The connection to Redis over which the ended incarnations were last looked at. A start does it for the first. */
+  /**
+   * The number of the Redis connection on which ended incarnations were last checked. The replica's start covers
+   * connection 1.
+   */
   private checkedOver = 1;
 
   constructor(
@@ -27,19 +30,23 @@ export class Resender {
     if (from === undefined) return await this.checkEnded();
     const run = await this.index.run();
     const builtIn = await this.index.builtIn();
-    // A missing index is rebuilt instead. One that was built in this life of Redis has everything that was sent before.
+    // A missing index is rebuilt instead. One that was built since the last restart or failover of Redis has everything
+    // that was sent before.
     if (builtIn === undefined) return 0;
     let records = 0;
     if (builtIn !== run) {
       records += await this.tails.indexRecords(this.journals.scanSince(this.own, from), from);
       records += await this.tails.indexAll();
     }
-    // If Redis has restarted meanwhile, it may have lost these records again. Then the next look repeats this.
+    // If Redis has restarted meanwhile, it may have lost these records again. Then the next poll repeats this.
     await this.announcer.remembered(async () => (await this.index.run()) === run);
     return records;
   }
 
-  /** Redis may have lost the last batches of a replica that has ended since, and none of this one. */
+  /**
+   * Indexes the journals of ended replicas after a reconnect: Redis may have lost their last batches, even if it lost
+   * none of this replica's.
+   */
   private async checkEnded(): Promise<number> {
     const { connection } = this.index;
     if (connection <= this.checkedOver || (await this.index.builtIn()) === undefined) return 0;

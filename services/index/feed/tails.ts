@@ -16,8 +16,8 @@ type Tail = AsyncIterable<Scanned | PackedReceipt>;
 const REQUESTS_MAX = 256;
 
 /**
- * Indexes what ended incarnations have committed and Redis does not know, because it was not told or has lost it. Reads
- * each journal from the watermark on, and nothing when the watermark is at its end (I8).
+ * Indexes what ended incarnations (runs of a replica) have committed and Redis never received, or has lost. A *tail* is
+ * the part of a journal after its watermark, the sequence up to which it is indexed. Only tails are read (I8).
  */
 export class Tails {
   constructor(
@@ -48,8 +48,8 @@ export class Tails {
   }
 
   /**
-   * Indexes the paths that the records of `tail` after `sequence` have changed. For each path it goes from the baton back
-   * to what is indexed, since changes of other replicas may lie between. Returns the number of operations.
+   * Indexes the paths that the records of `tail` after `sequence` have changed. For each path it goes from the baton
+   * back to what is indexed, since changes of other replicas may lie between. Returns the number of operations.
    */
   async indexRecords(tail: Tail, sequence: number): Promise<number> {
     const paths = await pathsOf(this.withRequests(tail), sequence);
@@ -61,7 +61,10 @@ export class Tails {
     return count;
   }
 
-  /** Indexes the request ids of packed receipts on the way: no path leads to one whose revisions are removed (I5). */
+  /**
+   * Passes `tail` through, and indexes the request ids of its packed receipts. Walking the paths would miss an
+   * operation whose revisions were removed (I5).
+   */
   private async *withRequests(tail: Tail): Tail {
     const requests: OperationRecord[] = [];
     for await (const each of tail) {
@@ -73,7 +76,7 @@ export class Tails {
   }
 
   /**
-   * The paths of all records behind the watermarks. Those of running replicas are included, which announce them later.
+   * The paths of all records after the watermarks, including those that running replicas have yet to send to the index.
    */
   async paths(): Promise<Set<FilePath>> {
     const found = new Set<FilePath>();
@@ -83,7 +86,8 @@ export class Tails {
       const last = await this.checkpoints.read(incarnation);
       const isNear = last && last.at.sequence <= watermark;
       if (isNear && last.isFinal) return;
-      // The checkpoint of a running replica is seconds old, while the segment with the watermark may be long.
+      // Prefer to start at the checkpoint: for a running replica it is seconds old, while the segment with the
+      // watermark may be long.
       const tail = isNear ? this.journals.scan(incarnation, last) : this.journals.scanSince(incarnation, watermark);
       for (const path of await pathsOf(tail, watermark)) found.add(path);
     });

@@ -1,7 +1,7 @@
 /** The scripts that keep a bounded index within its budget. */
 import { BOUNDS, READY_CHECK, SWEEP, script } from "./scripts.js";
 
-/** How many changes the log keeps once no change was made for the whole term of request ids. */
+/** How many changes the log keeps once no change was made for as long as request ids are kept. */
 const CHANGES_AT_REST = 4_000;
 /** Entries of a set that one script call copies at most. */
 const REWRITTEN_MAX = 10_000;
@@ -13,8 +13,9 @@ if sweep() == #requests and counts.bytes then redis.call('XTRIM', P .. 'changes'
 return { ready, counts.bytes or false, counts.refill or 0, nowMs }`);
 
 /**
- * Takes revisions out, which must be packed durably. ARGV has for each range the hash of its path, the path, and its
- * first and last revision, which lie in one chunk. A path goes with its last revision. Returns the bytes that are left.
+ * Evicts revisions, which must be packed durably. ARGV has for each range the hash of its path, the path, and its first
+ * and last revision, which lie in one chunk. A path is removed with its last revision. Returns the estimated size of
+ * the index.
  */
 export const RELEASE = script(`${BOUNDS}
 local P = KEYS[1]
@@ -58,7 +59,10 @@ local left = chunks <= 0 and 0 or math.max(0, tonumber(isBounded) - bytes)
 redis.call('HSET', P .. 'counts', 'bytes', string.format('%.0f', left))
 return left`);
 
-/** As RELEASE, for one range. The last of ARGV is the age of its chunk: with another age it stays, and nothing returns. */
+/**
+ * RELEASE for one range, as a compare-and-swap. The last of ARGV is the expected score of its chunk in `ages`. If the
+ * score differs, nothing is evicted and nil is returned.
+ */
 export const RELEASE_UNCHANGED = script(`${BOUNDS}
 local age = table.remove(ARGV)
 if tonumber(redis.call('ZSCORE', KEYS[1] .. 'ages', chunkOf(ARGV[3], ARGV[2]))) ~= tonumber(age) then return false end
@@ -71,9 +75,10 @@ redis.call('HSET', P .. 'counts', 'covered', ARGV[1])
 return 1`);
 
 /**
- * Moves heads over revisions that are packed, and no longer in the index. ARGV[1] is the generation that was read. Then
- * each change, oldest first, has the hash of its path, its first and last revision, its operation, and the newest packed
- * revision of its path. Returns 0, and does nothing, unless Redis has the request ids of that generation.
+ * Advances the indexed heads of paths past revisions that are packed, and no longer in the index. ARGV[1] is the
+ * generation that was read. Then each change, oldest first, has the hash of its path, its first and last revision, its
+ * operation, and the newest packed revision of its path. Returns 0, and does nothing, unless Redis has the request ids
+ * of that generation.
  */
 export const BRIDGE = script(`
 local P = KEYS[1]

@@ -9,7 +9,7 @@ export interface IndexState {
   readonly built: string | undefined;
   /** About how much memory its revisions and paths take; undefined for an index that keeps all of them. */
   readonly sizeBytes: number | undefined;
-  /** Whether packed revisions have yet to come back after a rebuild. */
+  /** Whether packed revisions have yet to be indexed again after a rebuild. */
   readonly needsRefill: boolean;
   /** The time at Redis, by which request ids expire. */
   readonly nowMs: number;
@@ -31,8 +31,8 @@ export interface Announced {
 const RANGES_MAX = 128;
 
 /**
- * The calls to Redis for an index with a budget. Its revisions are counted in chunks: up to `CHUNK` neighbours of one
- * path, which `ages` sorts by the time of the newest.
+ * The calls to Redis for an index with a budget. Its revisions are counted in chunks: up to `CHUNK` consecutive
+ * revisions of one path, which `ages` sorts by the time of the newest.
  */
 export class Bounds {
   constructor(private readonly connection: IndexConnection) {}
@@ -48,7 +48,9 @@ export class Bounds {
     return { built: built ?? undefined, sizeBytes: bytes ?? undefined, needsRefill: refill === 1, nowMs };
   }
 
-  /** The chunks at the ranks from `offset` on, oldest first. Undefined stands for one that this service did not write. */
+  /**
+   * The chunks at the ranks from `offset` on, oldest first. Undefined stands for one that this service did not write.
+   */
   async oldest(offset: number, count: number): Promise<(IndexedRange | undefined)[]> {
     const members = await this.connection.ask((redis, key) =>
       redis.zrange(key("ages"), `${offset}`, `${offset + count - 1}`),
@@ -60,7 +62,7 @@ export class Bounds {
     });
   }
 
-  /** Takes out revisions that are packed durably, or removed. Returns the size that is left; undefined for no ranges. */
+  /** Evicts revisions that are packed durably, or removed. Returns the size that is left; undefined for no ranges. */
   async release(ranges: Iterable<IndexedRange>): Promise<number | undefined> {
     let sizeBytes: number | undefined;
     const args: (string | number)[] = [];
@@ -78,7 +80,7 @@ export class Bounds {
   }
 
   /**
-   * Takes out a whole chunk if `isLeftOver`, unless a change of it is indexed meanwhile. Returns the size that is left;
+   * Evicts a whole chunk if `isLeftOver`, unless a change of it is indexed meanwhile. Returns the size that is left;
    * undefined if the chunk stays.
    */
   async releaseIf(
@@ -97,12 +99,17 @@ export class Bounds {
     return covered === null ? undefined : Number(covered);
   }
 
-  /** Returns false while the index is missing. */
+  /**
+   * Records that the request ids of manifest `generation` are all indexed. Returns false while the index is missing.
+   */
   async cover(generation: number): Promise<boolean> {
     return (await this.connection.carryOut(COVER, generation)) === 1;
   }
 
-  /** Moves the heads to `changes`. `floors` has the newest revision of each path that `generation` has packed. */
+  /**
+   * Advances the indexed heads to `changes`, past evicted revisions. `floors` has the newest revision of each path that
+   * `generation` has packed.
+   */
   async bridge(
     changes: readonly Announced[],
     floors: ReadonlyMap<FilePath, number>,
@@ -119,11 +126,14 @@ export class Bounds {
     await this.connection.ask((redis, key) => redis.hdel(key("counts"), "refill"));
   }
 
-  /** Claims the care of the index for `ms`, or renews the claim. It only saves work, so Redis may lose or refuse it. */
+  /**
+   * Claims the right to trim or refill the index for `ms`, or renews the claim. It only avoids duplicate work, so Redis
+   * may lose or refuse it.
+   */
   async claim(own: string, ms: number): Promise<boolean> {
     const theirs = await this.connection.ask((redis, key) => redis.get(key("tender")));
     if (theirs !== null && theirs !== own) return false;
-    // A Redis that is full takes no new key, and needs the care most.
+    // Ignore a failure: a full Redis refuses the key, and needs the trim most.
     await this.connection.ask((redis, key) => redis.set(key("tender"), own, "PX", ms).catch(() => undefined));
     return true;
   }

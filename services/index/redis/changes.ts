@@ -7,8 +7,8 @@ import type { IndexConnection } from "./connection.js";
 
 /**
  * A position in the log of changes. Its numbers have no gaps, but are valid only within one build of the index and one
- * life of the Redis process: a rebuild starts a new log, and a Redis that restarts or fails over may have lost its last second and
- * gives the same numbers again.
+ * life of the Redis process: a rebuild starts a new log, and a Redis that restarts or fails over may have lost its last
+ * second and gives the same numbers again.
  */
 export interface FeedPosition {
   readonly generation: string;
@@ -52,7 +52,7 @@ const sequenceOf = (id: string | undefined): number => Number.parseInt(id ?? "0"
 
 /** Reads the log of changes over one connection. */
 export class ChangesReader {
-  /** Resolves when a connection of its own has opened, or has failed to. */
+  /** For a reader with its own connection: resolves when that has opened, or has failed to. */
   protected tried: Promise<unknown> | undefined;
 
   constructor(protected readonly line: IndexConnection) {}
@@ -83,7 +83,7 @@ export class ChangesReader {
     const { answer, generation, run } = await this.read(pipeline as Pipeline);
     if (generation !== from.generation || run !== from.run) return undefined;
     const all = repliesOf(answer);
-    // A gap can only come before a page.
+    // End the page at a gap in the sequence numbers, so that the next page reports it as `missed`.
     const gapAt = all.findIndex(([id], at) => sequenceOf(id) !== sequenceOf(all[0]?.[0]) + at);
     const replies = gapAt < 0 ? all : all.slice(0, gapAt);
     const [first] = replies;
@@ -145,8 +145,8 @@ function repliesOf(answer: unknown): Reply[] {
 }
 
 /**
- * Parses an entry of the log. Returns nothing for the mark at its start, nor for anything that this service did not
- * write: Redis is untrusted input.
+ * Parses an entry of the log. Returns nothing for the marker with which a rebuild starts the log, nor for anything that
+ * this service did not write: Redis is untrusted input.
  */
 function hintOf([id, fields]: Reply): ChangeHint[] {
   const [, path = "", , revision = "", , operation = ""] = fields;

@@ -15,7 +15,7 @@ const RECEIPTS_MAX = 10_000;
 const ATTEMPTS_MAX = 16;
 const PARALLEL = 8;
 
-/** `Index`, which also asks `IndexCoverage` when Redis lacks the base of a change. */
+/** The part of `Index` that is used here. It is declared apart, because `Index` also calls `IndexCoverage`. */
 interface CoveredIndex {
   readonly bounds: Bounds;
   readonly connection: number;
@@ -27,11 +27,16 @@ interface CoveredIndex {
 }
 
 /**
- * Lets a bounded index do without the packed history of a path (I5).
+ * Keeps retries idempotent although a bounded index evicts packed revisions (I5).
  *
- * Redis *covers* a generation of the manifest when it has the request id of every record that is packed there. It notes
- * that generation itself, and tells it with each look-up, so both go back in time together. The bases of a packed record
- * are packed, so a search for a request id ends at the first packed record.
+ * To detect a repeated request id, a change walks back through its path's records until it reaches the indexed head. If
+ * that head was evicted, the walk would read the whole history. Instead it stops at the first packed record, all of
+ * whose predecessors are packed too, provided that Redis *covers* the manifest's generation: it has the request id of
+ * every record packed in that generation.
+ *
+ * To cover a generation, a replica indexes the receipts between each journal's watermark and its packed position, and
+ * then stores the generation in Redis. Each look-up returns that number, so if Redis loses recent writes, the number is
+ * rolled back together with the ids.
  */
 export class IndexCoverage {
   private readonly covering = new SingleFlight<number>();
@@ -43,7 +48,10 @@ export class IndexCoverage {
     private readonly packed: Packed,
   ) {}
 
-  /** Whether the volume has head tables, and no version that expects all revisions in Redis. By the last look. */
+  /**
+   * Whether the volume's format allows evicting packed revisions from Redis, according to the manifest that was read
+   * last.
+   */
   get isBounded(): boolean {
     return this.packed.allows("boundedIndex");
   }
@@ -59,13 +67,13 @@ export class IndexCoverage {
     const generation = await packed.refresh();
     const covered = (await index.bounds.covered()) ?? -1;
     if (covered === generation) return generation;
-    // No watermark tells of these, since no journal has them.
+    // Large transactions are in no journal, so no watermark shows whether they are indexed.
     for await (const receipt of packed.largeSince(covered > generation ? 0 : covered))
       await index.reapply([{ ...receipt, changes: [] }]);
     await eachOf(packed.incarnations(), PARALLEL, async (incarnation) => {
       const mark = packed.markOf(incarnation);
       const watermark = await index.watermark(incarnation);
-      if (!mark || watermark >= mark.at.sequence) return; // as usual
+      if (!mark || watermark >= mark.at.sequence) return; // the usual case: already indexed
       for await (const receipts of batchesOf(packed.since(incarnation, watermark), RECEIPTS_MAX))
         await index.applyPacked(receipts.map(({ record }) => record));
       if (mark.isFinal) await index.account(incarnation, mark.at.sequence, connection);
@@ -87,7 +95,7 @@ export class IndexCoverage {
   /** The newest packed revision of each path, in a generation that Redis covers. */
   async floorsOf(paths: Iterable<FilePath>): Promise<{ generation: number; floors: Map<FilePath, number> }> {
     const floors = new Map<FilePath, number>();
-    // A table that cannot be read gives no floor, which costs only a longer walk.
+    // An unreadable head table counts as revision 0, which costs only a longer walk.
     await eachOf(new Set(paths), PARALLEL, async (path) => {
       floors.set(path, (await this.packed.headOf(path).catch(ignoreDamagedPack))?.revision ?? 0);
     });
@@ -106,7 +114,10 @@ export class IndexCoverage {
     return (await this.floorsOf([path])).floors.get(path) ?? 0;
   }
 
-  /** Moves the heads to indexed changes whose bases Redis lacks, where those are packed. */
+  /**
+   * Advances the indexed heads to `changes` whose earlier revisions are missing from Redis, if those revisions are
+   * packed.
+   */
   async bridge(changes: readonly Announced[]): Promise<void> {
     await this.packed.refresh();
     const { generation, floors } = await this.floorsOf(changes.map(({ change }) => change.path));
@@ -114,8 +125,9 @@ export class IndexCoverage {
   }
 
   /**
-   * Whether the search for `request`, which has come to `at`, ends there. If so, returns the operation that made the
-   * request at or before `at`, if any. `known` is the answer of the index with which the search began.
+   * Decides whether the backward search for `request` can stop at the given record; undefined if it must continue.
+   * Otherwise `earlier` is the operation that carried out the request, if any. `known` is the look-up with which the
+   * search began.
    */
   async endAt(
     { record, change }: Announced,
@@ -130,7 +142,7 @@ export class IndexCoverage {
     const { generation } = packed;
     let answer = known;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      // A generation that the volume does not have is from before a power cut or a restore, and says nothing.
+      // A covered generation above the volume's is from before a power cut or a restore, and proves nothing.
       const { covered = -1, earlier } = answer;
       if (generation <= covered && covered <= packed.generation) return { earlier };
       const next = this.repeated.get(answer) ?? this.askAgain(request);
@@ -145,7 +157,7 @@ export class IndexCoverage {
     return await this.index.lookUp(ownedId(identity, requestId), []);
   }
 
-  /** Up to `count` paths with packed revisions below `tree`, after `after` in byte order. Reads the manifest anew. */
+  /** Up to `count` paths with packed revisions below `tree`, after `after` in byte order. Reloads the manifest. */
   async packedPaths(tree: string, after: string, count: number): Promise<FilePath[]> {
     await this.packed.refresh();
     const paths: FilePath[] = [];

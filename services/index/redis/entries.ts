@@ -7,12 +7,12 @@ export type RevisionKind = RevisionInfo["kind"];
 /** One revision, from the record of the operation that made it. */
 export type RevisionEntry = Omit<RevisionInfo, "path" | "record" | "content" | "isCaptured" | "isMinor">;
 
-/** A captured file is a change from outside like any other. Directories have no such kinds. */
+/** A file change that a capture recorded is shown as an external change. Directories have no external kinds. */
 const CAPTURED: Partial<Record<ChangeKind, RevisionKind>> = { WRITE: "EXTERNAL", DELETE: "EXTERNAL_DELETE" };
 
 /**
- * The time of a change from outside. Nothing tells when a file was deleted, so that counts from when it was found. A
- * file's change time counts, but not if it lies after that.
+ * The time of an external change: the file's change time, but no later than `foundMs`, when it was detected. A deletion
+ * leaves no time, so it gets `foundMs`.
  */
 const externalTimeMs = (external: ExternalChange, foundMs: number): number =>
   external.deleted || external.timeMs === 0 ? foundMs : Math.min(external.timeMs, foundMs);

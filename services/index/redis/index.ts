@@ -32,7 +32,10 @@ export interface IndexLimits {
 
 const RECOVERY_POLL_MS = 100;
 const DELETE_BATCH = 1000;
-/** Ends each heartbeat, and `ready`. Version 0.2.0 takes a value without it for one of version 0.1.0. */
+/**
+ * The suffix of each heartbeat value and of `ready`. Version 0.2.0 treats a value without it as written by version
+ * 0.1.0.
+ */
 const LAYOUT_MARK = "/2";
 
 /** How far the journal of `incarnation` is indexed. */
@@ -48,7 +51,8 @@ export interface Watermark {
 const NO_WATERMARK = { incarnation: "", expected: 0, batch: 0, sequence: 0 };
 
 /**
- * The index in Redis, and the only way to it. It holds hints, which `index/feed/rebuild.ts` makes anew (I8):
+ * The index in Redis, and the only way to it. It holds hints, which `index/feed/rebuild.ts` can rebuild from the volume
+ * (I8):
  *
  * - for each path a hash: `h` head, `p` path, and for each revision the operation that made it;
  * - all paths in a sorted set, request ids in a hash for each period, and how many there are of both;
@@ -66,7 +70,7 @@ const NO_WATERMARK = { incarnation: "", expected: 0, batch: 0, sequence: 0 };
 export class Index {
   readonly line: IndexConnection;
   private readonly lookUps = new LookUps((keys) => this.line.carryOut(LOOK_UP, ...keys) as Promise<(string | null)[]>);
-  /** The connection over which a rebuild of this replica has cleared the index. */
+  /** The number of the connection over which a rebuild of this replica has cleared the index. */
   private clearedOver: number | undefined;
   private journals: Journals | undefined;
   /** A call has found the index missing, so a replica has to rebuild it. */
@@ -87,15 +91,20 @@ export class Index {
     this.bounds = new Bounds(this.line);
   }
 
-  /** Names the history that answers for what a bounded index lacks. The index is opened first, to find the volume's id. */
+  /**
+   * Attaches the journals and packs, which supply what a bounded index has evicted. They come late, because the index
+   * is opened first to find the volume's id.
+   */
   restOn(journals: Journals): void {
     this.journals = journals;
     this.coverage = new IndexCoverage(this, journals.packed);
   }
 
-  /** Whether the volume has dropped the receipt of an operation. Redis may name its request id for longer than the term. */
+  /**
+   * Whether the volume has dropped the receipt of an operation. Redis may keep its request id beyond `requestIdKeepMs`.
+   */
   private async hasExpired(operation: OperationId): Promise<boolean> {
-    // The caller reads the record next, and meets a failure then.
+    // Ignore a read error: the caller reads the same record next, and gets the error then.
     return (await this.journals?.receiptOf(operation).catch(() => undefined)) === "expired";
   }
 
@@ -105,16 +114,16 @@ export class Index {
   }
 
   /**
-   * Looks up a request (`ownedId`) and paths before a change, in one round trip. Throws INDEX_UNAVAILABLE while the index is
-   * missing or being rebuilt, unless it can wait for that.
+   * Looks up a request (`ownedId`) and paths before a change, in one round trip. Throws INDEX_UNAVAILABLE while the
+   * index is missing or being rebuilt, unless it can wait for that.
    */
   lookUp(request: string, paths: readonly FilePath[], retryLimits?: RetryLimits): Promise<LookUpResult> {
     return this.withRetries(() => this.lookUpOnce(request, paths), retryLimits);
   }
 
   /**
-   * Repeats a read of the index while that moves to another server and is rebuilt there. Unlike in `acrossMove`, the
-   * caller may keep its leases meanwhile, since a majority of the lock servers still renews them.
+   * Repeats a read of the index while the index moves to another server and is rebuilt there. Unlike in `acrossMove`,
+   * the caller may keep its leases meanwhile, since a majority of the lock servers still renews them.
    */
   withRetries<T>(read: () => Promise<T>, retryLimits?: RetryLimits): Promise<T> {
     if (!this.line.expectsRecovery) return read();
@@ -128,7 +137,8 @@ export class Index {
       this.recent.learn(undefined);
       throw error;
     });
-    // Any answer may end the search of a change. The next change under its lease then does not search that far (I5).
+    // Every answer must update `recent`. A change stops searching for its request id at the head in this answer, and
+    // the next change under the same lease will not search the older records either (I5).
     this.recent.learn(known?.stamp);
     if (known?.earlier && (await this.hasExpired(known.earlier))) return { ...known, earlier: undefined };
     if (known) return known;
@@ -152,7 +162,7 @@ export class Index {
     return (await this.line.carryOut(READY)) !== null;
   }
 
-  /** Marks the index as incomplete, so that the next replica that looks rebuilds it. */
+  /** Marks the index as incomplete, so that the next replica that checks rebuilds it. */
   async invalidate(): Promise<void> {
     await this.line.ask((redis) => redis.del(this.line.key("ready")));
   }
@@ -171,14 +181,14 @@ export class Index {
     await this.announce(records, 0, undefined);
   }
 
-  /** Like `apply`, for `IndexCoverage`, which cannot bridge before it has ended. */
+  /** Like `apply`, for `IndexCoverage.cover`. It skips `bridge`, which would wait for that very call. */
   async applyPacked(receipts: readonly IndexedRecord[]): Promise<void> {
     await this.announce(receipts, this.limits.changesKeptMax, undefined, false);
   }
 
   /**
    * Sends many changes by several script calls, and the watermark with the last. After a failure some may be indexed;
-   * repeating them does no harm.
+   * the calls are idempotent.
    */
   private async announce(
     records: readonly IndexedRecord[],
@@ -224,7 +234,7 @@ export class Index {
     return Number.parseInt(head ?? "0", 10);
   }
 
-  /** Names the period since the last start or failover of Redis. */
+  /** An id that changes with each restart or failover of Redis. */
   async run(): Promise<string> {
     return runOf(await this.line.ask((redis) => redis.info()));
   }
@@ -248,7 +258,10 @@ export class Index {
     await this.apply([], { incarnation, expected: 0, batch: 0, sequence });
   }
 
-  /** While a bounded index is missing, all that is packed counts as indexed: the rebuild sees to that. */
+  /**
+   * The sequence up to which the journal of `incarnation` is indexed. While a bounded index is missing, all packed
+   * records count as indexed, since the rebuild handles them.
+   */
   async watermark(incarnation: IncarnationId): Promise<number> {
     const read = async () =>
       Number((await this.line.ask((redis) => redis.hget(this.line.key("watermarks"), incarnation))) ?? 0);
@@ -277,7 +290,8 @@ export class Index {
    * Throws INDEX_UNAVAILABLE when some may be missing. Without `withPacked`, the caller adds the head tables.
    */
   async paths(prefix: string, after: string, count: number, withPacked = true): Promise<FilePath[]> {
-    // Redis sorts by bytes. In the order of JavaScript, `after` could pass for a path of the tree and lie before it.
+    // Compare bytes, as Redis does. By JavaScript's UTF-16 order, `after` could seem to follow `prefix` although it
+    // precedes it.
     const from = Buffer.compare(Buffer.from(after), Buffer.from(prefix)) >= 0 ? `(${after}` : `[${prefix}`;
     const to = prefix === "" ? "+" : `[${prefix}\u{10ffff}`;
     const found = await this.withRetries(async () => {
@@ -286,7 +300,7 @@ export class Index {
       this.missing.emit();
       throw new IndexUnavailableError();
     });
-    // After Redis: a path that has left it meanwhile was packed before.
+    // Read the packs after Redis: a path is evicted only once it is packed, so none is missed.
     const packed = withPacked ? await this.coverage.packedPaths(prefix.replace(/\/$/, ""), after, count) : [];
     return packed.length === 0 ? found : [...new Set([...found, ...packed])].sort(byBytes).slice(0, count);
   }
@@ -297,8 +311,9 @@ export class Index {
   }
 
   /**
-   * Takes paths out of a bounded index, each up to its packed head `revision`. Call it before the swap that forgets them,
-   * with a durable manifest: it then drops nothing that the packs lack, and nothing of a later file of the same name.
+   * Removes paths from a bounded index, each up to its packed head `revision`. Call it with a durable manifest, before
+   * the manifest update that removes their history. Then it drops nothing that the packs lack, and nothing of a later
+   * file of the same name.
    */
   async drop(heads: readonly { readonly path: FilePath; readonly revision: number }[]): Promise<void> {
     await this.bounds.release(heads.map(({ path, revision }) => ({ path, first: 1, last: revision })));

@@ -2,13 +2,13 @@ import { isOperationId, type OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { unpackOperation } from "./entry.js";
 
-/** What the index knows before a change. It counts only as far as the volume agrees. */
+/** What the index knows before a change. These are hints, to be checked against the volume. */
 export interface LookUpResult {
   /** The committed operation with the same request id. */
   readonly earlier: OperationId | undefined;
   /** For each path, the newest operation up to which everything is indexed. */
   readonly heads: ReadonlyMap<FilePath, OperationId>;
-  /** The highest stamp of any request id in the index; undefined when it cannot tell. */
+  /** The highest UUIDv7 timestamp of any request id in the index; undefined if unknown. */
   readonly stamp?: number | undefined;
   /** The generation of the manifest whose request ids were all in the index. */
   readonly covered?: number | undefined;
@@ -76,7 +76,7 @@ export class LookUps {
   }
 }
 
-/** Takes the answers to one question from those to all. */
+/** Consumes the results of one look-up from the reply to the whole batch. */
 function knownOf({ paths }: Question, answers: Iterator<string | null>): LookUpResult {
   const found = answers.next().value;
   const earlier = found && !isOperationId(found) ? unpackOperation(Buffer.from(found, "hex")) : found;

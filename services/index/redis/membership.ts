@@ -3,12 +3,18 @@ import type { IndexConnection } from "./connection.js";
 
 /** Who has used the keys of a volume. */
 export interface Users {
-  /** Where each incarnation found the volume. Version 0.2.0 does not say. */
+  /**
+   * For each incarnation (run of a replica), the boot id, device and inode of its `.safefile`. Version 0.2.0 writes
+   * none.
+   */
   readonly mounts: ReadonlyMap<IncarnationId, string>;
   readonly watermarks: ReadonlyMap<IncarnationId, number>;
 }
 
-/** The hash `members`, by which a copy of a volume sees that these keys are not its own (I19). */
+/**
+ * The Redis hash `members`, which lists the replicas that use a volume id. A copy of the volume detects by it that the
+ * keys belong to the original (I19).
+ */
 export class Membership {
   constructor(private readonly connection: IndexConnection) {}
 
@@ -25,7 +31,10 @@ export class Membership {
     await this.connection.ask((redis, key) => redis.hset(key("members"), incarnation, mount));
   }
 
-  /** Keeps request ids from expiring beyond `nowMs`, whatever the clock of Redis says. */
+  /**
+   * Stores the trusted time. Request ids that are valid at `nowMs` do not expire, even if the clock of Redis jumps
+   * ahead.
+   */
   async trust(nowMs: number): Promise<void> {
     await this.connection.ask((redis, key) => redis.hset(key("members"), "time", nowMs));
   }

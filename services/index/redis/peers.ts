@@ -7,7 +7,7 @@ import { succeeded, type Volume } from "../../volume/volume.js";
 const DIRECTORY = "redis";
 const CONNECTED = "connected.";
 const EPOCH = /^index\.[0-9]{10}\.[0-9a-f]{16}$/;
-/** A replica that has missed this many heartbeats has no say. */
+/** A replica that has missed this many heartbeats is ignored. */
 const BEATS_MISSED_MAX = 3;
 
 /** What is known of the other replicas that run. */
@@ -23,8 +23,9 @@ export interface PeerSummary {
  * What replicas tell each other about Redis, by empty files below `.safefile/redis/`. The volume is the one thing that
  * they still share when Redis fails.
  *
- * - `connected.<incarnation>`: that replica reaches Redis. It reports a loss by an unlink, which works on a full volume.
- * - `index.<number>.<nonce>`: an epoch of the index's placement. The highest name counts.
+ * - `connected.<incarnation>`: that replica reaches Redis. It reports a loss by an unlink, which works on a full
+ *   volume.
+ * - `index.<number>.<nonce>`: an epoch of the index's placement. The highest name is current.
  */
 export class Peers {
   private isMarked = false;
@@ -71,7 +72,8 @@ export class Peers {
   }
 
   private async removeMarksOfEnded(): Promise<void> {
-    // The marks come first: a replica is a member before it has one.
+    // List the marker files before the members. A replica becomes a member before it creates its marker, so a new
+    // replica's marker is never removed.
     const marked = (await this.names()).map((name) => name.slice(CONNECTED.length)).filter(isIncarnationId);
     const members = await membersOf(this.volume);
     for (const id of marked) if (!members.includes(id)) await this.remove(CONNECTED + id);

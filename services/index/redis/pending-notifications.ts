@@ -2,7 +2,7 @@ import type { OperationRecord } from "../../model/record.js";
 import type { IndexConnection } from "./connection.js";
 import { script } from "./scripts.js";
 
-/** Leaves out one number of the log of changes, which its readers take for a gap. */
+/** Skips one sequence number in the log of changes, so that its readers report a gap. */
 export const NOTIFY_GAP = script(`
 local last = redis.call('XREVRANGE', KEYS[1] .. 'changes', '+', '-', 'COUNT', 1)
 if not last[1] then return 0 end
@@ -11,8 +11,9 @@ redis.call('XADD', KEYS[1] .. 'changes', 'MAXLEN', '~', ARGV[1], id, 'g', '')
 return 1`);
 
 /**
- * Adds changes to the log without indexing them. ARGV has the length of the log, the operation, the part of its receipt,
- * and then each path with its revision. Several replicas may tell of one part, so the set `told` has the last ones.
+ * Adds changes to the log without indexing them. ARGV has the length of the log, the operation, the part of its
+ * receipt, and then each path with its revision. Several replicas may send the same part, so the set `told` remembers
+ * recent parts to drop duplicates.
  */
 export const NOTIFY = script(`
 local last = redis.call('XREVRANGE', KEYS[1] .. 'changes', '+', '-', 'COUNT', 1)
@@ -27,7 +28,10 @@ for at = 4, #ARGV, 2 do
 end
 return 1`);
 
-/** Notes of changes that watchers may not have heard of, in the hash `untold`. All calls throw INDEX_UNAVAILABLE. */
+/**
+ * Markers for commits of which watchers may not have been notified, in the Redis hash `untold`. All calls throw
+ * INDEX_UNAVAILABLE when Redis fails.
+ */
 export class PendingNotifications {
   constructor(
     private readonly connection: IndexConnection,
@@ -46,7 +50,10 @@ export class PendingNotifications {
     return this.connection.ask((redis, key) => redis.hkeys(key("untold")));
   }
 
-  /** Tells watchers one part of a large transaction. The index needs none of it: the head tables have its heads. */
+  /**
+   * Notifies watchers of one part of a large transaction. Nothing is indexed, since the head tables on the volume
+   * already have these revisions.
+   */
   async notify({ operation, large, changes }: OperationRecord): Promise<void> {
     const pairs = changes.flatMap(({ path, revision }) => [path, revision]);
     await this.connection.carryOut(NOTIFY, this.changesKeptMax, operation, large?.part ?? 0, ...pairs);

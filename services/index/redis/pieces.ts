@@ -4,7 +4,7 @@ import type { Announced } from "./bounds.js";
 import { packOperation } from "./entry.js";
 import type { IndexedRecord } from "./indexed-record.js";
 
-/** What one script call takes: Redis serves no other client meanwhile. */
+/** The limits of one script call: Redis serves no other client meanwhile. */
 const CHANGES_MAX = 256;
 const REQUESTS_MAX = 1_024;
 
@@ -35,10 +35,10 @@ export class Pieces {
       .sort((left, right) => left.change.revision - right.change.revision);
   }
 
-  /** The arguments of the next call from the period on, and the changes among them. */
+  /** The arguments of the next call, starting with `periodMs`, and the changes that they contain. */
   next(): { changes: Announced[]; args: Argument[]; isLast: boolean } {
     const requests = this.requests.splice(0, REQUESTS_MAX);
-    // No head moves before all request ids are there.
+    // Send all request ids before any change: an indexed head implies that the request ids up to it are indexed.
     const changes = this.requests.length > 0 ? [] : this.changes.splice(0, CHANGES_MAX);
     const args = [this.periodMs, requests.length, ...requests.flat(), ...changes.flatMap(argumentsOf)];
     return { changes, args, isLast: this.requests.length + this.changes.length === 0 };

@@ -9,7 +9,10 @@ import type { Peers } from "./peers.js";
 const CHECK_MS = 500;
 /** How long the server of the index must be away before the index moves. A reconnect takes less. */
 const MOVE_AFTER_MS = 1_500;
-/** By then the other replicas have noticed a failure that they share with this one. */
+/**
+ * How long a replica is without Redis before it counts as cut off. By then the others have noticed the failure if it
+ * affects them, too.
+ */
 const CUT_OFF_AFTER_MS = 3_000;
 /** A server whose last probe has failed gets this long, so that a frozen one does not delay each step of a move. */
 const FAILING_WAIT_MS = 100;
@@ -31,23 +34,24 @@ export interface PlacementServers {
 /**
  * Decides which Redis server holds the index, and moves the index when that server fails.
  *
- * A placement is an *epoch*: a name on the volume (`Peers`) that also stands in the hash `placement` of one server. So
- * replicas agree on the server however they spell or order their URLs, and a server that returns with old data has only
- * an old epoch. Without an epoch the index is on the first server, as in all versions before 0.5.
+ * A placement is an *epoch*: a name on the volume (`Peers`) that is also stored in the hash `placement` of one server.
+ * So replicas agree on the server however they spell or order their URLs, and a server that returns with old data has
+ * only an old epoch. Without an epoch the index is on the first server, as in all versions before 0.5.
  *
  * A replica begins a new epoch when it has lost the index, reaches a majority of the servers, and no running replica
- * reaches the index. If another one does, this replica is *cut off*, and sends its callers away. If two replicas begin an
- * epoch at once, all end up with the higher one. While an older replica runs, the index moves only to the first server.
+ * reaches the index. If another one does, this replica is *cut off*, and sends its callers away. If two replicas begin
+ * an epoch at once, all end up with the higher one. While an older replica runs, the index moves only to the first
+ * server.
  *
  * Invariant (I5): a replica that has used one placement uses the next only after it has stopped using the first, and
- * has then invalidated the next. So a rebuild from the volume begins after all that it has told the old server or
- * learned from it, however late it follows. Until it follows, its old index only lacks the newest changes of the
- * others. A change finds those, with their request ids, between the baton and the indexed head.
+ * has then invalidated the next. So a rebuild from the volume begins after all that the replica has sent to the old
+ * server or learned from it, however late it follows. Until it follows, its old index only lacks the newest changes of
+ * the others. A change finds those, with their request ids, between the baton and the indexed head.
  */
 export class Placement {
   /** Whether this replica reaches the index and a majority of the lock servers. */
   isConnected = false;
-  /** It does not, but another replica does. */
+  /** Whether this replica has lost Redis while another one still reaches it. */
   isCutOff = false;
   /** The newest epoch seen, and the one whose server is in use. */
   private epoch = "";
@@ -82,7 +86,8 @@ export class Placement {
     if (this.attached !== this.epoch) await this.follow(answers);
     const hasMajority = redisUrls.filter((url) => answers.has(url)).length > redisUrls.length / 2;
     const hasIndex = this.attached === this.epoch && answers.has(connection.url);
-    // A server that has restarted empty keeps the index, and replicas that start must find it.
+    // A server that has restarted empty remains the index server. Store the epoch there again, so that starting
+    // replicas find it.
     if (hasIndex && this.epoch && answers.get(connection.url) === null) await this.activate(connection.url, true);
     this.isConnected = hasIndex && hasMajority;
     if (this.isConnected) {
@@ -101,7 +106,7 @@ export class Placement {
     this.loss ??= { sinceMs: beganMs, connectedMs };
     const awayMs = beganMs - this.loss.sinceMs;
     const targets = indexUrls.slice(0, isAnyOld ? 1 : undefined).filter((url) => answers.has(url));
-    // A replica that has died together with the server leaves its mark, but no later heartbeat.
+    // Require a heartbeat after the loss: a peer that died together with the server still has its `connected` file.
     this.isCutOff = connectedMs > this.loss.connectedMs && awayMs >= CUT_OFF_AFTER_MS;
     connection.expectsRecovery = isMovable && hasMajority && targets.length > 0 && !this.isCutOff;
     if (connection.expectsRecovery && connectedMs === 0 && awayMs >= MOVE_AFTER_MS) await this.moveTo(targets);
@@ -109,7 +114,7 @@ export class Placement {
 
   private async readEpoch(): Promise<void> {
     const epoch = await this.peers.epoch();
-    // Another program has removed the file.
+    // Another program has removed the epoch's file, so write it again.
     if (epoch < this.epoch) await this.peers.publish(this.epoch);
     if (epoch <= this.epoch) return;
     this.epoch = epoch;
@@ -138,7 +143,7 @@ export class Placement {
     const url = this.epoch ? indexUrls.find((each) => answers.get(each)) : indexUrls[0];
     if (url === undefined) return;
     if (this.epoch && !(await this.activate(url, this.hasUsedIndex || answers.get(url) !== ACTIVE))) return;
-    // The other replicas follow within this time, and each would make a rebuild begin again.
+    // Wait for the other replicas to follow: each invalidates the new index, which would restart a rebuild.
     if (this.hasUsedIndex) await pause(CHECK_MS);
     this.connection.attach(url);
     this.attached = this.epoch;
@@ -146,12 +151,12 @@ export class Placement {
     this.hasUsedIndex = true;
   }
 
-  /** False when the server has failed meanwhile. */
+  /** Marks the epoch as active on a server. Returns false when the server has failed meanwhile. */
   private async activate(url: string, invalidates: boolean): Promise<boolean> {
     const { key } = this.connection;
     const redis = this.servers.clientOf(url);
     try {
-      // Without its claim, a rebuild that is under way cannot end.
+      // Deleting the claim `rebuilder` keeps a running rebuild from marking the index ready.
       if (invalidates) await redis.del(key("ready"), key("rebuilder"));
       await redis.hset(key("placement"), this.epoch, ACTIVE);
       return true;

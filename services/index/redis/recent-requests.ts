@@ -9,10 +9,11 @@ export const uuidTimeOf = (requestId: string): number | undefined =>
   UUID_7.test(requestId) ? Number.parseInt(requestId.slice(0, 8) + requestId.slice(9, 13), 16) : undefined;
 
 /**
- * Proves a request id new without a trip to Redis (I5). The index keeps the highest stamp of all its ids, and this class
- * the ids that the replica has committed or found unindexed. An id with a higher stamp that is none of those is new.
+ * Proves that a request id is new without a round trip to Redis (I5). The *stamp* of an id is its UUIDv7 timestamp. The
+ * index keeps the highest stamp of all its ids, and this class keeps the ids that the replica has committed or found
+ * unindexed. An id with a higher stamp that is not among those is new.
  *
- * Stamps are only compared with each other, so a caller's wrong clock costs a trip and nothing else.
+ * Stamps are only compared with each other, so a caller's wrong clock costs only a round trip.
  */
 export class RecentRequests {
   private young = new Set<string>();
@@ -34,7 +35,10 @@ export class RecentRequests {
     [this.old, this.young] = [this.young, new Set()];
   }
 
-  /** Holds for a path up to this replica's last change of it. The stage `backup` searches the changes since. */
+  /**
+   * Whether the id is certainly unused, up to this replica's last change of the path. The pipeline stage `backup`
+   * searches any later changes.
+   */
   isNew(requestId: string): boolean {
     const isAbove = (uuidTimeOf(requestId) ?? 0) > this.horizon;
     const isCurrent = performance.now() - this.answeredMs < ANSWER_MS_MAX;

@@ -12,15 +12,16 @@ export const script = (text: string): Script => ({ text, sha1: createHash("sha1"
  * Begins each script that reads the index. `look` returns the value of `ready`, or false when the index is incomplete;
  * then the keys that hold request ids, and `counts`.
  *
- * `counts` has the least number of entries in `paths`, `ages` and each hash `requests:<n>`, so the loss of one key shows,
- * whatever its cause. `look` then deletes `ready`, because new entries would soon make up the numbers.
+ * `counts` has the least number of entries in `paths`, `ages` and each hash `requests:<n>`, so the loss of one key
+ * shows, whatever its cause. `look` then deletes `ready`, because new entries would soon hide the loss.
  *
  * Request ids are in hashes without an expiry, one for each period in which they expire: Redis may evict keys that
- * expire. `requests:<n>` is for half day `n`. A bounded index, which has `counts.bytes`, has `requests:@<end of the period>`,
- * with a digest of the id and the packed operation.
+ * expire. `requests:<n>` is for half day `n`. A bounded index, which has `counts.bytes`, has `requests:@<end of the
+ * period>`, with a digest of the id and the packed operation.
  *
  * An index that version 0.1.0 has written counts as incomplete, because its request ids are in other keys. Its `ready`
- * does not end in `/2`, or version 0.2.0 has noted it in `counts.older` and has not made up for it in `counts.complete`.
+ * does not end in `/2`, or version 0.2.0 has detected such a writer and not caught up (`counts.older` differs from
+ * `counts.complete`).
  */
 export const READY_CHECK = `
 local P = KEYS[1]
@@ -45,8 +46,8 @@ local function digestOf(id) return string.sub(redis.sha1hex(id), 1, 22) end
 `;
 
 /**
- * `sweep` removes the hashes whose request ids have expired, and returns how many. They expire by the clock of Redis, but
- * not before the time that a replica has last trusted (I19).
+ * `sweep` removes the hashes whose request ids have expired, and returns how many. They expire by the clock of Redis,
+ * capped at the trusted time that a replica last stored, so a clock jump expires nothing early (I19).
  */
 export const SWEEP = `
 local HALF_DAY_MS, time = 43200000, redis.call('TIME')
@@ -66,12 +67,12 @@ local function sweep()
 end
 `;
 
-/** How many neighbouring revisions of a path leave a bounded index together. */
+/** How many consecutive revisions of a path are evicted from a bounded index together. */
 export const CHUNK = 64;
 
 /**
- * What entries cost in Redis 7 with its default settings. A hash with a value above 64 bytes, here the path, takes the
- * larger of two encodings.
+ * Estimates of the memory of entries in Redis 7 with its default settings. A hash with a value above 64 bytes, here the
+ * path, takes the larger of two encodings.
  */
 export const BOUNDS = `
 local CHUNK, REVISION_BYTES = ${CHUNK}, 66
@@ -83,8 +84,8 @@ local function chunkOf(revision, path) return string.format('%.0f ', math.floor(
 /**
  * KEYS[1] is the prefix of all keys. ARGV has the keys of requests, `r:<id>`, and of paths, `f:<hash>`, in any order.
  * Returns `ready`, or nothing when the index is incomplete; then the operation or head for each key; then the highest
- * stamp of a request id (see `RecentRequests`), and the generation that is covered (see `IndexCoverage`). A packed operation
- * comes as hexadecimal digits.
+ * stamp of a request id (see `RecentRequests`), and the generation that is covered (see `IndexCoverage`). A packed
+ * operation comes as hexadecimal digits.
  */
 export const LOOK_UP = script(`${READY_CHECK}
 local ready, requests, counts = look()
@@ -115,10 +116,11 @@ return look() and redis.call('ZRANGEBYLEX', P .. 'paths', ARGV[1], ARGV[2], 'LIM
 /**
  * Indexes committed operations. ARGV begins with how many changes the log keeps, 0 to add none; the incarnation whose
  * watermark moves, or nothing; the batches expected, this batch and the sequence; the period of request ids; how many
- * requests follow. Then each request has id, operation, the operation packed, and expiry. Each change has the hash of its
- * path, path, first and last revision, operation, the operation packed, and its time.
+ * requests follow. Then each request has id, operation, the operation packed, and expiry. Each change has the hash of
+ * its path, path, first and last revision, operation, the operation packed, and its time.
  *
- * Returns -1, or the watermark if it stays. A bounded index adds the positions of the changes that the head did not reach.
+ * Returns -1, or the watermark if it stays. A bounded index adds the positions of the changes to which the head could
+ * not advance.
  *
  * - The head only moves forward, so late writers and a rebuild may write in any order.
  * - The head never passes a missing revision, as after Redis lost some: a reader that goes from the baton back to the
@@ -126,7 +128,7 @@ return look() and redis.call('ZRANGEBYLEX', P .. 'paths', ARGV[1], ARGV[2], 'LIM
  * - A change enters the log in the step that first indexes its revision, so Redis loses both or neither. Numbers in the
  *   log have no gaps, so a reader sees when some are missing. A new log starts at the current time, beyond the old one.
  * - Fewer batches than expected show that Redis has lost some. Then the watermark stays until they are indexed again.
- * - A path that was forgotten begins again with revision 1, which then takes the place of a head that was left over.
+ * - A path whose history was removed starts again at revision 1, which replaces any stale head.
  */
 export const ANNOUNCE = script(`${READY_CHECK}${SWEEP}${BOUNDS}
 local keptMax, incarnation = tonumber(ARGV[1]), ARGV[2]
@@ -234,9 +236,8 @@ if theirs and tonumber(untilMs) > nowMs then return 0 end
 return keep(ARGV[2])`);
 
 /**
- * ARGV is the claim, 1 if the new index is bounded, and the keys to remove. With `counts`, the request ids that it counts
- * go as well.
- * Returns 0 when the claim was lost.
+ * ARGV is the claim, 1 if the new index is bounded, and the keys to remove. With `counts`, the request ids that it
+ * counts are removed as well. Returns 0 when the claim was lost.
  */
 export const FORGET = script(`${CLAIM}
 if not isOurs then return 0 end

@@ -18,9 +18,9 @@ export class Breaking {
   ) {}
 
   /**
-   * Breaks the lock or lease `id`. The order matters: its file goes first, so that no new operation starts under it,
-   * then its entries in the lock tables; then operations under way are stopped or finished. A repeated call with the
-   * same `requestId` returns the first result. Throws LOCK_LOST when the lock had ended before.
+   * Breaks the lock or lease `id`. The order matters: its file is removed first, so that no new operation starts under
+   * it, then its entries in the lock tables; then operations under way are stopped or finished. A repeated call with
+   * the same `requestId` returns the first result. Throws LOCK_LOST when the lock had ended before.
    */
   async break(id: LeaseId, reason: string, requestId: string): Promise<Broken & { isRepeated: boolean }> {
     const lines = await listLeases(this.leases.quorum);
@@ -40,8 +40,9 @@ export class Breaking {
   }
 
   /**
-   * Resolves the operations that hold the entries and have staged something, then every other unfinished owner of a
-   * baton on their exclusive paths.
+   * Decides the outcome of operations under way, and aborts those that have not committed: first the holders of
+   * `entries` that have staged a file, then any other unfinished owner of a baton (ownership record) on their exclusive
+   * paths.
    */
   private async stop(entries: readonly LockEntry[]): Promise<ReadonlyMap<OperationId, Resolution>> {
     const stopped = new Map<OperationId, Resolution>();
@@ -64,7 +65,7 @@ export class Breaking {
   }
 }
 
-/** One stopped operation makes the outcome NOT_COMMITTED, whatever the others came to. */
+/** One stopped operation makes the outcome NOT_COMMITTED, whatever the others resulted in. */
 function outcomeOf(resolutions: readonly Resolution[]): Broken["outcome"] {
   if (resolutions.length === 0) return undefined;
   return resolutions.every((each) => each === "COMMITTED") ? "COMMITTED" : "NOT_COMMITTED";

@@ -49,13 +49,19 @@ export interface HeldLock {
 }
 
 /**
- * The locks of LockService. A lock is an entry in the lock tables that no replica renews, and a file on the volume. The
- * file outlives Redis, and shows that no other lock has taken this one's place. Its fencing tokens are baton epochs.
+ * The locks of LockService. A lock is an entry in the lock tables of Redis, which only its client renews, and a file on
+ * the volume. Redis decides whether the lock has expired. The file outlives Redis and the replica, and proves that the
+ * lock was not released, broken or superseded. The fencing tokens are the epochs of the batons (the per-path ownership
+ * records).
+ *
+ * Invariant (I3): a change under a lock cannot commit after a conflicting lock has fenced its paths. The change takes
+ * its batons and then checks the lock's file. A new lock removes that file and then raises the epochs. So a late change
+ * either finds no file (LOCK_LOST), or owns a baton and is resolved by the new lock.
  *
  * - waiting: the request is in the queues of the lock servers, like any other.
- * - granted: this replica renews the lease while `establish` stops earlier users of the paths and writes the file.
- * - held: the client renews the lock (`renew`). Operations that name it pass it.
- * - ended: `release`, `break` or a lock in its place has removed the file; or it expired, and `clean` removes the file.
+ * - granted: this replica renews the lease while `establish` fences earlier users of the paths and writes the file.
+ * - held: the client renews the lock (`renew`). It does not block operations that run under it.
+ * - ended: the file was removed by a release, a break or a later lock; or the lock expired, and `clean` removes it.
  */
 export class ClientLocks {
   /** The requests of each identity that wait at this replica. */
@@ -113,13 +119,14 @@ export class ClientLocks {
 
   /**
    * Turns a granted lease into a client's lock. First, earlier users of the paths lose the right to publish (I3): those
-   * under ended locks because their files go, all others because the epochs rise. Then the lock gets its file.
+   * under ended locks because the files of those locks are removed, all others because the epochs of the paths' batons
+   * (ownership records) are raised. Then the lock gets its file.
    */
   private async establish(wanted: ClientLockRequest, hold: HeldLease): Promise<HeldLock> {
     const { entry } = hold;
     const { ttlMs, requestId, identity, requestSha256, labels } = wanted;
     const over = await this.records.conflicting(entry.targets, entry.id);
-    // After a pause of this process, the files may belong to later locks.
+    // If this process was paused past the end of its lease, the files in `over` may belong to later locks.
     hold.assertHeld();
     await this.records.remove(over);
     hold.assertHeld();
@@ -156,7 +163,8 @@ export class ClientLocks {
   /** Puts a lock on servers that were away when it was granted, so that it outlasts the failure of another one. */
   private async replicate(entry: LockRecord["entry"], ttlMs: number): Promise<void> {
     await askAll(this.quorum, errorPathOf(entry.targets), "install", entry.id, formatEntry(entry), ttlMs);
-    // A release removes the file first. So it either follows this `install`, or shows here.
+    // A release removes the file before the Redis entries. So a concurrent release either removes the entries just
+    // installed, or this check finds the file gone.
     if (!(await this.records.isThere(entry.id))) await releaseAll(this.quorum, entry, "ends");
   }
 
@@ -233,8 +241,9 @@ export class ClientLocks {
   }
 
   /**
-   * Returns the lock to whose party the lease of a change belongs. Throws LOCK_LOST when one of its locks is known to
-   * have ended. The lock servers check `underLock` when they grant the lease.
+   * Returns the first lock that a change names. The change's lease joins that lock's client session for deadlock
+   * detection. Throws LOCK_LOST when a named lock is known to have ended. The lock servers check `underLock` when they
+   * grant the lease.
    */
   async using(named: NamedLocks, path: string): Promise<OuterLock | undefined> {
     const [lockId] = idsOf(named);
@@ -277,7 +286,7 @@ export class ClientLocks {
 
   /**
    * Removes the files of expired locks. A lock has certainly expired when another lease on all its paths is granted,
-   * since servers that have forgotten locks do not vote. With `nowMs`, old results of BreakLock go, too.
+   * since servers that have forgotten locks do not vote. With `nowMs`, old results of BreakLock are removed, too.
    */
   async clean(nowMs = 0): Promise<number> {
     let removed = 0;

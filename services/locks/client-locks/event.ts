@@ -17,6 +17,6 @@ export interface LockEvent {
   readonly kind: LockEventKind;
   readonly line?: LockRow;
   readonly reason?: string;
-  /** The parties of a deadlock cycle. The first one gave way. */
+  /** The parties of a deadlock cycle. The first one is the victim, whose wait was aborted. */
   readonly parties?: readonly string[];
 }

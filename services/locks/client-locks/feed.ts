@@ -58,7 +58,7 @@ export class LockFeed {
     try {
       await this.tracker.begin();
       queue.start(isResumed);
-      // Each watch counts by itself, so that a token tells nothing of events that its caller does not see.
+      // Each watch numbers its own events, so that a token reveals nothing about events that its caller may not see.
       for (let reported = 1; ; reported++) {
         const event = await queue.next(watchHeartbeatMs, signal);
         if (event === undefined) return;
@@ -77,7 +77,9 @@ export class LockFeed {
   }
 }
 
-/** The events that one watcher has not read yet. Those that it does not want neither delay its heartbeats nor fill it. */
+/**
+ * The events that one watcher has not read yet. Filtered events neither delay heartbeats nor take space in the queue.
+ */
 class Queue {
   private events: LockEvent[] = [];
   private wake: (() => void) | undefined;
@@ -102,7 +104,8 @@ class Queue {
     if (!this.isStarted || (event.line && !this.isWanted(event.line))) return;
     this.events.push(event);
     if (event.kind === "GAP") this.events.push(...this.snapshot());
-    // A watcher that is too far behind starts again with a GAP and all that is held. The limit allows for these events.
+    // A watcher that is too far behind restarts with a GAP and a list of all held locks. That list does not count
+    // against `sizeMax`.
     else if (this.events.length > this.sizeMax + [...this.held()].length)
       this.events = [{ kind: "GAP" }, ...this.snapshot()];
     this.wake?.();

@@ -24,7 +24,7 @@ async function answersOf<T>(quorum: Quorum, path: string, ask: (server: LockServ
   throw new LockUnavailableError({ path }, failure?.reason);
 }
 
-/** Asks all lock servers the same. Throws as `answersOf`. */
+/** Sends the same command to all lock servers. Throws LOCK_UNAVAILABLE when no majority answers. */
 export const askAll = (quorum: Quorum, path: string, verb: Exclude<Verb, "acquire">, ...args: (string | number)[]) =>
   answersOf(quorum, path, (server) => server.ask(verb, ...args));
 

@@ -41,7 +41,7 @@ export interface LockRecord {
   readonly requestSha256: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly acquireTimeMs: number;
-  /** Who acquired it; empty for a caller without a name. To all others, the lock's id is unknown. */
+  /** Who acquired it; empty for a caller without a name. Other callers are answered as if the lock did not exist. */
   readonly identity: string;
 }
 
@@ -49,7 +49,8 @@ const ID = /^[A-Za-z0-9_-]{12,32}\.[1-9][0-9]{0,14}$/;
 /** Whether `text` can be the id of a client's lock, and so the name of its file. */
 export const isLockId = (text: string): text is LeaseId => ID.test(text);
 /**
- * The same for any lease. A letter before the number marks a replica's lease on a path (`p`) or on the volume (`v`).
+ * Whether `text` can be the id of any lease. A letter before the number marks a replica's lease on a path (`p`), or on
+ * a tree or the whole volume (`v`).
  */
 export const isLeaseId = (text: string): text is LeaseId => ID.test(text.replace(/\.[pv]/, "."));
 

@@ -20,7 +20,8 @@ export interface Kept {
   readonly record: LockRecord;
   readonly touchedMs: number;
   /**
-   * How long it lasts from then on. A replica that died during a renewal may leave several values; the longest counts.
+   * The time to live from `touchedMs`. A replica that died during a renewal may leave several values; the longest is
+   * used.
    */
   readonly ttlMs: number;
 }
@@ -57,7 +58,7 @@ export class LockRecords {
     return found;
   }
 
-  /** Returns undefined when the lock has no file. A file that another replica removed may be remembered. */
+  /** Returns undefined when the lock has no file. The cache may still return one that another replica has removed. */
   async recordOf(id: string): Promise<LockRecord | undefined> {
     if (!isLockId(id)) return undefined;
     const known = this.read.get(id);
@@ -167,8 +168,9 @@ export class LockRecords {
    * `marginMs` allows for clocks that differ.
    */
   async restore(server: LockServer, marginMs: number): Promise<void> {
-    // After a failover the server may have missed a release. An entry gets more than a lease's term only when its file
-    // is written, and the others end before the server votes.
+    // After a failover the server may have missed a release, so remove entries that have no file. Only entries that
+    // outlast a lease term are checked: a lock gets such a time to live only after its file is written, and shorter
+    // entries expire before the server votes again.
     for (const { entry, state, remainingMs } of await listServer(server)) {
       const isLong = state === "holding" && entry.owner.isClientLock && remainingMs > server.limits.leaseMs;
       if (isLong && !(await this.isThere(entry.id)))
@@ -186,7 +188,8 @@ export class LockRecords {
   }
 
   /**
-   * Removes what is left of locks without a file, results that have been kept long enough, and drafts of dead replicas.
+   * Removes the time-to-live markers of ended locks, expired results of BreakLock, and temporary files of dead
+   * replicas.
    */
   async removeRest(brokenKeepMs: number, nowMs: number): Promise<void> {
     const leaves = await this.leaves();

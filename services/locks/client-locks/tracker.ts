@@ -14,7 +14,7 @@ interface Known {
   /** When each server granted it. */
   readonly grantedMs: Map<LockServer, number>;
   readonly waitsAt: Set<LockServer>;
-  /** How many polls in a row showed another state than this one. */
+  /** How many polls in a row showed another state than `state`. */
   missing: number;
 }
 
@@ -25,8 +25,8 @@ interface Known {
 export class Tracker implements EventListener {
   private readonly known = new Map<LeaseId, Known>();
   /**
-   * The entries that ended before and since the start of the latest poll. Slower servers, and a poll that is under way,
-   * still show them. No id is used twice.
+   * The ids of entries that ended in the previous polling interval, and in the current one. Slower servers and a
+   * running poll may still report them, and are ignored. No id is used twice.
    */
   private over: [Set<LeaseId>, Set<LeaseId>] = [new Set(), new Set()];
   private readonly away = new Set<LockServer>();
@@ -149,7 +149,8 @@ export class Tracker implements EventListener {
     const [why, more = ""] = what.split(".", 2);
     const reason = Buffer.from(more, "base64url").toString();
     const { state, line } = known;
-    // After "ends" a request may ask again. And the slower servers may still have to tell of its grant.
+    // Remember only final ends. After the reason "ends" a request may ask again, and for an entry not yet known as
+    // held, slower servers may still report its grant.
     if (state === "holding" ? why !== "ends" : why === "circles" || why === "leaves") this.over[1].add(id);
     if (state === "holding") {
       this.known.delete(id);
@@ -164,7 +165,10 @@ export class Tracker implements EventListener {
     }
   }
 
-  /** Polls the lock tables. A difference that shows twice in a row was not reported, and is corrected. */
+  /**
+   * Polls the lock tables. If an entry differs from the tracked state in two polls in a row, its event was missed, and
+   * is emitted now.
+   */
   private async reconcile(): Promise<void> {
     const before = new Set(this.known.values());
     this.over = [this.over[1], new Set()];

@@ -46,7 +46,8 @@ export class Blockers {
 
   /**
    * Yields the holders and waiters that block `entry`, by the same rule as the lock servers: conflicting holders, and
-   * conflicting waiters with a lower rank. `nearest` stops at a waiter that all those ahead of it block, too.
+   * conflicting waiters with a lower rank. `nearest` omits the waiters ahead of the closest exclusive one, since the
+   * wait graph reaches them through that one.
    */
   *of(entry: LockEntry, which: "nearest" | "all"): Generator<Blocking> {
     for (const target of entry.targets)
@@ -80,7 +81,8 @@ export class Blockers {
 }
 
 /**
- * Whether a holder can block `entry` at all: not if it is the lease under which `entry` acts, nor if the two are compatible.
+ * Whether a holder can block `entry` at all: not if it is the lease under which `entry` acts, nor if the two are
+ * compatible.
  */
 export const isInTheWay = ({ id }: LockEntry, entry: LockEntry): boolean =>
   id !== entry.id && id !== entry.under && !areCompatible(id, entry.id);

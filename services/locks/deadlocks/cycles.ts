@@ -3,7 +3,9 @@ import type { LeaseId } from "../../model/operation.js";
 import type { Owner } from "../leases/entry.js";
 import type { Target } from "../leases/target.js";
 
-/** Entries that count as one in the wait graph, because what one of them holds stays held while another waits. */
+/**
+ * A node of the wait graph: the entries of one caller, which keeps what it holds while another of its requests waits.
+ */
 export interface Party {
   /** `owner.party`; without one, that of the lease under which the entry acts, or else the entry's own id. */
   readonly id: string;
@@ -29,13 +31,16 @@ export interface Edge {
   readonly sinceMs: number;
 }
 
-/** A deadlock cycle: no party in it can go on until one gives way. */
+/** A deadlock cycle: no party in it can go on until the wait of one of them is aborted. */
 export interface DeadlockCycle {
   /** Each waits for the next, and the last for the first. Begins with the smallest id. */
   readonly parties: readonly string[];
   /** The reason for each of these waits, in the same order. */
   readonly waits: readonly Edge[];
-  /** The party that gives way: the youngest of the lowest priority, or one that gives way in another cycle. */
+  /**
+   * The party whose wait is aborted: the youngest of the lowest priority, or one that is already the victim of another
+   * cycle.
+   */
   readonly victim: string;
   /** The victim's requests that must end to break the cycle. */
   readonly entries: readonly LeaseId[];
@@ -46,8 +51,8 @@ type Waits = Map<string, Map<string, Edge[]>>;
 
 /**
  * Finds the deadlock cycles in one strongly connected component of the wait graph. It breaks the shortest cycles first,
- * each by its victim, and searches again in what is left, so that no party gives way in vain. Parties that are in none
- * of these cycles then get one that shows why they are stuck.
+ * each by its victim, and searches again in what is left, so that no party is aborted needlessly. Parties that are in
+ * none of these cycles then get a cycle that shows why they are stuck.
  *
  * In each cycle, at least one party holds what another waits for: parties that only queue go on in turn.
  */
@@ -107,7 +112,7 @@ function giveUp(waits: Waits, victim: string, entries: ReadonlySet<LeaseId>): vo
 const isClosed = (waits: Waits, cycle: readonly string[]): boolean =>
   cycle.every((id, at) => waits.get(id)?.has(next(cycle, at)));
 
-/** The party that gives way: the youngest of the lowest priority. */
+/** The party whose wait is aborted: the youngest of the lowest priority. */
 function victimOf(cycle: readonly string[], parties: ReadonlyMap<string, Party>): string {
   const [first] = cycle
     .map((id) => parties.get(id) as Party)
@@ -145,7 +150,7 @@ function wayFrom(waits: Waits, from: string, until?: string): Map<string, string
   return before;
 }
 
-/** The way from `from` to `to`, without `to`. */
+/** The path through the wait graph from `from` to `to`, without `to`. */
 function wayTo(before: ReadonlyMap<string, string>, from: string, to: string): string[] {
   const way: string[] = [];
   let id = to;
@@ -156,7 +161,10 @@ function wayTo(before: ReadonlyMap<string, string>, from: string, to: string): s
   return way.reverse();
 }
 
-/** A cycle for each party that is in none yet: by way of a lease that it waits for, or else of one of `holders`. */
+/**
+ * Yields a cycle for each party not yet `covered`. The cycle passes through a holder that the party waits for directly,
+ * or else through the first of `holders`.
+ */
 function* rest(waits: Waits, holders: readonly string[], covered: ReadonlySet<string>): Generator<string[]> {
   const ways = new Map<string, ReadonlyMap<string, string>>();
   const wayOf = (holder: string): ReadonlyMap<string, string> => {
@@ -180,7 +188,7 @@ function* rest(waits: Waits, holders: readonly string[], covered: ReadonlySet<st
 function through(waits: Waits, way: ReadonlyMap<string, string>, hub: string, id: string): string[] {
   const there = [...wayTo(wayFrom(waits, id, hub), id, hub), hub];
   const back = wayTo(way, hub, id);
-  // The way back may cross the way there. The cycle changes over at the last crossing.
+  // The two paths may share parties. Join them at the last shared one, so that no party occurs twice.
   const at = back.findLastIndex((each) => there.includes(each));
   return [...there.slice(0, there.indexOf(back[at] as string)), ...back.slice(at)];
 }

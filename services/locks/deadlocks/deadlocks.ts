@@ -9,13 +9,18 @@ import { type WaitGraph, waitGraph } from "./graph.js";
 export interface DeadlockLimits {
   /** Shorter waits are not examined, since most end by themselves. */
   readonly deadlockAfterMs: number;
-  /** The pause between two looks that must show the same cycle. */
+  /** The pause between the two listings of the lock tables that must show the same cycle. */
   readonly deadlockConfirmMs: number;
 }
 
 /**
  * Finds deadlock cycles over all replicas, and ends the waits of those victims that wait at this replica. Each replica
  * finds the same victims by itself, from what a majority of the lock servers says.
+ *
+ * Only a party that holds while it waits can deadlock: a client session, or a change under its lock. A listing of the
+ * lock tables is no snapshot, and may show a cycle that never existed. So a cycle is broken only if its holders and
+ * waiters are the same in two listings, `deadlockConfirmMs` apart. A cycle that ends by itself at that moment may still
+ * cost its victim a retry.
  */
 export class Deadlocks {
   constructor(
@@ -46,8 +51,8 @@ export class Deadlocks {
     if (this.ownOf(waitGraph(before)).length === 0) return 0;
     await sleep(this.limits.deadlockConfirmMs, undefined, { ref: false });
     if (signal.aborted) return 0;
-    // The servers are read one after the other, so one look may combine states that never existed together. What two
-    // looks show alike existed all the time between them.
+    // A listing is not atomic, so it may combine states that never existed together. An entry with the same state in
+    // both listings had that state all the time between them.
     const states = new Map(before.map(({ entry, state }) => [entry.id, state]));
     const stable = (await listAll(this.leases.quorum)).filter(({ entry, state }) => states.get(entry.id) === state);
     const graph = waitGraph(stable);

@@ -9,12 +9,10 @@ export interface WaitGraph {
   readonly parties: readonly Party[];
   /**
    * Who waits for whom: for each holder in the way, and for the nearest waiters ahead. Waiters further ahead are left
-   * out when the edges of these lead to them.
+   * out when they are reachable through the nearest ones.
    */
   readonly edges: readonly Edge[];
-  /**
-   * Together, they contain every party that is stuck in a deadlock. Once all victims have given way, no cycle is left.
-   */
+  /** Together, they contain every party that is stuck in a deadlock. Once all victims are aborted, no cycle is left. */
   readonly cycles: readonly DeadlockCycle[];
 }
 
@@ -46,7 +44,7 @@ export function waitGraph(lines: readonly LockRow[]): WaitGraph {
   }
   for (const line of sorted) linesOf.get(partyOf(line.entry.id))?.push(line);
   // Inside a component all waits count, not only the nearest. With those alone, a cycle could be longer than necessary
-  // and its victim give way in vain.
+  // and its victim be aborted needlessly.
   const cycles = [...new Set(linesOf.values())].flatMap((inside) => cyclesOf(edgesOf(inside, partyOf, "all"), parties));
   const seen = new Set(edges.flatMap(({ waiter, holder }) => [waiter, holder]));
   const shown = [...parties.values()].filter(({ id }) => seen.has(id));

@@ -22,8 +22,8 @@ export interface Owner {
   readonly isJob?: true | undefined;
   readonly priority: number;
   /**
-   * When it began to wait, in milliseconds since 1970 by the replica's clock. Of several parties in a deadlock cycle, the
-   * youngest gives way.
+   * When it began to wait, in milliseconds since 1970 by the replica's clock. Of several parties in a deadlock cycle,
+   * the youngest is aborted.
    */
   readonly sinceMs: number;
 }
@@ -33,9 +33,9 @@ export interface LockEntry {
   readonly id: LeaseId;
   readonly targets: readonly Target[];
   /**
-   * The place in the queue: the waiter with the lowest rank is first. The rank is the request's arrival by the lock
-   * servers' clock, in microseconds, less what its priority is worth. It never changes during a wait, and only requests
-   * that arrive soon after a waiter can overtake it, so no waiter starves.
+   * The position in the queue: the waiter with the lowest rank is first. The rank is the request's arrival by the lock
+   * servers' clock, in microseconds, less `agingMs` for each point of priority. It never changes during a wait, and
+   * only requests that arrive soon after a waiter can overtake it, so no waiter starves.
    */
   readonly rank: number;
   /**
@@ -47,9 +47,9 @@ export interface LockEntry {
 }
 
 /**
- * Whether one is a replica's lease on the whole volume and the other the same replica's lease on a single path. These
- * do not conflict, because the replica itself puts the changes of a path in order. The ids tell: `<replica>.v<number>`
- * and `<replica>.p<number>`.
+ * Whether one is a replica's lease on a tree (or the whole volume) and the other the same replica's lease on a single
+ * path. These do not conflict, because the replica itself puts the changes of a path in order. The ids show the kind:
+ * `<replica>.v<number>` and `<replica>.p<number>`.
  */
 export function areCompatible(left: LeaseId, right: LeaseId): boolean {
   const dot = left.indexOf(".");
@@ -59,7 +59,7 @@ export function areCompatible(left: LeaseId, right: LeaseId): boolean {
 
 /** Whether it is a replica's lease on a single path, which the replica may keep for a moment after its last use. */
 export const isPathLease = (id: string): boolean => id[id.indexOf(".") + 1] === "p";
-/** Whether it is a replica's lease on the whole volume. */
+/** Whether `id` is a replica's lease on a tree or on the whole volume. */
 export const isKeptTreeLease = (id: string): boolean => id[id.indexOf(".") + 1] === "v";
 
 export type LeaseState = "holding" | "waiting";

@@ -7,7 +7,10 @@ import { type Quorum, SplitRenewalError } from "./quorum.js";
 import type { LockServer } from "./server.js";
 import type { Waiter } from "./waiter.js";
 
-/** For this long after a grant, a replica's queue may go before an earlier request at another replica. */
+/**
+ * For this long after a grant (the replica's "turn"), its small changes may overtake earlier requests at other
+ * replicas.
+ */
 export const TURN_MS = 100;
 
 /**
@@ -23,7 +26,7 @@ export class GrantedLease implements PathLease {
   private renewing: Promise<void> | undefined;
   private isOver = false;
   private readonly grantedMs = performance.now();
-  /** The last change of the path that was committed under this lease. This replica tells the index of it. */
+  /** The last change of the path that was committed under this lease. This replica sends that change to the index. */
   lastOperation: OperationId | undefined;
   private hasFailed = false;
   /** The lowest known rank of the waiters for it at other replicas; infinite when there is none. */
@@ -109,7 +112,10 @@ export class GrantedLease implements PathLease {
     return this.remainingMs > 0 && performance.now() < this.grantedMs + TURN_MS;
   }
 
-  /** A handover to another replica costs more than a small change, so during the turn such changes go first. */
+  /**
+   * Whether the lease may pass to this local waiter. A handover to another replica costs more than a small change, so
+   * for `TURN_MS` after the grant small changes go first, whatever their rank.
+   */
   mayPassTo({ entry, isShortLived }: Waiter): boolean {
     return (isShortLived && this.isInTurn) || (this.remainingMs > 0 && this.wantedRank >= entry.rank);
   }
@@ -121,7 +127,7 @@ export class GrantedLease implements PathLease {
     await this.renewing;
   }
 
-  /** Gives it back. Callers need not wait: if no server hears of it, the term ends the lease. */
+  /** Releases the lease. Callers need not wait: if no server gets the release, the lease expires with its term. */
   release(): Promise<boolean> {
     this.isOver = true;
     clearTimeout(this.timer);

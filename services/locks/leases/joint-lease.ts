@@ -5,8 +5,8 @@ import type { HeldLease, LeaseRequest } from "./request.js";
 import { pathTarget } from "./target.js";
 
 /**
- * Thrown when the volume's lease stops lending while a request collects several paths. The request gives back what it
- * has, and asks the lock servers for all paths at once.
+ * Thrown when the replica's lease on a tree stops granting subleases while a request collects several paths. The
+ * request gives back what it has, and asks the lock servers for all paths at once.
  */
 export class NoSubleaseError extends Error {}
 
@@ -27,8 +27,8 @@ export function alonePaths({
 }
 
 /**
- * Takes several paths from the lease on a tree, one after the other in sorted order, so that two such requests cannot
- * deadlock. Returns undefined when that lease is not here, or ends meanwhile.
+ * Takes subleases on several paths from the replica's lease on a tree, one after the other in sorted order, so that two
+ * such requests cannot deadlock. Returns undefined when that lease is not held, or ends meanwhile.
  */
 export async function takeSubleases(
   acquire: (request: LeaseRequest) => Promise<HeldLease>,
@@ -36,7 +36,8 @@ export async function takeSubleases(
   request: LeaseRequest,
 ): Promise<HeldLease | undefined> {
   const holds: HeldLease[] = [];
-  // It holds the first paths while it waits for the next. Of those that it only reads, it must soon let go.
+  // The request holds the first paths while it waits for the next. If it only reads some of them, the wait is kept
+  // short, so that it does not block their writers.
   const waitMs = request.read?.length ? Math.min(READING_WAIT_MS, request.waitMs) : request.waitMs;
   try {
     for (const path of paths) holds.push(await acquire({ ...request, targets: [pathTarget(path)], waitMs }));
@@ -52,7 +53,7 @@ export async function takeSubleases(
 /** Joins the leases on several paths into one. */
 function jointLease(holds: readonly HeldLease[]): HeldLease {
   const [first] = holds as [HeldLease];
-  // The coming change will be the last one on each path, and is not noted on each lease. So forget the older ones.
+  // The joint lease does not record its change in each sublease, so their `lastOperation` would become stale. Clear it.
   for (const hold of holds) hold.lastOperation = undefined;
   return {
     id: first.id,

@@ -8,7 +8,10 @@ import type { Quorum } from "./quorum.js";
 import { Sublease } from "./sublease.js";
 
 export interface KeptTreeLimits {
-  /** Its term: how long others wait when its holder dies. Never longer than `leaseMs`; 0 disables the lease. */
+  /**
+   * The term of a lease on a tree: how long others wait when its holder dies. Never longer than `leaseMs`; 0 disables
+   * the lease.
+   */
   readonly volumeLeaseMs: number;
   /** The pause between two attempts. It doubles when the lease was refused, or soon wanted by another replica. */
   readonly volumeLeaseAfterMs: number;
@@ -21,24 +24,27 @@ export interface KeptTreeLimits {
 
 /** The pause between two attempts grows up to this many times `volumeLeaseAfterMs`. */
 const PAUSE_MAX = 64;
-/** A lease that lasted for this many pauses resets the pause. */
+/** A lease that was held for this many times the current backoff resets the backoff. */
 const WORTH = 8;
 /** Changes that run longer than this while another replica waits get a lease on their own path. */
 const DETACH_MS = 50;
-/** Nothing more is lent in this last part of the term, so that changes under way can finish. */
+/** No sublease is granted in this last fraction of the term, so that changes under way can finish. */
 const LAST = 1 / 10;
 
 /**
- * The lease on the whole volume, or on a tree of it, for a replica that is alone in changing anything there. Brief
- * changes borrow single paths from it and ask no lock server.
+ * The lease on a tree, or on the whole volume, for a replica that is the only writer there. Short changes take
+ * subleases on single paths from it, and so need no round trip to a lock server. Its term is shorter than that of other
+ * leases, because all other writers wait that long if this replica dies.
  *
- * - none: `KeptTrees` asks for the lease once the lock servers grant one path after the other.
- * - lending: `sublease` gives out paths. Unused for `leaseKeepMs`, the lease is given back.
- * - ending: another replica wants something, so nothing more is lent. The lease is given back when the last loan ends.
- *   A change that still runs gets a lease on its own path (`detach`), so that other replicas need not wait for it.
- * - lost: the term ran out. All loans end at once.
+ * - none: `KeptTrees` asks for the lease after several grants of paths in quick succession. After a refusal, or if the
+ *   lease was soon wanted elsewhere, the next attempt backs off exponentially.
+ * - active: `sublease` gives out paths. After `leaseKeepMs` without use, the lease is released.
+ * - ending: another replica waits, so no more subleases are granted. The lease is released when the last one ends. A
+ *   change that still runs gets a lease on its own path (`detach`), so that other replicas need not wait for it.
+ * - lost: the term ran out. All subleases end at once.
  *
- * This replica's leases on single paths do not conflict with it (`areCompatible`): `PathQueues` orders the changes of a path.
+ * This replica's leases on single paths do not conflict with the tree lease (`areCompatible`), because `PathQueues`
+ * orders the replica's changes of each path.
  */
 export class KeptTreeLease {
   private held: GrantedLease | undefined;
@@ -46,9 +52,9 @@ export class KeptTreeLease {
   private taking: Promise<void> | undefined;
   private grantedMs = 0;
   private readonly subleases = new Set<Sublease>();
-  /** Loans that have a lease on their own path by now. */
+  /** Subleases that have a lease on their own path by now. */
   private readonly detached = new Set<Sublease>();
-  /** Whether lending has stopped because another replica waits. */
+  /** Whether no more subleases are granted, because another request waits. */
   private isEnding = false;
   private isWantedEarly = false;
   private hasRival = false;
@@ -63,11 +69,11 @@ export class KeptTreeLease {
     readonly tree: FilePath | "",
     private readonly quorum: Quorum,
     private readonly limits: KeptTreeLimits,
-    /** Makes the entry for the whole tree or, with `subleased`, for a path whose loan gets a lease of its own. */
+    /** Makes the entry for the whole tree or, with `subleased`, for a path whose sublease gets a lease of its own. */
     private readonly newEntry: (subleased?: { readonly path: FilePath; readonly owner: Owner }) => LockEntry,
-    /** Called for each loan that ended early, with the lease. */
+    /** Called for each sublease whose underlying lease has expired. */
     private readonly onLost: (sublease: Sublease) => void,
-    /** Called when lending stops. */
+    /** Called when this lease stops granting subleases. */
     private readonly onEnding: () => void,
   ) {
     this.pauseMs = limits.volumeLeaseAfterMs;
@@ -106,7 +112,7 @@ export class KeptTreeLease {
       });
   }
 
-  /** Waits for an attempt under way. Returns whether paths can be lent. */
+  /** Waits for an attempt under way. Returns whether subleases can be granted. */
   async ready(): Promise<boolean> {
     await this.taking;
     return this.canSublease();
@@ -120,7 +126,7 @@ export class KeptTreeLease {
     try {
       const vote = await this.quorum.acquire(entry, 0, termMs);
       if (vote.is === "granted") {
-        // A waiter of low priority, for example, whose turn comes after this request.
+        // Another request already waits behind this one, for example with a low priority.
         if (vote.wanted !== undefined) this.isWantedEarly = true;
         this.hold(new GrantedLease(this.quorum, entry, vote.lock, vote.endsMs, termMs, this.tree || "/"));
       } else {
@@ -146,7 +152,7 @@ export class KeptTreeLease {
     else this.watch(held);
   }
 
-  /** Lends the path to one operation, which must release it; undefined when nothing is lent. */
+  /** Grants a sublease on `path` to one operation, which must release it; undefined if none can be granted. */
   sublease(path: FilePath): Sublease | undefined {
     const { held } = this;
     if (!held || !this.canSublease()) return undefined;
@@ -155,7 +161,7 @@ export class KeptTreeLease {
     return sublease;
   }
 
-  /** Whether paths can be lent; with `held`, whether they can still be lent from that lease. */
+  /** Whether subleases can be granted; with `held`, whether they can still be granted from that lease. */
   canSublease(held = this.held): boolean {
     if (!held || this.held !== held || this.isEnding) return false;
     return held.remainingMs > this.termMs * LAST;
@@ -176,7 +182,7 @@ export class KeptTreeLease {
     return true;
   }
 
-  /** Stops lending, and gives the lease back once no loan is left. */
+  /** Stops granting subleases, and releases the lease once none is left. */
   end(): void {
     this.isWantedEarly = true;
     const { held } = this;
@@ -187,7 +193,10 @@ export class KeptTreeLease {
     this.detachSoon(held);
   }
 
-  /** Ends for an attempt at a wider tree. If that fails, this one may be taken again at once. */
+  /**
+   * Ends this lease so that the replica can ask for a wider tree. If that fails, this tree may be leased again without
+   * backoff.
+   */
   makeWay(): void {
     this.isMakingWay = true;
     this.end();

@@ -17,12 +17,13 @@ const treesOverAll = (paths: readonly FilePath[]): Tree[] =>
   treesOver(paths[0] as FilePath).filter((tree) => paths.every((path) => isBelow(path, tree)));
 
 /**
- * Makes leases follow the work: a replica keeps the widest tree around its changes in which no other replica works. That is
- * the whole volume while it is alone. A tree that another replica wants is given up for narrower ones.
+ * Chooses the trees that a replica leases. It keeps the widest tree around its changes in which no other replica works.
+ * That is the whole volume while it is alone. A tree that another replica wants is given up for narrower ones: the
+ * replica tries the next directory on the way to the path that it changes.
  */
 export class KeptTrees {
   private readonly known = new Map<Tree, KeptTreeLease>();
-  /** Those that may be held or asked for. */
+  /** The leases that may be held or asked for. */
   private readonly tried = new Set<KeptTreeLease>();
   private readonly whole: KeptTreeLease;
 
@@ -36,14 +37,14 @@ export class KeptTrees {
     return [...this.tried];
   }
 
-  /** The lease from which `path` can be lent. */
+  /** The tree lease that can grant a sublease on `path`. */
   over(path: FilePath): KeptTreeLease | undefined {
     if (this.whole.canSublease()) return this.whole;
     for (const tree of treesOver(path)) if (this.known.get(tree)?.canSublease()) return this.known.get(tree);
     return undefined;
   }
 
-  /** Waits for attempts under way. Returns whether one lease can lend all of `paths`. */
+  /** Waits for attempts under way. Returns whether one lease can grant subleases on all of `paths`. */
   async ready(paths: readonly FilePath[]): Promise<boolean> {
     for (const lease of this.out)
       if (paths.every((path) => isBelow(path, lease.tree)) && (await lease.ready())) return true;
@@ -62,7 +63,8 @@ export class KeptTrees {
 
   private take(lease: KeptTreeLease): void {
     const inside = this.out.filter(({ tree }) => isBelow(tree, lease.tree));
-    // The other replicas may have left. Only an attempt tells, and this replica's narrower leases would be in its way.
+    // The other replicas may have left the wider tree. Only asking for it shows that, and this replica's narrower
+    // leases would block the request.
     for (const narrower of inside) narrower.makeWay();
     if (inside.some(({ isOut }) => isOut) || this.out.length >= OUT_MAX) return;
     this.tried.add(lease);

@@ -26,16 +26,24 @@ const SETTLE_STEP_MS = 5;
 /** With more requests than this in the servers' queues, each asks again less often, so that the load stays the same. */
 const ASKERS_MAX = 20;
 /**
- * Least wait for another replica's lease on the whole volume, even with `waitMs` 0. That replica gives it back at once,
- * but hears only of requests that wait.
+ * Minimum wait for another replica's lease on a tree or the volume, even with `waitMs` 0. That replica releases the
+ * lease at once, but is notified only of requests that wait.
  */
 const VOLUME_WAIT_MS = 1_000;
-/** The same for another replica's lease on the path. It may be unused, and comes within milliseconds. */
+/** Minimum wait for another replica's lease on the path. If that lease is idle, it is released within milliseconds. */
 const KEPT_WAIT_MS = 50;
 
 /**
  * Acquires leases from N independent lock servers: first come, first served within a priority, over all replicas.
  * Within the replica a lease passes from one operation to the next as long as no waiter elsewhere has a lower rank.
+ *
+ * Leases give order, fairness and deadlines, but not safety: a lease can expire while its holder still writes. The
+ * commit protocol fences such a writer (docs/internals/commit-protocol.md).
+ *
+ * A request gets all its targets from the servers at once, so it holds none while it waits there. Its rank is its
+ * arrival time by the median of the servers' clocks, less `agingMs` for each point of priority, and the lowest rank is
+ * first. Ranks never change during a wait, so all servers agree on the order. Priority is only a bounded head start, so
+ * nobody starves. No request overtakes a conflicting waiter, so a stream of readers cannot keep a writer out.
  */
 export class Leases {
   readonly quorum: Quorum;
@@ -48,7 +56,7 @@ export class Leases {
   private askers = 0;
   /** The incarnation that listings show as the owner. */
   incarnation = "";
-  /** A replica has called `wakeReplicas`. */
+  /** Emits when any replica has called `wakeReplicas`. */
   readonly woken = new Emitter();
 
   constructor(
@@ -97,7 +105,10 @@ export class Leases {
     return this.quorum.reached((server) => server.isConnected);
   }
 
-  /** The lock servers have the only channel that all replicas listen to. */
+  /**
+   * Makes `woken` emit on all replicas. It uses the lock servers, which have the only channel that all replicas
+   * subscribe to.
+   */
   wakeReplicas(): void {
     for (const server of this.quorum.servers) server.wakeReplicas();
   }
@@ -228,7 +239,7 @@ export class Leases {
     const path = soloPath(entry);
     if (path) {
       held.lost.addEventListener("abort", () => this.queues.lose(path, held), { once: true });
-      // Changes under this lease come after those that were made under the volume's.
+      // Changes under this path lease make the last operation that a tree lease has noted for the path stale.
       for (const lease of this.trees.out) lease.noteOperation(path, undefined);
       if (waiter.isShortLived) this.trees.consider([path]);
     }

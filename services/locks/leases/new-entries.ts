@@ -13,8 +13,8 @@ const CLOCK_STEP_US = 1_000_000;
 /** Gives the requests of one replica their ids and their ranks in the queues. */
 export class NewEntries {
   /**
-   * Begins the ids of this replica's requests, also before it has an incarnation. In hex, because people type the ids
-   * of locks and a leading dash would read as an option.
+   * The prefix of the ids of this replica's requests. It is random, since the replica may have no incarnation id yet.
+   * In hex, because people type the ids of locks and a leading dash would read as an option.
    */
   private readonly nonce = randomBytes(9).toString("hex");
   private requests = 0;
@@ -52,7 +52,7 @@ export class NewEntries {
     return { id, targets, rank: subleased ? 1 : this.arrivalUs(), under: "", owner };
   }
 
-  /** `kind` makes the id tell `areCompatible` what the lease is for. */
+  /** `kind` marks a lease on a single path (`p`) or on a kept tree (`v`), for `areCompatible`. */
   private newId(kind: "" | "p" | "v"): LeaseId {
     this.requests += 1;
     return `${this.nonce}.${kind}${this.requests}` as LeaseId;

@@ -1,7 +1,10 @@
 import type { OperationId } from "../../model/operation.js";
 import type { LockEntry, Owner } from "./entry.js";
 
-/** A lease on one path, granted for it or lent from the volume's, for one operation of this replica after the other. */
+/**
+ * A lease on one path, which this replica's operations use in turn: a grant of the lock servers, or a sublease of a
+ * lease on a tree.
+ */
 export interface PathLease {
   readonly entry: LockEntry;
   readonly lost: AbortSignal;

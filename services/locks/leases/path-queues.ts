@@ -13,10 +13,14 @@ interface PathQueue {
   lingering?: NodeJS.Timeout | undefined;
 }
 
-/** How long a busy path waits for the callers that it has just answered, although another replica wants it. */
+/**
+ * How long a contended path keeps its lease after its queue has emptied, although another replica wants it. A group
+ * commit answers all its callers at once, and their next changes arrive within this time. Without this wait each group
+ * pays for a handover, and two replicas lose a third of their rate.
+ */
 const LINGER_MS = 5;
 
-/** The part of `keepMs` by which giving back may be late, so that one timer gives back many leases together. */
+/** The fraction of `keepMs` by which a release may be late, so that one timer releases many idle leases together. */
 const LATE_PART = 1 / 8;
 
 /**
@@ -26,7 +30,7 @@ const LATE_PART = 1 / 8;
  * - free: the first waiter asks the lock servers (`mayAsk`), and `leave` notes the lease that it got.
  * - used: other operations wait. `pass` hands the lease to the next one, unless another replica's request comes first.
  * - idle: no operation here wants the lease. It is kept for `keepMs`, then given back; `want` gives it back at once.
- *   If another replica wants it already, only a busy path in its turn is kept, for `LINGER_MS`.
+ *   If another replica wants it already, it is kept only if contended and recently granted, for `LINGER_MS`.
  */
 export class PathQueues {
   private readonly queues = new Map<FilePath, PathQueue>();
@@ -63,7 +67,7 @@ export class PathQueues {
 
   /**
    * Whether another operation here has asked the lock servers for the path. They may grant it at any time, so the path
-   * must not be lent from the volume's lease as well.
+   * must not be subleased from a tree lease as well.
    */
   isAskedFor(path: FilePath, waiter: Waiter): boolean {
     return this.queues.get(path)?.waiters.some((other) => other !== waiter && other.hasAsked) ?? false;

@@ -26,8 +26,8 @@ export interface Granted {
 }
 
 /**
- * Why an entry ended, as lock servers tell watchers. Watchers of other versions read it, so the words stay. What comes
- * after a dot is base64url.
+ * Why an entry ended, as the lock servers publish it: released, left the queue, broken, or aborted in a deadlock
+ * (`circles`). Watchers of other versions read it, so the words stay. What comes after a dot is base64url.
  */
 export type EndReason = "releases" | "leaves" | "breaks" | `circles.${string}`;
 
@@ -62,7 +62,7 @@ interface Releases {
   readonly known: PromiseWithResolvers<boolean>;
 }
 
-/** So many releases are sent at once: a server answers no other request while it runs the script. */
+/** At most this many releases are sent at once: a server answers no other request while it runs the script. */
 const RELEASES_MAX = 64;
 
 /** The arguments of the script's verb `release`. */
@@ -74,7 +74,7 @@ const releaseArgs = (id: LeaseId, why: EndReason | "ends", targets: readonly Tar
 
 interface Asking {
   readonly entry: LockEntry;
-  /** As the lock table keeps it; not needed for a renewal. */
+  /** The entry as the lock table stores it; empty for a renewal. */
   readonly text: string;
   readonly waitMs: number;
   readonly termMs: number;
@@ -160,8 +160,8 @@ export class Quorum {
   }
 
   /**
-   * Begins the term anew. Returns until when the lease may be relied on, the lowest rank that waits for it, and the
-   * servers that lack it, once all have answered. Throws when no majority has it.
+   * Restarts the lease's term. Returns until when the lease may be relied on, the lowest rank that waits for it, and
+   * the servers that lack it, once all have answered. Throws when no majority has it.
    */
   async renew(entry: LockEntry, lock: Lock, termMs: number): Promise<Renewed> {
     const askedMs = performance.now();

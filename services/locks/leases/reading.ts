@@ -2,12 +2,14 @@ import type { HeldLease, LeaseRequest } from "./request.js";
 import type { LockRow } from "./server.js";
 import { conflict, subtreeTarget, type Target } from "./target.js";
 
-/** How long a request keeps writers from what it only reads, while one and the same entry is in its way. */
+/**
+ * How long a waiting request may block writers of the paths that it only reads, while the same entry keeps blocking it.
+ */
 export const READING_WAIT_MS = 200;
-/** Added to a rank, this is behind every request that can arrive during a wait: more than three years. */
+/** Added to a rank, this puts a request behind all others that can arrive during its wait. It is over three years. */
 const LAST_US = 1e14;
 
-/** Ends one wait of a request, which then begins another. */
+/** Interrupts the wait of a request, so that it can queue again with other targets. */
 class Blocked extends Error {
   constructor(readonly blocker: LockRow) {
     super();
@@ -17,11 +19,13 @@ class Blocked extends Error {
 type Acquire = (request: LeaseRequest, rank: number) => Promise<HeldLease>;
 
 /**
- * Waits for `targets` and `read` together. Later requests queue behind one that waits, so a long wait would shut a tree
- * for its writers, and that for a caller who may only read it. The request therefore goes back and forth:
+ * Acquires `targets` and `read` together. Later requests queue behind a waiting one, so a waiting copy would block all
+ * writers of its source, for a caller that may have only the right to read it. The request therefore alternates between
+ * two states:
  *
- *   in the queue   It waits for all, with its rank. So changes that follow each other cannot starve it.
- *   aside          A client's lock is in its way, or one entry for `READING_WAIT_MS`. It waits only for that to end.
+ * - queued: it waits for all targets with its original rank, so a stream of short changes cannot starve it.
+ * - aside: a client's lock blocks it, or the same entry has done so for `READING_WAIT_MS`. It waits for that blocker to
+ *   end, and meanwhile blocks nobody on the paths that it only reads.
  */
 export async function acquireReading(acquire: Acquire, request: LeaseRequest, rank: number): Promise<HeldLease> {
   const { targets, read = [], waitMs, sinceMs = performance.now() } = request;
@@ -45,14 +49,17 @@ export async function acquireReading(acquire: Acquire, request: LeaseRequest, ra
   }
 }
 
-/** It stays in the lock table, where listings show it, deadlocks are found, and the end of `blocker` wakes it. */
+/**
+ * Waits for `blocker` to end. The request stays in the lock table, so that listings and deadlock detection see it and
+ * the release wakes it.
+ */
 async function waitAside(acquire: Acquire, request: LeaseRequest, rank: number, blocker: LockRow): Promise<void> {
   const meeting = (own: Target) => blocker.entry.targets.find((theirs) => conflict(own, theirs));
   const own = request.read?.find(meeting);
-  // It keeps its place for what it changes.
+  // If the blocker is on a path that the request changes, the request keeps its rank on the paths that it changes.
   if (!own || request.targets.some(meeting)) return (await acquire(request, rank)).release();
   const theirs = meeting(own) as Target;
-  // As a tree it joins no queue of this replica, where only the first asks the lock servers.
+  // A subtree target bypasses this replica's per-path queue, in which only the first waiter asks the lock servers.
   const targets = [subtreeTarget(theirs.path.length > own.path.length ? theirs.path : own.path)];
   let first: string | undefined;
   const onBlocked = (now: LockRow): void => {

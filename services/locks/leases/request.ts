@@ -16,17 +16,21 @@ export interface LeaseRequest {
   readonly owner: Omit<Owner, "sinceMs" | "incarnation">;
   /** The lease under which the request acts, mostly a client's lock. It covers the targets and does not block them. */
   readonly under?: LeaseId | "";
-  /** Whether the change takes no longer than a flush. Then it may use the lease on the whole volume. */
+  /** Whether the change takes no longer than a flush. Then it may use a sublease of the replica's lease on a tree. */
   readonly isShortLived?: boolean;
   /**
-   * Called when the lock servers are asked for the first time. Other questions sent at that moment cost no extra wait.
+   * Called when the lock servers are asked for the first time. Redis commands sent at that moment overlap with that
+   * round trip.
    */
   readonly onAsking?: (() => void) | undefined;
   /** Called each time that the lock servers name an entry in the way. What it throws ends the wait. */
   readonly onBlocked?: (blocker: LockRow) => void;
 }
 
-/** A lease as its user sees it. Leases give order and deadlines; safety never depends on them, only on batons. */
+/**
+ * A lease as its user sees it. Leases give order and deadlines; safety never depends on them, only on batons (the
+ * per-path ownership records on the volume).
+ */
 export interface HeldLease {
   readonly id: LeaseId;
   readonly entry: LockEntry;
@@ -45,6 +49,6 @@ export interface HeldLease {
   lastOperation: OperationId | undefined;
   /** Gives it back without waiting for the lock servers. */
   release(): void;
-  /** Stops renewing it and leaves it for its term: a client renews its own lock. */
+  /** Stops renewing the lease without releasing it, because a client renews its own lock. */
   leave(): Promise<void>;
 }

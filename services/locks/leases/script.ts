@@ -8,9 +8,9 @@ import { QUEUE_FUNCTIONS } from "./script-queues.js";
  * KEYS[1] is the prefix of all keys, ARGV[1] the verb:
  *
  * - `acquire` grants an entry or queues it; `yield` turns a grant into a wait; `release` removes entries;
- * - `renew` begins a term anew; `replicate` puts a lease back that a majority of the other servers has;
+ * - `renew` restarts a term; `replicate` puts a lease back that a majority of the other servers has;
  * - `install` puts a client's lock back, also while the server may not vote;
- * - `look` and `list` read; `bless` lets the server vote after a restart or a flush.
+ * - `look` reads one entry and `list` many; `bless` lets the server vote after a restart or a flush.
  *
  * Keys, below the prefix:
  *
@@ -23,7 +23,7 @@ import { QUEUE_FUNCTIONS } from "./script-queues.js";
  * - `parties` the ids of entries whose party may hold while it waits;
  * - `ready` the `run_id` of the Redis process in which the server may vote; `since` names the period without a vote.
  *
- * A replica's lease on the whole volume, `<replica>.v<number>`, does not conflict with its leases on single paths,
+ * A replica's lease on a tree or the volume, `<replica>.v<number>`, does not conflict with its leases on single paths,
  * `<replica>.p<number>`. Requests remove the ended entries that they meet; `clean` and `sweep` remove the rest.
  */
 export const LOCK_TABLE_SCRIPT = `

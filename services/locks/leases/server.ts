@@ -24,7 +24,7 @@ export interface LockServerListener {
   go(server: LockServer, id: LeaseId): void;
   /** A request of rank `rank` waits for the lease `id`. */
   want(id: LeaseId, rank: number): void;
-  /** A replica has begun a barrier, and waits for this one. */
+  /** Another replica has started a barrier in the manifest, and waits for this replica to acknowledge it. */
   wake?(): void;
 }
 
@@ -67,9 +67,10 @@ const PROBE_MS = 100;
 /**
  * One lock server, with a connection for commands and one for messages.
  *
- * - away: not connected, or silent since a command timed out. It is only probed, and left out of every vote.
- * - forgetful: it answers, but may have lost leases in a restart, flush or failover. `admitVoter` repeats until it may vote.
- * - voting: `votingRun` names the life of the Redis process in which it votes. `ask` notices when that is over.
+ * - unreachable: not connected, or silent since a command timed out. It is only probed, and left out of every vote.
+ * - not admitted: it answers, but may have lost leases in a restart, flush or failover. `admitVoter` repeats until it
+ *   may vote.
+ * - voting: `votingRun` is the `run_id` of the Redis process that was admitted. `ask` notices a restart or flush.
  */
 export class LockServer {
   private readonly client: Redis;
@@ -85,7 +86,8 @@ export class LockServer {
   private isClosed = false;
   private readonly clock = new Clock();
   /**
-   * Names the period in which the server may not vote, and says when this replica first saw it, by the monotonic clock.
+   * `since` identifies the server's current period without a vote. `fromMs` is when this replica first saw that value,
+   * by the monotonic clock.
    */
   private waiting = { since: "", fromMs: 0 };
   private readonly gathering: AutoPipeline;
@@ -127,7 +129,7 @@ export class LockServer {
     this.subscriber.on("close", () => {
       for (const each of this.eventListeners) each.missed(this);
     });
-    // Until it works, waiters ask again by themselves.
+    // Until the subscription works, waiters poll.
     this.subscriber.subscribe(`${this.prefix}c`).catch(() => undefined);
   }
 
@@ -152,7 +154,7 @@ export class LockServer {
     if (what === "wake") this.listener.wake?.();
   }
 
-  /** Only a hint: a replica that misses it looks at its next heartbeat. */
+  /** Publishes a wake-up for all replicas. Best effort: a replica that misses it polls at its next heartbeat. */
   wakeReplicas(): void {
     if (this.isConnected) this.client.publish(`${this.prefix}c`, "wake").catch(() => undefined);
   }
@@ -241,7 +243,7 @@ export class LockServer {
 
   private noteRefusal(error: unknown): void {
     if (!(error instanceof RedisFailure)) {
-      this.onError(error as Error); // of the volume, for example
+      this.onError(error as Error); // an error of the volume, for example
       return;
     }
     if (error.isReply) this.refusal = error;

@@ -6,7 +6,7 @@ import type { GrantedLease } from "./granted-lease.js";
 import type { PathLease } from "./path-lease.js";
 import type { Waiter } from "./waiter.js";
 
-/** The `KeptTreeLease` that has lent a path. */
+/** The `KeptTreeLease` that has granted a sublease. */
 interface ParentLease {
   lastOperationOf(path: FilePath): OperationId | undefined;
   noteOperation(path: FilePath, operation: OperationId | undefined): void;
@@ -14,10 +14,10 @@ interface ParentLease {
   takeBack(subleased: Sublease): void;
 }
 
-/** One path of the replica's lease on the whole volume, lent to one operation after the other. */
+/** A lease on one path, derived locally from the replica's lease on a tree. Operations use it in turn. */
 export class Sublease implements PathLease {
   user: Owner | undefined;
-  /** A lease on this path alone. A change that still runs gets it when the volume's lease has to go. */
+  /** A lease on this path alone. A change that still runs gets it when the parent lease must be released. */
   own: GrantedLease | undefined;
 
   constructor(
@@ -34,7 +34,7 @@ export class Sublease implements PathLease {
     return this.held.entry;
   }
 
-  /** Aborted with an error that names this path: the volume's own would not say which file is affected. */
+  /** Aborted with an error that names this path: the parent lease's error would not say which file is affected. */
   get lost(): AbortSignal {
     const { lost } = this.held;
     return lost.aborted ? AbortSignal.abort(new LockLostError({ path: this.path })) : lost;
@@ -52,7 +52,7 @@ export class Sublease implements PathLease {
     this.from.noteOperation(this.path, operation);
   }
 
-  /** Never kept when unused, since lending the path again costs nothing. */
+  /** Never kept when unused, since a new sublease costs nothing. */
   get mayBeKept(): boolean {
     return false;
   }

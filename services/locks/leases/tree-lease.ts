@@ -4,7 +4,10 @@ import type { LockEntry } from "./entry.js";
 import type { Leases } from "./leases.js";
 import { subtreeTarget, type Target } from "./target.js";
 
-/** The client lock of a caller that asks for a lease. `id` is empty where the lease does not pass that lock. */
+/**
+ * The client lock of a caller that asks for a lease. `id` is empty if the lock only fences the change, and so still
+ * blocks the lease.
+ */
 export interface OuterLock {
   readonly id: LockEntry["under"];
   readonly owner: LockEntry["owner"];
@@ -18,7 +21,7 @@ export interface TreeLeaseRequest {
   /** More trees, which the caller only reads. */
   readonly read?: readonly (FilePath | "")[];
   readonly isJob?: true;
-  /** The client's lock under which the trees are changed. It does not block the lease, and must last. */
+  /** The client's lock under which the trees are changed. It does not block the lease, and must stay held. */
   readonly lock?: OuterLock | undefined;
 }
 

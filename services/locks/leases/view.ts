@@ -7,8 +7,8 @@ import { type LockRow, type LockServer, parseRow } from "./server.js";
 /** Paths per request: a server answers no other request while it collects them. */
 const PAGE_PATHS = 200;
 /**
- * How long to wait for the remaining servers once a majority has answered. An entry may stand on a majority that
- * includes one of them.
+ * How long to wait for the remaining servers once a majority has answered. An entry may reach a majority only when
+ * those are counted.
  */
 const OTHERS_MS = 400;
 
@@ -49,7 +49,10 @@ export async function listAll({ servers, majority }: Quorum): Promise<LockRow[]>
   return agreed([...lists], majority);
 }
 
-/** Picks what a majority has in the same state, with the time for which a majority will have it. Sorted by id. */
+/**
+ * Returns the entries that a majority of the servers has in the same state, sorted by id. See `agreedRow` for their
+ * remaining time.
+ */
 export function agreed(lists: readonly (readonly LockRow[])[], majority: number): LockRow[] {
   const alike = Map.groupBy(lists.flat(), ({ state, entry }) => `${state} ${entry.id}`);
   return [...alike.values()]
@@ -57,7 +60,10 @@ export function agreed(lists: readonly (readonly LockRow[])[], majority: number)
     .sort((left, right) => (left.entry.id < right.entry.id ? -1 : 1));
 }
 
-/** Picks the row with the time for which a majority still has the lease; undefined when no majority has it. */
+/**
+ * Of the servers' rows for one lease, picks the one whose expiry ends the majority; undefined when no majority has the
+ * lease.
+ */
 export function agreedRow(rows: readonly LockRow[], majority: number): LockRow | undefined {
   return rows.toSorted((left, right) => right.remainingMs - left.remainingMs)[majority - 1];
 }

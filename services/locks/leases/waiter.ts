@@ -24,9 +24,7 @@ export class Waiter {
   private others: NodeJS.Timeout | undefined;
   /** A lease that another operation of this replica passed on. */
   handed: PathLease | undefined;
-  /**
-   * The lowest rank of the waiters at other replicas, if they were announced before this replica knew of its own grant.
-   */
+  /** The lowest rank among waiters at other replicas whose `want` message arrived before this request's own grant. */
   wantedRank = Number.POSITIVE_INFINITY;
   /** Whether the lock servers have the request in their queues. */
   hasAsked = false;
@@ -78,7 +76,7 @@ export class Waiter {
     this.wake();
   }
 
-  /** Must be called before the waiter looks again, so that it misses no wake-up after that. */
+  /** Must be called before the waiter retries, so that it misses no wake-up after that. */
   arm(): void {
     this.isWoken = false;
     this.said = new Set();

@@ -10,23 +10,29 @@ export const SIDE_BYTES_MAX = 8 * 1024 * 1024;
 /** Most diffs are small, and take less time than the start of a thread. */
 const SMALL_BYTES_MAX = 128 * 1024;
 const SMALL_MS_MAX = 10;
-/** A thread takes as much memory as sides of this size. */
+/** The overhead of a worker thread, expressed as the size of input that takes as much memory. */
 const THREAD_BYTES = 4 * 1024 * 1024;
 
 /** By default, a thread would let a hundred megabytes of short-lived lines pile up before it collects them. */
 const resourceLimits = { maxYoungGenerationSizeMb: 8 };
 
-/** One for the process, however many calls compare. */
+/** The quota of concurrent large diffs, shared by all calls of the process. */
 const LARGE = new Shares("diffs", {});
-/** A large diff takes seconds, so a place is free long before this time. */
+/** A large diff takes seconds, so a slot is free long before this time. */
 const WAIT = { msMax: 300_000, pauseMs: 20 };
 
 /** Compares contents without holding up the event loop. */
 export class Diffs {
-  /** A patch of a tree waits for a place, because a refusal would waste all that it has sent. */
+  /**
+   * `whenFull` applies when all slots for large diffs are taken. A patch of a tree waits, because a refusal would waste
+   * all that it has sent.
+   */
   constructor(private readonly whenFull: "refuse" | "wait") {}
 
-  /** `read` returns buffers that it gives away. It is called once there is room for `sizeBytes`, the size of both sides. */
+  /**
+   * `read` returns buffers whose ownership passes to this method. For a large diff it is called only after memory is
+   * reserved for `sizeBytes`, the size of both sides.
+   */
   async compare(
     sizeBytes: number,
     read: () => Promise<Pair>,

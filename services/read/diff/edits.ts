@@ -53,7 +53,7 @@ export function editsOf(base: string, target: string, charsMax: number, searchMs
 
 const joined = ({ from }: LineSpan, { to }: LineSpan): LineSpan => ({ from, to });
 
-/** The texts without the lines with which both begin and end. `skipped` is the length of the former. */
+/** The texts without their common leading and trailing lines. `skipped` is the length of the leading ones. */
 function withoutCommon(base: string, target: string): { base: string; target: string; skipped: number } {
   if (base === target) return { base: "", target: "", skipped: 0 };
   const shorter = Math.min(base.length, target.length);
@@ -88,7 +88,7 @@ function compare(base: string, target: string, timeout: number): Run[] | undefin
     return { removed: added ? 0 : chars, added: removed ? 0 : chars, isCommon: !added && !removed };
   });
   if (!runs || (lengthOf(older) === base.length && lengthOf(newer) === target.length)) return runs;
-  // The lines behind the last common ones may have their partners beyond the window.
+  // Lines after the last common run may match lines beyond the window, so leave them for the next window.
   const end = runs.findLastIndex(({ isCommon }) => isCommon);
   return end < 0 ? runs : runs.slice(0, end + 1);
 }

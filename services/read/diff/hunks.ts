@@ -2,7 +2,7 @@ import { endOfLine, type LineEdit, type LineSpan } from "./edits.js";
 
 const NO_NEWLINE = "\n\\ No newline at end of file\n";
 
-/** Yields the lines of the hunks one by one, so that a diff that is cut costs only as much as is taken. */
+/** Yields the lines of the hunks one by one, so that a truncated diff costs only the lines that are consumed. */
 export function* linesOfHunks(
   base: string,
   target: string,

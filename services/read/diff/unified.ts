@@ -41,7 +41,9 @@ export function unified(pair: Pair, searchMsMax: number): UnifiedDiff {
 const nameOf = (side: string, path: string, bytes: Uint8Array | undefined): string =>
   bytes ? `${side}/${path}${path.includes(" ") ? "\t" : ""}` : "/dev/null";
 
-/** As many whole lines as fit behind the names. Without a line, the diff is empty. */
+/**
+ * The header `names`, followed by as many whole lines as fit in `DIFF_BYTES_MAX`. Without any lines the diff is empty.
+ */
 function fitting(names: string, lines: Iterable<string>): { diff: string; truncated: boolean } {
   const bytes = Buffer.allocUnsafe(DIFF_BYTES_MAX);
   const start = bytes.write(names);

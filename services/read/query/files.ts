@@ -21,18 +21,24 @@ import { type Handle, ignoreNotPlain, type LiveName, type Stat, unless, type Vol
 import type { FileLineage } from "./lineage.js";
 import { asInvalid } from "./tree.js";
 
-/** How often a path is looked at again when its file was replaced between the look and the search for its revision. */
+/** The most attempts for a path whose file is replaced between the stat and the search for its revision. */
 const READS_MAX = 5;
 /** The volume's thread returns at most this much with one call, so only smaller files are read in one. */
 const WHOLE_BYTES_MAX = 64 * 1024;
-/** Paths of one trip to the volume's thread. Changes wait behind it, for about a millisecond. */
+/**
+ * Paths in one survey: a batch of stats in one round trip to the I/O thread. Changes queue behind it, for about a
+ * millisecond.
+ */
 const SURVEY_PATHS = 125;
-/** The thread makes one survey while the event loop reads another. */
+/** The I/O thread runs one batch while the event loop processes the result of another. */
 const SURVEY_PARALLEL = 2;
-/** Enough single looks to keep the volume's thread and the event loop busy at the same time. */
+/** Enough concurrent stats to keep the volume's thread and the event loop busy at the same time. */
 const PEEK_PARALLEL = 32;
 
-/** Looks at live files for readers. The volume has the file; its baton and the journals tell which revision it is. */
+/**
+ * Stats and opens live files for readers. The path's baton (its ownership record, which names the last operation) and
+ * the journals show which revision a file is.
+ */
 export class Files {
   constructor(
     private readonly volume: Volume,
@@ -52,7 +58,9 @@ export class Files {
     return info;
   }
 
-  /** What `stat` leaves out of a directory. Undefined for the root, a mount, and one that has gone. */
+  /**
+   * The attributes of a directory that `stat` does not return. Undefined for the root, a mount, and one that has gone.
+   */
   async attributesOfDirectory({ path, mode }: FileInfo) {
     const rights = path
       ? await unless(["EACCES", "ENOENT"], this.volume.rights(path)).catch(ignoreNotPlain)
@@ -65,7 +73,7 @@ export class Files {
     return await this.describe(path, (live) => this.volume.stat(live), false).catch(ignoreNotPlain);
   }
 
-  /** `peekAnyway` for each path, with few trips to the volume. */
+  /** Like `peek` for each path, in batches that need few round trips to the I/O thread. */
   async peekAll(paths: readonly FilePath[]): Promise<(FileInfo | undefined)[]> {
     const infos: (FileInfo | undefined)[] = paths.map(() => undefined);
     const open: [at: number, path: FilePath, found: Surveyed | undefined][] = [];
@@ -89,12 +97,15 @@ export class Files {
     return infos;
   }
 
-  /** Like `peek`, by the trips of `peekAll`. */
+  /** Like `peek`, but through the batched calls of `peekAll`. */
   async peekAnyway(path: FilePath): Promise<FileInfo | undefined> {
     return (await this.peekAll([path]))[0];
   }
 
-  /** The revision of a cold file whose entry in the head tables proves that nothing has touched it. Reads no record. */
+  /**
+   * The revision of a cold file (one without a baton on disk) whose entry in the head tables proves that nothing has
+   * touched it. Reads no record.
+   */
   private async byEntry(path: FilePath, { stat, baton }: Surveyed): Promise<FileInfo | undefined> {
     if (typeof baton !== "object" || !baton.isCold) return undefined;
     const entry = await this.heads.packed.headOf(path).catch(ignoreDamage);
@@ -103,8 +114,8 @@ export class Files {
   }
 
   /**
-   * `info`, once it is proved that the file is the revision that it names. Otherwise what is at the path now. This may read
-   * the whole file.
+   * Returns `info` if the live file is verified to be the revision that `info` names, and otherwise describes what is
+   * at the path now. This may read the whole file.
    */
   async verified(info: FileInfo): Promise<FileInfo | undefined> {
     const { type, operation, revision } = info;
@@ -119,7 +130,7 @@ export class Files {
     return now?.operation === operation && found?.stat ? noRevisionOf(path, found.stat, true) : now;
   }
 
-  /** The revision that this replica has seen the file to be. Undefined for all other files. */
+  /** Describes a file that this replica has already matched to its newest revision. Undefined for all other files. */
   private async seenBefore(path: FilePath, { stat, baton }: Surveyed): Promise<FileInfo | undefined> {
     if (typeof baton !== "object") return undefined;
     const head = await this.heads.headAt(path, baton.last).catch(ignoreDamage);
@@ -155,7 +166,7 @@ export class Files {
   }
 
   private async statAndRead(path: FilePath, bytesMax: number) {
-    // A network volume has no such call, and the look at the baton would be wasted trips.
+    // A network volume has no such call, and reading the baton would waste round trips.
     if (this.volume.kind === "network") return undefined;
     // The order of the two calls does not matter. The file is this revision because its attributes are still those that
     // it had when its bytes were compared; and if it is replaced between the calls, it was this revision until then.
@@ -171,8 +182,9 @@ export class Files {
   }
 
   /**
-   * Describes what `probe` finds at `path`; undefined when nothing is there. On a network volume the first look counts
-   * only if it finds the newest revision: anything else may come from a cache, and is looked up behind that.
+   * Describes what `probe` finds at `path`; undefined when nothing is there. On a network volume the first attempt is
+   * trusted only if it finds the newest revision. Any other result may be stale, so the client's cache is refreshed and
+   * the probe repeated.
    */
   private async describe(
     path: FilePath,
@@ -316,7 +328,9 @@ const revisionOf = ({ change: { revision, content }, record: { operation } }: He
   ...(content?.link && { type: "symlink" as const, link: content.link }),
 });
 
-/** The file of a network volume was replaced between two calls of a look. */
+/**
+ * Asks for a retry after ESTALE: the file of a network volume was replaced between two calls. Rethrows other errors.
+ */
 function againIfStale(error: unknown, attempts: number): "replaced" {
   if (!isStale(error) || attempts >= READS_MAX) throw error;
   return "replaced";

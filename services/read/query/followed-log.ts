@@ -4,7 +4,7 @@ import type { FilePath } from "../../model/path.js";
 import type { MoveEndFinder, MoveEnds } from "./move-ends.js";
 import type { Revisions } from "./revisions.js";
 
-/** How many names one log reads side by side. Each is in the page token. */
+/** How many paths one log follows at once. The cursor of each is in the page token. */
 export const CURSORS_MAX = 64;
 const READ_AHEAD = 16;
 
@@ -14,8 +14,10 @@ export interface PathCursor {
   /** Its next revision is the newest one below this; 0 for the head. */
   readonly before: number;
   /**
-   * `all`: the path that was asked for. `file`: an earlier name, which ends where another file was moved away from it.
-   * `back`: the same, right after a revision that brought such a file back.
+   * - `all`: the requested path, with all its revisions.
+   * - `file`: a former name of the file. Reading stops at a revision that moved another file away from that name.
+   * - `back`: like `file`, but the revision just read was a restore or rollback, so a move right before it does not
+   *   stop the reading.
    */
   readonly scope: "all" | "file" | "back";
 }
@@ -26,10 +28,10 @@ interface Reading {
   ahead: RevisionInfo[];
 }
 
-/** The revisions of a path and of the names that its files had before, newest first. */
+/** The revisions of a path, newest first, followed across renames as by `git log --follow`. */
 export class FollowedLog {
   private readings: Reading[];
-  /** Set when an earlier name was left out because of STRANDS_MAX. */
+  /** Set when an earlier name was left out because of `CURSORS_MAX`. */
   isTruncated = false;
 
   constructor(
@@ -41,7 +43,7 @@ export class FollowedLog {
     this.readings = cursors.filter(({ path }) => mayRead(path)).map((cursor) => ({ cursor, ahead: [] }));
   }
 
-  /** Where another call can go on. */
+  /** The cursors from which the next page continues. */
   get cursors(): PathCursor[] {
     return this.readings.map(({ cursor }) => cursor);
   }
@@ -55,7 +57,7 @@ export class FollowedLog {
     );
     let info: RevisionInfo | undefined;
     for (const { ahead } of this.readings) if (!info || ahead[0]!.timeMs > info.timeMs) info = ahead[0];
-    // Within one path the numbers decide, whatever a clock said.
+    // Within one path, revision numbers decide the order, since timestamps may be wrong.
     for (const { ahead } of this.readings)
       if (ahead[0]!.path === info!.path && ahead[0]!.revision > info!.revision) info = ahead[0];
     if (!info) return undefined;
@@ -79,7 +81,10 @@ export class FollowedLog {
     else this.isTruncated = true;
   }
 
-  /** False if the old name was forgotten. Its numbers may then be those of a new file. */
+  /**
+   * Whether the cursor leads to the source of the move `arrival`. False if the old name's history was removed: its
+   * revision numbers may then belong to a new file.
+   */
   private async isSource({ path, before }: PathCursor, arrival: RevisionInfo): Promise<boolean> {
     const departure = await this.revisions.find(path, before).catch((error: unknown) => {
       if (!(error instanceof BackupError)) throw error;

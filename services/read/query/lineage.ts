@@ -6,13 +6,13 @@ import { type Baton, type Batons, isFinished, isWaiting } from "../../storage/pr
 import { type Head, type Heads, ignoreDamage, isDamage } from "../../storage/protocol/heads.js";
 import type { LiveName, Stat, Volume } from "../../volume/volume.js";
 
-/** How many changes back a file is searched for that was replaced while a reader looked at it. */
+/** How many past changes are searched for a file that was replaced while a reader examined it. */
 const CHANGES_MAX = 256;
 
 /**
- * Where a file comes from. SERVICE: the change `head` made it, which is certainly the newest one if `isNewest`. OUTSIDE: another
- * program made it; `isManaged` says that the path has a history. OVERTAKEN: it was replaced, and no recent change made
- * it. The reader then looks again.
+ * Where a file comes from. SERVICE: the change `head` made it, which is certainly the newest one if `isNewest`.
+ * OUTSIDE: another program made it; `isManaged` says that the path has a history. OVERTAKEN: it was replaced, and no
+ * recent change made it. The reader then retries.
  */
 export type FileOrigin =
   | { readonly by: "SERVICE"; readonly head: Head; readonly isNewest: boolean }
@@ -22,6 +22,11 @@ export type FileOrigin =
 /**
  * Finds the change that made the file which a reader found at a path. The path may have changed several times since,
  * and the reader's file is a whole revision all the same (I2).
+ *
+ * Readers take no lock, so changes may commit between the stat of the file and the read of its baton (the path's
+ * ownership record). A file that was replaced meanwhile is searched among the last `CHANGES_MAX` changes, by inode,
+ * modification time, size, mode and owner. If none fits, or an external change lies between, the reader retries. A file
+ * that is still at the path and is not what the newest change left is external, even if it resembles an older revision.
  */
 export class FileLineage {
   constructor(
@@ -37,15 +42,16 @@ export class FileLineage {
     const baton = await this.batons.see(live.path);
     if (!baton) return { by: "OUTSIDE", isManaged: false };
     const newest = await this.newest(baton, live).catch(async (error: unknown): Promise<Head[] | undefined> => {
-      // Since the look, the path may have changed and retention may have removed what was its head (H6).
+      // Since the baton was read, the path may have changed and retention may have removed what was its head (H6).
       if (!isDamage(error)) throw error;
-      // A file whose record is lost is no revision, like one from outside (I18).
+      // A file whose record is lost is treated like one that another program wrote (I18).
       if ((await this.batons.probe(live.path))?.last !== baton.last) return undefined;
       this.journals.onDamage(error);
       return [];
     });
     if (!newest) return { by: "OVERTAKEN" };
-    // The owner may have written the same bytes again. Then only the inode tells its file from the one before.
+    // The baton's owner may have written the same bytes again. Then only the inode distinguishes its file from the
+    // previous one.
     for (const head of newest[1]?.change.inode === stats.inode ? newest.toReversed() : newest)
       if (head.change.content && (await this.heads.isLive(head, live, stats)))
         return { by: "SERVICE", head, isNewest: head.record.operation === baton.owner };

@@ -15,7 +15,7 @@ export interface LinkAbove {
 export const inRelease = ({ link, rest }: LinkAbove, release: number): FilePath =>
   `${link}.releases/${release}${rest}` as FilePath;
 
-/** Undefined also for an invalid path. */
+/** Finds the symbolic link at or above `path`. Undefined if there is none, or the path is invalid. */
 export async function linkAbove(files: Files, path: string): Promise<LinkAbove | undefined> {
   if (problemOfPath(path)) return undefined;
   for (const link of [path as FilePath, ...ancestorsOf(path as FilePath)]) {

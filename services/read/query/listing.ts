@@ -7,18 +7,21 @@ import { codeOf, type EntryType, type LiveEntry, NotPlainError, unless, type Vol
 import { Directories } from "./directories.js";
 import type { Files } from "./files.js";
 
-/** Entries are handed on in runs, because a step of an asynchronous generator costs more than an entry. */
+/** Entries are yielded in batches, because a step of an asynchronous generator costs more than an entry. */
 const RUN_ENTRIES = 128;
 
 /** An entry that no request can name: its path is too long, or the file system owns it. Listings report it. */
 export interface LeftOut {
   readonly directory: FilePath | "";
-  /** The spelling of the name, in UTF-8. */
+  /** The name in its escaped form (model/spelling.ts), in UTF-8. */
   readonly name: Uint8Array;
   readonly type: EntryType;
   /** What is wrong with the name, worded to follow "it". */
   readonly problem: string;
-  /** Stands for the entries of a directory that the service may not list, and follows that directory. */
+  /**
+   * Marks a placeholder for the contents of a directory that the service may not list. It comes right after that
+   * directory.
+   */
   readonly isUnreadable?: true;
 }
 
@@ -75,7 +78,7 @@ export class Listing {
     for await (const run of this.runsBelow(directory, recursive, after, id)) yield* run;
   }
 
-  /** The same, several at a time. */
+  /** Like `entriesBelow`, in batches. */
   runsBelow(
     directory: FilePath | "",
     recursive: boolean,
@@ -144,10 +147,12 @@ function inDirectory(directory: FilePath | "", entry: LiveEntry): ListedPath {
   return { directory, name: Buffer.from(entry.name), type: entry.type, problem };
 }
 
-/** The name under which a page token remembers that an unreadable directory was reported. It sorts before all others. */
+/**
+ * The name under which a page token remembers that an unreadable directory was reported. It sorts before all others.
+ */
 const REPORTED = Buffer.from([1]);
 
-/** What is left to list of an unreadable directory after its entry `name`. */
+/** The placeholder for an unreadable directory, unless the page token's `name` shows that it was reported already. */
 export const unreadableAfter = (path: FilePath, name: Uint8Array): LeftOut[] =>
   REPORTED.equals(name)
     ? []
@@ -161,7 +166,7 @@ export const unreadableAfter = (path: FilePath, name: Uint8Array): LeftOut[] =>
         },
       ];
 
-/** The place of an entry in a listing. */
+/** The position of an entry in a listing. */
 export function bytesOfPath(found: LeftOut | Pick<FileInfo, "path">): Uint8Array {
   if (!("problem" in found)) return Buffer.from(found.path);
   const { directory, name, isUnreadable } = found;

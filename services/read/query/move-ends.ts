@@ -6,7 +6,7 @@ import type { Journals } from "../../storage/journal/journals.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import type { Revisions } from "./revisions.js";
 
-/** Of an older transaction with more moves than this, the pairs are not searched. */
+/** In records of older versions, sources and targets are not matched if the transaction has more moves than this. */
 const CANDIDATES_MAX = 128;
 
 export type MoveEnds = Pick<PathChange, "movedFrom" | "movedTo">;
@@ -30,7 +30,10 @@ export class MoveEndFinder {
     return info.content ? { movedFrom: { ...end, revision: end.revision - 1 } } : { movedTo: end };
   }
 
-  /** The only move of the operation in the other direction with the same content and time. */
+  /**
+   * Finds the counterpart of `info` among the operation's moves: the opposite direction, with the same content and
+   * mtime. Undefined unless it is unique.
+   */
   private async among(changes: readonly Outline[], info: RevisionInfo): Promise<Outline | undefined> {
     const candidates = changes.filter(({ kind, path }) => kind === "MOVE" && path !== info.path);
     if (candidates.length < 2 || candidates.length > CANDIDATES_MAX) return candidates[1] ? undefined : candidates[0];
@@ -48,7 +51,10 @@ export class MoveEndFinder {
   }
 }
 
-/** Only the move of a directory had changes of directories beside moves. The first of each kind are its two ends. */
+/**
+ * Finds the counterpart within a moved directory. In older records only a directory move has directory changes beside
+ * its moves: the first directory removed is the source, and the first one made is the target.
+ */
 function inTree(changes: readonly Outline[], { path }: Outline): Outline | undefined {
   const source = changes.find(({ kind }) => kind === "REMOVE_DIRECTORY")?.path;
   const target = changes.find(({ kind }) => kind === "MAKE_DIRECTORY")?.path;

@@ -23,7 +23,7 @@ export class Outcomes {
     if (requestId === "") return undefined;
     const known = await this.index.lookUp(ownedId(identity, requestId), [path]);
     if (known.earlier) return await this.recordOf(known.earlier, request);
-    // The index hears of changes late, so those that it does not have yet are searched from the head back.
+    // The index is updated asynchronously, so search the changes that it lacks, from the head backwards.
     const indexed = known.heads.get(path) ?? NO_OPERATION;
     for (let at = await this.revisions.head(path); at && at.record.operation !== indexed; ) {
       const end = await this.index.coverage.endAt(at, request, known);
@@ -36,7 +36,10 @@ export class Outcomes {
     return undefined;
   }
 
-  /** The receipt of a large transaction has only some of its changes. This one has those of `paths`, in full. */
+  /**
+   * The receipt of a large transaction has only some of its changes. Returns a receipt with the complete changes of
+   * `paths`.
+   */
   async withChangesAt(receipt: Receipt, paths: readonly FilePath[]): Promise<Receipt> {
     const { record } = receipt;
     if (!record?.large) return receipt;

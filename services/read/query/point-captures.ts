@@ -6,12 +6,15 @@ import type { OperationRecord } from "../../model/record.js";
 import { globsOf } from "./snapshot-scope.js";
 import type { TreeGlobs } from "./tree-globs.js";
 
-/** More than the paths of the batches that a reader has under way, each of which is asked for several times. */
+/**
+ * The size of the cache for `of`. It exceeds the paths in a reader's concurrent batches, each of which is looked up
+ * several times.
+ */
 const REMEMBERED_MAX = 4096;
 
 /** The last complete capture of a tree before a point. */
 export interface LastCapture extends CapturedState, Omit<CapturedTree, "states"> {
-  /** A change of another program counts at the point only if it was found by this time. */
+  /** An external change belongs to the state at the point only if it was detected by this time. */
   readonly foundMs: number;
   /** Whether the point is that very capture. */
   readonly isAt: boolean;
@@ -22,13 +25,13 @@ export interface LastCapture extends CapturedState, Omit<CapturedTree, "states">
 /** The complete captures that decide what a tree held at a point in time (docs/internals/captured-states.md). */
 export class PointCaptures {
   private readonly remembered = new LRUCache<string, Promise<LastCapture | undefined>>(entriesAtMost(REMEMBERED_MAX));
-  /** Those that decide about any path of the tree, newest first. */
+  /** The captures that determine the state of some path of the tree, newest first. */
   readonly all: readonly LastCapture[];
 
   private constructor(
     private readonly trees: readonly CapturedTree[],
     private readonly tree: string,
-    /** The time of the point. Each operation of a complete capture stands for all of it. */
+    /** The time of the point. A point at any operation of a complete capture means the whole capture. */
     readonly timeMs: number,
     private readonly globs: ReadonlyMap<LastCapture, TreeGlobs>,
   ) {
@@ -51,17 +54,18 @@ export class PointCaptures {
     for (const last of lasts) {
       const top = isWithin(last.path, tree) ? last.path : tree;
       let isOutdated = false;
-      // An old capture must not answer for what is excluded by now, unless that is a tree with captures of its own.
+      // An older capture is not used for paths that a newer one excludes, unless they form a subtree with captures of
+      // its own.
       for (const [{ path }, globs] of deciding)
         if (isWithin(top, path)) isOutdated ||= !isBelow(last.path, path) || (await globs.selects(last.path));
-      // What a capture that broke off has found counts at its own operations.
+      // If the point is an operation of an interrupted capture, include what that capture had found by then.
       const foundMs = found && !own ? Math.max(last.foundMs, timeMs) : last.foundMs;
       if (!isOutdated) deciding.set({ ...last, foundMs }, globsOf(last));
     }
     return new PointCaptures(trees, tree, timeMs, deciding);
   }
 
-  /** The capture that decides about `path`; undefined if none had it. */
+  /** The capture that determines the state of `path`; undefined if none included it. */
   of(path: string): Promise<LastCapture | undefined> | undefined {
     if (this.all.length === 0) return undefined;
     const last = this.remembered.get(path) ?? this.find(path);
@@ -73,7 +77,7 @@ export class PointCaptures {
     return this.all.some((each) => isWithin(path, each.path)) && !(await this.of(path));
   }
 
-  /** Whether the history alone has all of the tree. */
+  /** Whether the captures cover the whole tree, with nothing excluded or skipped. */
   get isWhole(): boolean {
     const lacksNothing = ({ exclude, uncaptured }: LastCapture) => exclude.length + uncaptured.length === 0;
     return this.all.every(lacksNothing) && this.all.some(({ path }) => isWithin(this.tree, path));
@@ -95,7 +99,10 @@ export class PointCaptures {
   }
 }
 
-/** The state of the capture that has made `record`, unless that has broken off or is merged. */
+/**
+ * The state of the capture that wrote the record; undefined if that capture was interrupted, or its state was merged
+ * with others.
+ */
 function stateWith(trees: readonly CapturedTree[], { changes, timeMs }: OperationRecord): CapturedState | undefined {
   return trees
     .filter(({ path }) => changes.every((change) => isWithin(change.path, path)))

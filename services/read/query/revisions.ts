@@ -18,14 +18,18 @@ import { RevisionRemovedError } from "./removed.js";
 /** How many records of a page are read at the same time. */
 const READ_PARALLEL = 16;
 const BACK_PAGE_MAX = 256;
-/** From a page of this size on, a walk is long enough to ask all packs for the periods of its path. */
+/**
+ * From this page size on, a walk loads the path's periods from all packs: runs of revisions with their time ranges, by
+ * which it can skip ahead.
+ */
 const PERIODS_FROM = 64;
 /** How often the baton of a busy path is read again when its owner has changed and has not committed yet. */
 const READS_MAX = 16;
 
 /**
- * Reads the history of paths. A path's baton names the head, and each record names the one before it. The index only
- * saves walking that chain through the journals, and whatever it lacks is read from there (I8).
+ * Reads the history of paths. A path's baton (its ownership record) names the head, and each record names the one
+ * before it. The index only saves walking that chain through the journals, and whatever it lacks is read from there
+ * (I8).
  */
 export class Revisions {
   constructor(
@@ -36,37 +40,45 @@ export class Revisions {
     private readonly files: Files,
   ) {}
 
-  /** The newest committed change of `path`, or its stand-in; undefined when the service never changed it. */
+  /**
+   * The newest committed change of `path`, or a placeholder if its record is lost; undefined when the service never
+   * changed it.
+   */
   async head(path: FilePath): Promise<Head | undefined> {
     let baton = await this.batons.see(path, undefined, () => this.index.headOf(path));
     for (let attempts = 1; baton && !isFinished(baton) && !isWaiting(baton) && attempts < READS_MAX; attempts++) {
       const decided = await this.decidedBy(baton.owner, path);
       if (decided) return decided;
-      // When the owner's incarnation was closed meanwhile, its names are gone and do not tell whether it committed. But
-      // the baton was passed on before that. So the answer counts only if the baton is still the same.
+      // If the owner's incarnation was closed meanwhile, its staged files are gone and no longer show whether it
+      // committed. But the baton was passed on before that. So "not committed" is valid only if the baton is unchanged.
       const now = await this.batons.probe(path);
       if (now && batonName(now) === batonName(baton)) break;
       baton = now;
     }
-    // A caller that hears of a change must not find the old file. If that fails, the change is reported all the same.
+    // Publish a committed change before reporting it, so that the caller cannot then find the old file. If publishing
+    // fails, the change is still reported.
     const { claims } = this.batons.cold;
     if (claims?.isPublishing(path)) await claims.publishAt(path).catch(() => undefined);
     try {
       return baton && (await this.heads.lastOf(path, baton.last));
     } catch (error) {
-      // Since the look, the path may have changed and retention may have removed what was its head (H6).
+      // Since the baton was read, the path may have changed and retention may have removed what was its head (H6).
       const now = error instanceof MissingRecordError && (await this.batons.probe(path));
       if (!now || now.last === baton?.last) throw error;
       return await this.head(path);
     }
   }
 
-  /** The heads of many paths, by few trips. Where an answer is missing, `head` has it. See `Journals.findAll`. */
+  /**
+   * The heads of many paths, in few round trips. Where the result is undefined, the caller must use `head`. See
+   * `Journals.findAll`.
+   */
   async headsOf(paths: readonly FilePath[]): Promise<(Head | undefined)[]> {
     const batons = await this.batons.seeFinished(paths);
     const cold = paths.filter((_, at) => batons[at]?.isCold);
     const indexed = cold.length > 0 ? await this.index.lookUp("", cold).catch(() => undefined) : undefined;
-    // Only the index shows that a path has lost its baton and is not cold (I18).
+    // A path whose baton was lost looks like a cold one, whose baton was retired. Only a different head in the index
+    // reveals the loss (I18).
     const isAtRest = (path: FilePath, { last }: Baton): boolean =>
       indexed !== undefined &&
       (indexed.heads.get(path) || last) === last &&
@@ -98,7 +110,8 @@ export class Revisions {
   private async decidedBy(owner: OperationId, path: FilePath): Promise<Head | undefined> {
     if (!(await this.resolver.hasCommitted(owner))) return undefined;
     // Deletions and changes of several paths commit before they are published. The change is published here first,
-    // because a caller that hears of it must not find the old file. If that fails, the change is reported all the same.
+    // because a caller that learns of it must not find the old file. If that fails, the change is reported all the
+    // same.
     await this.resolver.finish(owner, path).catch(() => undefined);
     return this.heads.headAt(path, owner).catch(ignoreDamage);
   }
@@ -132,8 +145,9 @@ export class Revisions {
   }
 
   /**
-   * All kept revisions from `head` on, newest first. It reads little at first, since most callers need only a few. It
-   * may yield only the oldest revision of those that `skips` names: neighbouring periods, or all above a number.
+   * All kept revisions from `head` on, newest first. It reads little at first, since most callers need only a few.
+   * `skips` names revisions that the caller does not need: all above a number, or the periods that match a predicate.
+   * Of each such run, possibly only the oldest is yielded.
    */
   async *back(
     path: FilePath,
@@ -181,7 +195,8 @@ export class Revisions {
     let from = head;
     let missed = 0;
     for (let at = 0; at < wanted.length; ) {
-      // Without a hint, each record names the next, and with it the pack. A search by number would ask all packs.
+      // Without a hint from the index, read one at a time: each record names its predecessor, and so its pack. A search
+      // by number would ask all packs.
       const some = wanted.slice(at, at + (known?.has(wanted[at] ?? 0) ? READ_PARALLEL : 1));
       at += some.length;
       const reads = some.map((revision) => this.full(path, revision, from, known?.get(revision)).catch(ignoreRemoved));
@@ -219,7 +234,10 @@ export class Revisions {
     return entry && { entry, ...head };
   }
 
-  /** Finds one revision; 0 means the newest. Throws BACKUP_VERSION when the path has no such revision, and RevisionLostError. */
+  /**
+   * Finds one revision; 0 means the newest. Throws BACKUP_VERSION when the path has no such revision, and
+   * RevisionLostError.
+   */
   async find(path: FilePath, revision: number): Promise<RevisionInfo> {
     const head = await this.head(path);
     const wanted = revision === 0 ? (head?.change.revision ?? 0) : revision;
@@ -254,7 +272,8 @@ export class Revisions {
       const hinted = operation && (await this.madeBy(operation, path, revision));
       if (hinted) return hinted;
     }
-    // A damaged pack need not be the one that is asked for. If it is, the walk along the chain meets it again.
+    // Ignore damage here: the damaged pack may not hold this revision. If it does, the walk along the chain meets it
+    // again.
     const from = (await this.heads.packedAt(path, revision).catch(ignoreDamage)) ?? head;
     for (
       let at: Head | undefined = from;
@@ -270,7 +289,8 @@ export class Revisions {
 }
 
 function entryOf({ record, change }: Head, revision: number): RevisionEntry | undefined {
-  // A stand-in answers for all revisions after its base, and knows only the operation of the last one.
+  // The placeholder for lost records represents all revisions after its base, but knows only the operation of the last
+  // one.
   if (change.isLost && change.baseRevision < revision && revision < change.revision)
     return entriesOf({ ...record, operation: UNKNOWN_OPERATION }, { ...change, revision })[0];
   return entriesOf(record, change).find((entry) => entry.revision === revision);
@@ -295,7 +315,7 @@ const infoOf = (path: FilePath, { entry, record, change }: Found): RevisionInfo 
 export const revisionsOf = (path: FilePath, { record, change }: Head): RevisionInfo[] =>
   entriesOf(record, change).map((entry) => infoOf(path, { entry, record, change }));
 
-/** Retention has removed the revision since the look at the gaps. */
+/** Ignores a revision that retention has removed since the gaps were read. */
 function ignoreRemoved(error: unknown): [] {
   if (!(error instanceof RevisionRemovedError)) throw error;
   return [];

@@ -20,11 +20,14 @@ export interface Point {
   readonly askedMs: number;
   /** When given, the paths that this operation changed go back to exactly what it left. */
   readonly operation?: OperationRecord | undefined;
-  /** When given, each path has the revision that this snapshot holds, and no time takes part. */
+  /** When given, each path has the revision that this snapshot holds, and times are ignored. */
   readonly snapshot?: Snapshot | undefined;
-  /** Without a snapshot: the complete captures before the point, by which the changes of other programs count. */
+  /** Without a snapshot: the complete captures before the point, which decide when external changes take effect. */
   readonly captures?: PointCaptures | undefined;
-  /** The time is that of a rebuild in place. It stands for the rebuilt history, whatever the live files were. */
+  /**
+   * Whether the time is that of an in-place rebuild. The point then means the state in the rebuilt history, whatever
+   * the live files were.
+   */
   readonly isRebuild?: boolean;
 }
 
@@ -55,13 +58,17 @@ export class Timeline {
     private readonly volume?: Pick<Volume, "control" | "list" | "peek" | "stat">,
   ) {}
 
-  /** Throws RevisionRemovedError if retention has removed the revision of that point: an older one would be wrong. Throws RevisionLostError if it may be a lost one. */
+  /**
+   * Finds what `path` held at `point`. Throws RevisionRemovedError if retention has removed that revision, since an
+   * older one would be wrong. Throws RevisionLostError if the revision may be a lost one.
+   */
   async at(path: FilePath, point: Point): Promise<Then> {
     const foundMs = (await point.captures?.of(path))?.foundMs;
     try {
       return await this.foundBy(path, point, foundMs);
     } catch (error) {
-      // Retention cannot know that a capture was under way at the point. It keeps what that one had found by then.
+      // Retention does not know that a capture was still running at the point, and keeps what that capture had found by
+      // then. Fall back to that revision.
       if (!(error instanceof RevisionRemovedError) || (foundMs ?? point.timeMs) >= point.timeMs) throw error;
       return await this.foundBy(path, point, point.timeMs);
     }
@@ -75,7 +82,7 @@ export class Timeline {
     let next: RevisionInfo | undefined;
     let undated: RevisionInfo | undefined;
     const refuseRemoved = async (older: number): Promise<void> => {
-      // The gap right behind `older`: the walk may have skipped kept revisions between that and `next`.
+      // Check the gap right after `older`: the walk may have skipped kept revisions between that gap and `next`.
       const gap = next && next.revision > older + 1 && (await this.revisions.gapBefore(path, older + 2));
       if (gap && (named === undefined ? gap.fromMs <= point.timeMs : gap.first <= named))
         throw new RevisionRemovedError(path, gap);
@@ -85,7 +92,8 @@ export class Timeline {
     for await (const revision of this.revisions.back(path, head, named ?? isLater)) {
       await refuseRemoved(revision.revision);
       if (revision.kind === "LOST") {
-        // Its time is the earliest possible one. After that, an older revision would be a guess.
+        // The time of a lost revision is only a lower bound. For any later point, returning an older revision would be
+        // a guess.
         const first = (changeOf(revision.record, path)?.baseRevision ?? 0) + 1;
         const mayBeMade = named === undefined ? revision.timeMs <= point.timeMs : first <= named;
         if (mayBeMade) throw new RevisionLostError(path, revision.revision);
@@ -97,7 +105,7 @@ export class Timeline {
       const madeMs = datedMs ?? Math.min(point.askedMs, await this.journaledMs(revision));
       const isMade =
         named === undefined ? madeMs <= point.timeMs && isFound(revision, foundMs, point) : revision.revision <= named;
-      // The path was forgotten since that operation, and these are the numbers of a new file.
+      // The path's history was removed after that operation, so these revision numbers belong to a new file.
       if (isMade && point.operation && named && revision.record.operation !== point.operation.operation)
         return await this.at(path, { ...point, operation: undefined });
       if (isMade) return { head, revision, next, undated };
@@ -148,8 +156,8 @@ export const isOutside = ({ kind, isCaptured = false }: RevisionInfo): boolean =
   isCaptured || kind.startsWith("EXTERNAL");
 
 /**
- * In a captured tree, a change of another program counts from when it was found. Its own times prove nothing: the files of
- * a directory keep them when that is renamed into place.
+ * Whether the revision was known at the point. In a captured tree, an external change takes effect when it was
+ * detected. The file's own times prove nothing: files keep them when their directory is renamed into place.
  */
 export function isFound(info: RevisionInfo, capturedMs: number | undefined, point: Point): boolean {
   const { askedMs, isRebuild } = point;

@@ -11,7 +11,7 @@ type Asked = "entry" | "directory" | "below";
 
 interface Matcher {
   (relative: string, asked: Asked): Generator<undefined, boolean>;
-  /** The tree from which it counts, if that is not the path of the scope. */
+  /** The tree to which the pattern is relative, if that is not the path of the scope. */
   readonly tree?: string | undefined;
   /** Whether it also matches all below a path that it matches. */
   readonly hasBelow: boolean;
@@ -41,8 +41,9 @@ function matcherOf(typed: string): Matcher {
 }
 
 /**
- * Not all callers know the type of a path, and they must agree on files: a restore would delete one that the capture has
- * left out. So `build/` matches all in such a directory, and never the directory itself.
+ * A matcher for lines of `.gitignore`. Not all callers know the type of a path, and they must agree on files: a restore
+ * would delete one that the capture has left out. So `build/` matches all in such a directory, and never the directory
+ * itself.
  */
 function matcherOfLines(text: string): Matcher {
   const lines = new Gitignore(comparable(text.normalize("NFC")));
@@ -76,7 +77,9 @@ export interface PathScope {
   readonly exclude: readonly string[];
 }
 
-/** Selects the paths of a scope. The first question that needs a glob throws ARGUMENT_INVALID if that is refused. */
+/**
+ * Selects the paths of a scope. Globs are parsed at their first use, which throws ARGUMENT_INVALID for an invalid one.
+ */
 export class TreeGlobs {
   private readonly matchers: { include?: Promise<Matcher[]>; exclude?: Promise<Matcher[]> } = {};
 
@@ -90,7 +93,8 @@ export class TreeGlobs {
   /** `isDirectory` only matters for lines such as `!*` with a slash, which keep all directories. */
   selects(path: string, isDirectory = false): boolean | Promise<boolean> {
     const { path: top, tree, include, exclude } = this.scope;
-    // The path of the tree may have been a file at the point. It has no relative name for the globs.
+    // The root of the scope may have been a file at the time to restore. It has no relative name that a glob could
+    // match.
     if (path === top) return include.length === 0;
     if (!tree || !isBelow(path, top)) return false;
     return include.length + exclude.length === 0 || this.matches(path, isDirectory ? "directory" : "entry");

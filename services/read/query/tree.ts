@@ -1,4 +1,4 @@
-/** The walk of a live tree for a change of all of it. Listings and captures have their own, which can be resumed. */
+/** Walks a live tree for an operation that changes all of it. Listings and captures have their own, resumable walks. */
 
 import { EntryNotNamedError, PathNotPlainError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
@@ -20,8 +20,8 @@ export interface TreeEntry extends WalkedEntry {
 }
 
 /**
- * Yields `top` and all below it, depth first. A directory comes before it is listed, and again with `isLeft` after its
- * entries. Only the listings above the present entry are in memory.
+ * Yields `top` and all below it, depth first. A directory is yielded before it is listed, and again with `isLeft` after
+ * its entries. Only the listings above the present entry are in memory.
  */
 export async function* walk<Entry extends { readonly type: EntryType }>(
   top: Entry,
@@ -57,7 +57,10 @@ export async function entriesIn(volume: Volume, directory: FilePath): Promise<Wa
 export class Trees {
   constructor(
     private readonly volume: Volume,
-    /** The most files and directories of one tree. A larger one needs a large transaction, as does one with a special file. */
+    /**
+     * The most files and directories of one tree. A larger one needs a large transaction, as does one with a special
+     * file.
+     */
     private readonly entriesMax: number,
   ) {}
 
@@ -81,7 +84,10 @@ export class Trees {
     return all;
   }
 
-  /** The paths of `all` in any order, from the listings alone. It lists the directories of one depth side by side. */
+  /**
+   * Like `all`, but returns only paths, in any order, and makes no stat calls. It lists the directories of one depth
+   * concurrently.
+   */
   async paths(directory: FilePath): Promise<FilePath[] | "large"> {
     const paths = [directory];
     const isLarge = (): boolean => paths.length > this.entriesMax;
@@ -97,13 +103,15 @@ export class Trees {
   }
 }
 
-/** What is at `path`, past the cache of a network volume; undefined for nothing, also where its directory is missing. */
+/**
+ * Stats `path`, bypassing the cache of a network volume; undefined for nothing, also where its directory is missing.
+ */
 export async function peekAnew(volume: Volume, path: FilePath): Promise<Stat | undefined> {
   await volume.refresh(path);
   return await unless(["ENOENT"], volume.peek(path));
 }
 
-/** Names the path that the caller sent: the volume knows the file by another name. */
+/** Turns the volume's NotPlainError into an API error that names the path as the caller sent it. */
 export const asInvalid =
   (path: FilePath) =>
   (error: unknown): never => {

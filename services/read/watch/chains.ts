@@ -12,7 +12,7 @@ const POLL_MS = 50;
 
 /** Looks up on the volume the changes that Redis announced, since Redis may be wrong (I8). */
 export class ChangeChains {
-  /** Operations that are part of their path's history. They stay part of it, so entries stay valid. */
+  /** A cache of operations verified to be part of their path's history. They stay part of it, so entries stay valid. */
   private readonly proven = new Cache<string, true>("provenChanges");
 
   constructor(
@@ -26,7 +26,7 @@ export class ChangeChains {
     const found = await this.heads.headAt(path, operation, revision).catch(async (error: unknown) => {
       // A revision that retention has removed did happen, so the watch must report that it misses one.
       if (!(error instanceof MissingRecordError) || gapAt(await this.heads.gapsOf(path), revision)) throw error;
-      // So did one of a path that is forgotten.
+      // The same holds for a revision of a path whose whole history was removed.
       if (this.wasPacked(operation)) throw error;
       return undefined;
     });

@@ -34,7 +34,8 @@ const RETRY_MS = 100;
  *
  *     idle       no listeners, no connection; `listen` starts `follow`
  *     starting   `position` is undefined until Redis has named the end of its log; `listen` waits for `begun`
- *     following  `notify` passes on each page; `begin` reports a gap when a rebuild or a restart of Redis made a new log
+ *     following  `notify` passes on each page; `begin` reports a gap when a rebuild or a restart of Redis made a new
+ *                log
  *     failing    `answering` is false; the log is read again until Redis answers
  *
  * When the last listener has left, the feed is idle again.

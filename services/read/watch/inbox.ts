@@ -3,7 +3,9 @@ import { waitFor } from "../../model/waiting.js";
 import type { FeedListener } from "./feed.js";
 import { isInScope, type WatchScope } from "./scope.js";
 
-/** Changes that found no room. The log in Redis still has them, unless the watch is very late. */
+/**
+ * A range of changes that did not fit in the queue. The log in Redis still has them, unless the watch is far behind.
+ */
 export interface Overflow {
   readonly after: FeedPosition;
   until: number;
@@ -11,7 +13,10 @@ export interface Overflow {
 
 export type InboxItem = { readonly hint: ChangeHint } | { readonly gap: FeedPosition } | Overflow;
 
-/** The queue of one watch. It is bounded: of what a slow caller has yet to get, it notes only the place in the log (I14). */
+/**
+ * The bounded queue of one watch. Once it is full, it stores only the range of log positions that a slow caller has yet
+ * to get (I14).
+ */
 export class Inbox implements FeedListener {
   private waiting: InboxItem[] = [];
   private wake: (() => void) | undefined;
@@ -37,7 +42,7 @@ export class Inbox implements FeedListener {
 
   miss(position: FeedPosition): void {
     this.heard = position;
-    // The queued changes come before the gap. A caller lists the files again after a gap, and so sees them.
+    // Drop the queued changes: after a gap the caller lists the files again, and so sees their effects.
     this.waiting = [{ gap: position }];
     this.wake?.();
   }

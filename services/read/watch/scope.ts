@@ -4,7 +4,7 @@ import { type FilePath, isWithin, parentOf } from "../../model/path.js";
 export interface WatchScope {
   readonly path: FilePath | "";
   readonly recursive: boolean;
-  /** A change that is not shown is none for the watch: it neither delays a heartbeat nor causes a gap. */
+  /** A filter. A hidden change is ignored entirely: it neither delays a heartbeat nor causes a gap. */
   readonly isShown?: (path: FilePath) => boolean;
   /** Paths outside of the scope whose changes are wanted, too. */
   readonly isRelated?: (path: FilePath) => boolean;

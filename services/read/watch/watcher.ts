@@ -10,7 +10,7 @@ import type { Feed } from "./feed.js";
 import { Inbox, type Overflow } from "./inbox.js";
 import { isInScope, type WatchScope } from "./scope.js";
 
-/** For so many paths a watch remembers the revision that it has sent last. */
+/** For this many paths a watch remembers the revision that it has sent last. */
 const PATHS_MAX = 10_000;
 
 /** `position` becomes the event's resume token: a later watch continues after it. */
@@ -33,13 +33,17 @@ const PAGE_MAX = 500;
  *
  *     catch up   with a resume token, `catchUp` reads the log in Redis from there to its end
  *     join       the feed begins to fill the inbox, and `pages` reads what lies between the two
- *     follow     `run` takes changes from the inbox, or from the log if that was full, and sends heartbeats while it is empty
+ *     follow     `run` takes changes from the inbox, or from the log if that was full, and sends heartbeats while it is
+ *                empty
  *
  * A gap at any step means that changes may be missing, and that the caller has to list the files again.
  */
 export class Watcher {
   private readonly inbox: Inbox;
-  /** No cache of the budget: a path that is forgotten early could miss a revision. */
+  /**
+   * The last revision sent for each path. The memory budget does not shrink this cache, since an early eviction could
+   * make the watch miss a revision.
+   */
   private readonly sent = new LRUCache<FilePath, { readonly revision: number; readonly timeMs: number }>({
     maxSize: PATHS_MAX,
     sizeCalculation: () => 1,
@@ -90,7 +94,7 @@ export class Watcher {
     }
   }
 
-  /** Sends the changes for which the inbox had no room, as those of a large transaction. */
+  /** Sends the changes that did not fit in the inbox, such as those of a large transaction. */
   private async *overflow(
     { after, until }: Overflow,
     begin: FeedPosition,
@@ -149,7 +153,7 @@ export class Watcher {
     return position;
   }
 
-  /** After a gap the caller lists the files again, so the memory of what was sent to it starts anew. */
+  /** After a gap the caller lists the files again, so the record of sent revisions is cleared. */
   private gap(position: FeedPosition): WatchEvent {
     this.sent.clear();
     return { kind: "gap", position };
@@ -160,7 +164,8 @@ export class Watcher {
     const { path } = hint;
     const sent = this.sent.get(path);
     const isBehind = sent !== undefined && hint.revision <= sent.revision;
-    // A forgotten path begins again with revision 1, so only the time tells a new file from a repeated hint.
+    // A path whose history was removed starts again at revision 1, so only the time distinguishes a new file from a
+    // duplicate hint.
     if (isBehind && (await this.chains.timeOf(path, hint.operation, hint.revision)) <= sent.timeMs) return;
     const last = isBehind ? 0 : sent?.revision;
     let revisions: RevisionInfo[] | undefined;
@@ -191,7 +196,7 @@ export class Watcher {
       const sequence = position.sequence - (at < due.length - 1 ? 1 : 0);
       const timeMs = Math.max(revision.record.timeMs, this.sent.get(path)?.timeMs ?? 0);
       this.sent.set(path, { revision: revision.revision, timeMs });
-      // The time of a directory follows from the changes of its entries.
+      // Skip a change of only a directory's mtime, which follows from the changes of its entries.
       if (revision.isMinor && !revision.content) continue;
       yield { kind: "change", position: { ...position, sequence }, revision };
     }

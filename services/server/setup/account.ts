@@ -21,7 +21,7 @@ export class Account {
     readonly isNew: boolean,
   ) {}
 
-  /** Finds the user. Root makes one that is missing. Throws StartError. */
+  /** Finds the user. When run as root, creates a missing user. Throws StartError. */
   static of(wanted: string | undefined): Account {
     const me = userInfo();
     const name = wanted ?? (me.uid === 0 ? "safefile" : me.username);

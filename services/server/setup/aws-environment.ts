@@ -7,7 +7,7 @@ import type { SetupPlan } from "./plan.js";
 import { HIDDEN } from "./units.js";
 
 const KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
-/** Keys that come with one of these end within hours. */
+/** Variables that mark the keys as temporary credentials, which expire within hours. */
 const SESSION = ["AWS_SESSION_TOKEN", "AWS_CREDENTIAL_EXPIRATION"];
 /** What the client of S3 reads to find its server and its credentials, beside keys and files. */
 const VALUES = [
@@ -17,7 +17,7 @@ const VALUES = [
   ...["AWS_EC2_METADATA_SERVICE_ENDPOINT", "AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE"],
 ];
 const FILES = ["AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE", "AWS_WEB_IDENTITY_TOKEN_FILE", "NODE_EXTRA_CA_CERTS"];
-/** The files that the client reads in `~/.aws` without their variables. */
+/** The files that the client reads in `~/.aws` when these variables are not set. */
 const USUAL_FILES: Readonly<Record<string, string>> = {
   AWS_CONFIG_FILE: "config",
   AWS_SHARED_CREDENTIALS_FILE: "credentials",
@@ -27,12 +27,15 @@ const OTHER_NAMES: Readonly<Record<string, string>> = {
   AWS_REGION: "AWS_DEFAULT_REGION",
   NODE_EXTRA_CA_CERTS: "AWS_CA_BUNDLE",
 };
-/** They are written in capitals, which gRPC does not read: calls to the replicas must not go through the proxy. */
+/**
+ * Proxy variables are written in upper case, which gRPC does not read: calls to the replicas must not go through the
+ * proxy.
+ */
 const PROXIES = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"];
 
 export interface AwsEnvironment {
   readonly variables: ReadonlyMap<string, string>;
-  /** Names each AWS variable of the shell as copied or as left out. It holds no secret. */
+  /** Lines for the user that list which AWS variables were copied and which were not. They hold no secret. */
   readonly said: readonly string[];
 }
 

@@ -11,7 +11,7 @@ import type { SetupLayout } from "./layout.js";
 const AUTHORITY_DAYS = 3_650;
 const SERVER_DAYS = 365;
 const DAY_MS = 86_400_000;
-/** A certificate begins so much before its making, or a client whose clock is behind would refuse it at first. */
+/** Certificates are backdated by this much, or a client whose clock is behind would refuse them at first. */
 const BACKDATED_MS = 3_600_000;
 const OPENSSL_MS_MAX = 60_000;
 const DNS_NAME = /^(?=.*[a-z])[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*$/i;
@@ -51,7 +51,7 @@ export function checkOpenssl(): void {
 export const newKey = (): string =>
   String(generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey.export({ type: "pkcs8", format: "pem" }));
 
-/** Its name is unique, so that a client can trust the authorities of several set-ups. */
+/** Creates the CA certificate. Its name is unique, so that a client can trust the authorities of several set-ups. */
 export const newAuthority = (layout: SetupLayout): string =>
   certificate(
     ["-key", layout.at("authorityKey"), "-subj", `/CN=Safefile authority ${randomBytes(4).toString("hex")}`],
@@ -60,7 +60,7 @@ export const newAuthority = (layout: SetupLayout): string =>
     ["basicConstraints=critical,CA:TRUE,pathlen:0", "keyUsage=critical,keyCertSign,cRLSign"],
   );
 
-/** It ends no later than its authority, so that the replicas' warning of its end covers both. */
+/** The certificate expires no later than its CA, so that the replicas' expiry warning covers both. */
 export function newServerCertificate(layout: SetupLayout, hosts: readonly string[]): string {
   const { validToDate } = new X509Certificate(readFileSync(layout.at("authority")));
   const days = Math.min(SERVER_DAYS, Math.floor((validToDate.getTime() - Date.now()) / DAY_MS));
@@ -92,7 +92,9 @@ commonName = supplied
 subjectKeyIdentifier = hash
 `;
 
-/** Before OpenSSL 3.4 only the command `ca` can set the beginning. It needs a directory, which gets no key. */
+/**
+ * Before OpenSSL 3.4 only `openssl ca` can set the start date. It needs a working directory, to which no key is copied.
+ */
 function certificate(subject: string[], signer: string[], days: number, extensions: readonly string[]): string {
   const start = new Date(Date.now() - BACKDATED_MS).toISOString().replace(/[-:T]|\.\d+/g, "");
   const directory = mkdtempSync(path.join(tmpdir(), "safefile-signing-"));

@@ -87,7 +87,7 @@ function write(plan: SetupPlan, { name, gid }: Account, aws: AwsEnvironment, fil
     files.file(layout.at("redisPassword"), `${password}\n`, forReplicas);
     files.file(layout.at("redisSettings"), texts.redisText(redis.port, password), forReplicas);
   }
-  // systemd reads this one, before it becomes the replicas' user.
+  // systemd reads this file before it switches to the replicas' user.
   files.file(layout.at("environment"), texts.environmentText(aws.variables), forOwner);
   files.directory(layout.at("units"), { mode: 0o755 });
   for (const [part, text] of unitsOf(plan, name, userInfo().username)) files.file(layout.unit(part), text, forAll);
@@ -124,7 +124,7 @@ function prepare(directory: string, mode: number, account: Account, files: NewFi
   );
 }
 
-/** Lets the command of this user find the administrator's profile, unless the user has profiles already. */
+/** Lets this user's `safefile` command find the administrator's profile, unless the user has profiles already. */
 function linkProfile({ layout }: SetupPlan): { readonly said: string; readonly words: readonly string[] } {
   const { XDG_CONFIG_HOME: configured = "" } = process.env;
   const link = path.join(path.isAbsolute(configured) ? configured : path.join(homedir(), ".config"), "safefile");

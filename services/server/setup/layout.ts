@@ -3,7 +3,10 @@ import path from "node:path";
 /** Where the files of a set-up are. docs/production.md lists them. */
 export class SetupLayout {
   readonly directory: string;
-  /** The beginning of the names of its units. It follows the directory, so that a host can have several set-ups. */
+  /**
+   * The prefix of the systemd units' names. It is derived from the directory's name, so that a host can have several
+   * set-ups.
+   */
   readonly name: string;
 
   constructor(directory: string) {

@@ -4,7 +4,7 @@ import path from "node:path";
 
 export interface ModeAndOwner {
   readonly mode: number;
-  /** Without them, those of this process. */
+  /** `uid` and `gid` default to those of this process. */
   readonly uid?: number;
   readonly gid?: number;
 }
@@ -34,7 +34,7 @@ export class NewFiles {
     }
   }
 
-  /** Makes the names durable. */
+  /** Fsyncs the parent directories of all that was created. */
   flush(): void {
     for (const directory of new Set(this.#made.map((each) => path.dirname(each)))) {
       const handle = fs.openSync(directory, "r");

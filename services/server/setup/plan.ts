@@ -32,13 +32,13 @@ export interface SetupPlan {
   readonly history: string | undefined;
   readonly mirrorUrl: string | undefined;
   readonly mirrorDirectory: string | undefined;
-  /** Other hosts call the first one. */
+  /** The names in the certificate. Remote clients connect to the first. */
   readonly hosts: readonly [string, ...string[]];
   readonly replicas: readonly ReplicaAddresses[];
   readonly redisUrls: readonly string[];
   /** Undefined when the replicas use a Redis that is there already. */
   readonly redis: { readonly program: string; readonly port: number } | undefined;
-  /** The words that run `safefile-server` and `safefile` of this installation. */
+  /** The command lines that run `safefile-server` and `safefile` of this installation. */
   readonly server: readonly string[];
   readonly command: readonly string[];
 }
@@ -80,7 +80,7 @@ function checkUnused({ directory }: SetupLayout): void {
   if (!existsSync(directory)) return;
   const found = statSync(directory);
   if (found.isDirectory() && readdirSync(directory).length === 0) {
-    // Its owner could swap the units, which systemd runs as root.
+    // The directory's owner could replace the units, which systemd runs as root.
     if (found.uid !== process.geteuid?.())
       throw new StartError(`${directory} belongs to another user. Name a new one.`);
     return;
@@ -92,7 +92,10 @@ function checkUnused({ directory }: SetupLayout): void {
   );
 }
 
-/** Callers could read keys that lie in the volume, and a mirror there would be lost with it. */
+/**
+ * Refuses directories that contain each other. Callers could read keys inside the volume, and a mirror there would be
+ * lost with it.
+ */
 function checkApart(named: readonly (readonly [what: string, place: string | undefined])[]): void {
   const locations = named.flatMap(([what, location]) =>
     location === undefined ? [] : { what, real: realOf(what, location) },
@@ -104,7 +107,7 @@ function checkApart(named: readonly (readonly [what: string, place: string | und
 }
 
 function realOf(what: string, location: string): string {
-  // A unit has no way to write these in every place, and settings are trimmed.
+  // Not every field of a systemd unit can escape these characters, and settings are trimmed.
   if (/[\p{Cc}\\]|\s$/u.test(location))
     throw new StartError(`${what} must have no control character, backslash or final space in its path.`);
   if (existsSync(location)) {
@@ -122,7 +125,7 @@ function replicasOf({ replicas, listen = LISTEN, metrics }: InitFlags): ReplicaA
   if (length < 1 || length > REPLICAS_MAX) throw new StartError(`--replicas must be from 1 to ${REPLICAS_MAX}.`);
   for (const [flag, address] of Object.entries({ listen, metrics })) {
     const { port } = hostAndPortOf(address);
-    // The replicas' user may not open a lower port, and Redis takes the one before.
+    // The replicas' user may not open a privileged port, and Redis takes the port before the first replica's.
     if (addressProblem(address) || address.startsWith("unix:") || port <= 1_024 || port > 65_535 - REPLICAS_MAX)
       throw new StartError(`--${flag} must be one host:port, with a port from 1025 to ${65_535 - REPLICAS_MAX}.`);
   }
@@ -131,13 +134,16 @@ function replicasOf({ replicas, listen = LISTEN, metrics }: InitFlags): ReplicaA
   return Array.from({ length }, (_, at) => movedBy({ listen, metrics }, at));
 }
 
-/** A unit has another PATH. */
+/** Resolves a program to an absolute path, because a systemd unit has another PATH. */
 function located(program: string): string {
   const locations = (process.env.PATH ?? "").split(":").map((each) => path.resolve(each, program));
   return locations.find(existsSync) ?? program;
 }
 
-/** The launchers of a package stay where they are in an upgrade, and find its Node. A clone has none that work. */
+/**
+ * Prefers the launchers of an installed package, whose paths survive an upgrade and which find its Node. In a Git clone
+ * they do not work, so Node is called directly.
+ */
 function programs(): Pick<SetupPlan, "server" | "command"> {
   const here = (file: string): string => fileURLToPath(new URL(file, import.meta.url));
   const top = here("../../../../");

@@ -6,7 +6,10 @@ import { checkOpenssl, hostsIn, hostsOf, hostWarnings, newServerCertificate } fr
 import { SetupLayout } from "./layout.js";
 import { replaceFile } from "./new-files.js";
 
-/** The key stays, so one rename does it, and no replica can read a certificate and a key that do not match. */
+/**
+ * Renews the server certificate. The key is reused, so one atomic rename suffices, and no replica can read a
+ * certificate and a key that do not match.
+ */
 export async function renew(directory: string, more: string | undefined): Promise<string[]> {
   const layout = new SetupLayout(directory);
   const file = layout.at("certificate");

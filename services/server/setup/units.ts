@@ -28,7 +28,9 @@ const line = (...words: string[]): string =>
 const mounts = (volume: string, history: string | undefined): string =>
   history === undefined ? word(volume) : `${word(volume)} ${word(history)}`;
 
-/** The units by the ends of their names. `user` runs the replicas, and `owner` may read the authority's key. */
+/**
+ * The text of each unit, by the suffix of its name. `user` runs the replicas, and `owner` may read the authority's key.
+ */
 export function unitsOf(plan: SetupPlan, user: string, owner: string): Map<string, string> {
   const units = new Map(plan.replicas.map((each, at) => [`${at + 1}.service`, replica(plan, user, at + 1, each)]));
   if (plan.redis) units.set("redis.service", redis(plan, user, plan.redis.program));
