@@ -13,11 +13,17 @@ export interface CheckpointLimits {
 }
 
 /**
- * Writes a checkpoint regularly: up to where this replica's journal is resolved, so that a replay after a power cut has
- * little to read. It writes one at a time, and none when nothing is new.
+ * Writes periodic checkpoints of this replica's journal, so that a replay after a power cut has little to read.
+ *
+ * Invariant: every operation up to the checkpoint is durably resolved, which means published, or aborted with its
+ * batons (per-path ownership records) released. A replay skips those records, so the file system is synced before the
+ * checkpoint is written. Checkpoints are written one at a time, and only if something has changed.
  */
 export class Checkpointer {
-  /** The newest barrier that a checkpoint has noted. */
+  /**
+   * The newest barrier that a checkpoint has acknowledged. A barrier is a number in the manifest that asks every
+   * replica to finish and checkpoint the work that it has begun.
+   */
   barrier = 0;
   private acknowledged = { barrier: 0, sequence: 0 };
   private instant: Checkpoint["instant"];
@@ -39,12 +45,15 @@ export class Checkpointer {
     return this.writer.end.bytes - this.last.bytes;
   }
 
-  /** Has the first checkpoint that covers all records so far note `barrier`. */
+  /** Requests that `barrier` be acknowledged by the first checkpoint that covers all records written so far. */
   acknowledge(barrier: number): void {
     this.acknowledged = { barrier, sequence: this.writer.end.sequence };
   }
 
-  /** Has all later checkpoints say that the records so far lie before the instant `id`, and no others. */
+  /**
+   * Marks the consistent cut `id` of a snapshot at the current end of the journal. Later checkpoints record this
+   * position.
+   */
   markCut(id: number): void {
     if (id !== this.instant?.id) this.instant = { id, sequence: this.writer.end.sequence };
   }
@@ -76,8 +85,8 @@ export class Checkpointer {
     const isFinal = which === "final" && at.sequence === this.writer.end.sequence;
     const { barrier } = at.sequence >= this.acknowledged.sequence ? this.acknowledged : this;
     if (at.sequence <= this.last.sequence && !isFinal && barrier === this.barrier) return;
-    // What resolved the operations must be durable before the checkpoint vouches for it. If the flush fails, nobody
-    // knows what is durable, and no checkpoint is written (I10).
+    // What resolved the operations must be durable before the checkpoint declares them resolved. If the flush fails,
+    // nobody knows what is durable, and no checkpoint is written (I10).
     await this.checkpoints.syncNames();
     const foreignAborts = await this.checkpoints.stillNeeded(aborted);
     await this.checkpoints.write(this.journals.incarnation, { at, isFinal, foreignAborts, barrier, instant });

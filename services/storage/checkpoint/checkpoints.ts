@@ -53,7 +53,10 @@ export class Checkpoints {
     return ends;
   }
 
-  /** Whether the journal reaches that place. If it was cut off, its reader has to meet the damage, not skip it (I9). */
+  /**
+   * Whether the journal extends to the given position. If it was truncated, the checkpoint must be ignored, so that a
+   * reader detects the damage instead of skipping it (I9).
+   */
   private async isReached(incarnation: IncarnationId, { sequence, segment, offset }: Mark): Promise<boolean> {
     if (sequence === 0) return true;
     const stats = await this.volume.stat(this.volume.control(segmentName(incarnation, segment)));
@@ -61,18 +64,21 @@ export class Checkpoints {
   }
 
   /**
-   * Replaces the checkpoint of `incarnation`, durably. What it vouches for must be durable already.
+   * Atomically and durably replaces the checkpoint of `incarnation`. The operations that it covers must already be
+   * durable.
    *
-   * The draft lies in this replica's staging directory, under a name that is used once. A survivor that declares this
-   * replica dead removes that directory before it writes the final checkpoint, so a late rename fails with ENOENT. An
-   * older checkpoint in place of the final one would be true as well, but because of the final one other replicas may
-   * have forgotten aborts that it would need.
+   * The temporary file has a single-use name in this replica's staging directory. A replica that declares this one dead
+   * removes that directory before it writes the final checkpoint, so a late rename fails with ENOENT. The final
+   * checkpoint must not be overwritten by an older one: after seeing it, other replicas drop aborts that a replay from
+   * the older one would need.
    */
   async write(incarnation: IncarnationId, checkpoint: Checkpoint): Promise<void> {
-    // One that its journal no longer reaches is the proof that records are lost. An earlier one would hide that (I19).
+    // A checkpoint beyond the end of its journal is the evidence that records are lost. Replacing it with an earlier
+    // one would hide the loss (I19).
     const found = incarnation === this.own ? undefined : await this.readFile(incarnation);
     if (found && found.at.sequence > checkpoint.at.sequence && !(await this.isReached(incarnation, found.at))) return;
-    // No replica can pack and free what lies behind the checkpoint (I20).
+    // Compaction cannot free records after the checkpoint, so on a full volume this write may use the reserved space
+    // (I20).
     await orFromReserve(() => this.replace(incarnation, checkpoint));
   }
 
@@ -102,15 +108,17 @@ export class Checkpoints {
     await handle.sync();
   }
 
-  /** Makes durable what was done so far, so that a checkpoint may vouch for it. Throws DurabilityError (I10). */
+  /** Makes durable what was done so far, so that a checkpoint may cover it. Throws DurabilityError (I10). */
   async syncNames(): Promise<void> {
-    // On a network volume the server keeps every name it answered for, and contents were synced before publishing.
+    // A file server persists every directory operation that it acknowledges, and contents were fsynced before
+    // publication.
     if (this.volume.kind === "local") await this.volume.syncAll();
   }
 
   /**
-   * Makes the journal of a dead incarnation durable up to `at`. It may have been killed before its flush, and a cache then
-   * shows records that a power cut takes away. On a local volume `syncNames` covers them. Throws DurabilityError (I10).
+   * Makes the journal of a dead incarnation durable up to `at`. It may have been killed before its flush, and a cache
+   * then shows records that a power cut takes away. On a local volume `syncNames` covers them. Throws DurabilityError
+   * (I10).
    */
   async syncJournal(incarnation: IncarnationId, at: Mark): Promise<void> {
     if (this.volume.kind === "local") return;

@@ -16,10 +16,10 @@ export class Followed {
   private reader: JournalReader | undefined;
   /** Reads on past damage at which `reader` is blocked; created when damage is first met. */
   private salvager: JournalReader | undefined;
-  /** The lowest segment whose records are in the table; 0 before the first look. */
+  /** The lowest segment whose records are in the table; 0 before the first search. */
   private first = 0;
   private followedFrom = 0;
-  /** Looks run one after the other, because they share the readers. */
+  /** Serializes the searches, because they share the readers. */
   private readonly searches = new Serial();
 
   constructor(
@@ -35,7 +35,7 @@ export class Followed {
     this.table.set(sequence, position);
   }
 
-  /** As `find`, without a look at the journal. */
+  /** As `find`, but from memory only, without reading the journal. */
   get(sequence: number): RecordLocation | undefined {
     return this.table.get(sequence);
   }
@@ -50,14 +50,14 @@ export class Followed {
     if (this.table.get(sequence)) return this.table.get(sequence);
     await this.readOn();
     while (!this.table.get(sequence) && this.first > this.lowest) {
-      // `salvaging`, because one damaged record must not hide the sound ones of its segment.
+      // `salvaging`, because one damaged record must not hide the valid ones of its segment.
       await this.fill(this.readerOf(this.first - 1, "salvaging", true));
       this.first -= 1;
     }
     return this.table.get(sequence);
   }
 
-  /** Reads what was appended since the last look. */
+  /** Reads what was appended since the last call. */
   private async readOn(): Promise<void> {
     if (!this.reader) {
       const names = (await this.volume.list(this.volume.control(journalDirectory(this.incarnation)))) ?? [];

@@ -4,7 +4,10 @@ import { decodeFrame, type Frame } from "./frame.js";
 import { type Position, segmentName } from "./position.js";
 import { readFrameAt } from "./reader.js";
 
-/** To read this much in between costs about as much as a read of its own. */
+/**
+ * The largest gap between frames that share a read. Reading this many extra bytes costs about as much as a separate
+ * read.
+ */
 const GAP_BYTES_MAX = 128 * 1024;
 const SPAN_BYTES_MAX = 1024 * 1024;
 
@@ -15,8 +18,8 @@ interface PendingRead {
 }
 
 /**
- * Reads single frames. Those that are asked for at the same time and lie near each other share one read, as the records
- * of a tree do that was written in one go.
+ * Reads individual journal frames, and coalesces concurrent reads of nearby frames into one. This helps with the
+ * records of a directory tree that was written in one go.
  */
 export class FrameReads {
   private wanted: PendingRead[] = [];
@@ -27,11 +30,11 @@ export class FrameReads {
   ) {}
 
   /**
-   * As `readFrameAt`, with a payload that has a buffer of its own. With `mayShare` it may lie in one with its neighbours, if
-   * they fill at least half of that.
+   * As `readFrameAt`, but the payload is copied into its own buffer. With `mayShare` it may instead be a view into the
+   * shared read buffer, if the requested payloads fill at least half of that buffer.
    */
   at(at: Position, mayShare = false): Promise<Frame> {
-    // A tick that a promise job asks for comes after all other promise jobs.
+    // Called from a microtask, `nextTick` runs after all other microtasks, so their requests join this batch.
     if (this.wanted.length === 0) process.nextTick(() => this.readAll());
     return new Promise((resolve) => this.wanted.push({ at, mayShare, resolve }));
   }
@@ -47,8 +50,8 @@ export class FrameReads {
     const { incarnation, segment, offset: from } = (run[0] as PendingRead).at;
     const spanBytes = (run.at(-1) as PendingRead).at.offset - from;
     const name = volume.control(segmentName(incarnation, segment));
-    // The last frame is taken to be about as long as the others. A frame that is not read whole is read again by itself,
-    // which also reports what is wrong.
+    // The last frame is taken to be about as long as the others. A frame that is not read whole is read again by
+    // itself, which also reports what is wrong.
     const sizeBytes = spanBytes + Math.ceil((2 * spanBytes) / run.length);
     const piece = spanBytes > 0 ? await volume.readPiece(name, sizeBytes, from).catch(() => undefined) : undefined;
     const bytes = piece && Buffer.from(piece.buffer, piece.byteOffset, piece.length);

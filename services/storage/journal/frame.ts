@@ -19,7 +19,9 @@ export const FRAME_HEADER_BYTES = 41;
 export enum FrameType {
   operation = 1,
   abort = 2,
-  /** The last frame of a journal that was closed in order. Its durable sequence vouches for the records before it. */
+  /**
+   * The last frame of a cleanly closed journal. Its durable sequence proves that the records before it were fsynced.
+   */
   end = 3,
   /** The only frame of a checkpoint's file; never in a journal. */
   checkpoint = 4,

@@ -5,12 +5,15 @@ import { journalDirectory, segmentName, segmentOf } from "./position.js";
 import type { JournalRange } from "./reader.js";
 
 const WINDOW_BYTES = 1024 * 1024;
-/** Where a frame has the id of its incarnation. */
+/** Byte offset of the incarnation id in a frame header. */
 const ID_AT = 24;
 
 type ResumePosition = NonNullable<JournalRange["from"]>;
 
-/** Finds where a journal goes on behind records that are damaged, cut off, or gone with their segments. */
+/**
+ * Finds where reading can resume after a hole in a journal: records that are corrupt, truncated, or in missing
+ * segments.
+ */
 export class Holes {
   constructor(
     private readonly volume: Volume,
@@ -29,7 +32,7 @@ export class Holes {
     return (await this.segmentsOf(incarnation, segment + 1)).some((each, at) => each !== segment + 1 + at);
   }
 
-  /** The place right before the first sound frame that is later than `from`; undefined when there is none. */
+  /** The position of the first valid frame after `from`; undefined if there is none. */
   async behind(incarnation: IncarnationId, from: ResumePosition): Promise<ResumePosition | undefined> {
     for (const segment of await this.segmentsOf(incarnation, from.segment)) {
       const start = { ...from, segment, offset: segment === from.segment ? from.offset : 0 };
@@ -45,7 +48,7 @@ export class Holes {
     const id = incarnationBytes(incarnation);
     const name = volume.control(segmentName(incarnation, segment));
     await using handle = await volume.openFollowed(name);
-    // Windows overlap by the largest record, so that none hides on a seam.
+    // Windows overlap by the maximum record size, so that a record across a window boundary is not missed.
     const window = Buffer.allocUnsafe(WINDOW_BYTES + FRAME_HEADER_BYTES + recordBytesMax);
     for (let { offset } = from; ; offset += WINDOW_BYTES) {
       const bytes = window.subarray(0, await handle.read(window, offset));
@@ -54,7 +57,7 @@ export class Holes {
         const at = found - ID_AT;
         if (at >= WINDOW_BYTES && !isLast) break;
         const frame = decodeFrame(bytes, at, id, recordBytesMax);
-        // An earlier frame is part of a content: a copy of this journal.
+        // A frame with an earlier sequence is user data: a stored file that contains a copy of this journal.
         if (typeof frame === "object" && frame.sequence > sequence)
           return { sequence: frame.sequence - 1, segment, offset: offset + at };
       }

@@ -34,12 +34,12 @@ export interface JournalsLimits {
 }
 
 /**
- * All journals of the volume as one: it appends to this replica's journal, and finds the record of any operation in any
- * journal or pack. Every record comes from the volume or from this process; hints from elsewhere, as from Redis, are not
- * used.
+ * A single view of all journals (write-ahead logs) of the volume. It appends to this replica's journal, and finds the
+ * record of any operation in any journal or pack. Records come only from the volume or this process, never from Redis.
  *
- * Compaction moves a journal's mark, then removes the segments before it, which read as empty from then on. So a miss,
- * a failure or the end of a journal counts only if the mark is still the same afterwards (H6).
+ * Reads race with compaction, which advances a journal's mark (the position up to which it is packed) and then deletes
+ * the segments before the mark. Deleted segments read as empty. So a miss, an error or the end of a journal is trusted
+ * only if the mark is unchanged afterwards; otherwise the read is retried (H6).
  */
 export class Journals {
   private readonly own = new Table();
@@ -47,8 +47,8 @@ export class Journals {
   private readonly aborts = new Set<OperationId>();
   private readonly cache: Cache<string, OperationRecord>;
   /**
-   * A pass over a tree needs each record a few times within a moment, and never again. In `cache` they would push out the
-   * records of busy paths. They leave in the order of their arrival, since neighbours share a buffer.
+   * A separate cache for tree scans, which use each record briefly and would evict the records of busy paths from
+   * `cache`. Eviction is FIFO, because neighbouring records share a buffer.
    */
   private readonly passing: Cache<OperationId, OperationRecord>;
   private readonly scans: Scans;
@@ -66,7 +66,7 @@ export class Journals {
     private readonly writer: JournalWriter,
     private readonly limits: JournalsLimits,
     readonly packed: Packed = NOTHING_PACKED,
-    /** Hears of damage that was passed over (I18), maybe many times. */
+    /** Called for damage that a read has skipped (I18), possibly several times for the same damage. */
     readonly onDamage: (error: unknown) => void = () => undefined,
   ) {
     this.frames = new FrameReads(volume, limits.recordBytesMax);
@@ -82,11 +82,12 @@ export class Journals {
   }
 
   /**
-   * Resolves when the records are durable, with the place of the first. They share a flush, so all are written or none.
-   * Rejects as JournalWriter.append does.
+   * Resolves when the records are durable, with the position of the first. They share a flush, so all are written or
+   * none. Rejects as JournalWriter.append does.
    */
   async append(...records: readonly OperationRecord[]): Promise<Appended> {
-    // If the instant was struck meanwhile, this look notes the end of the journal first (H17).
+    // A snapshot's consistent cut is pending. If it has been marked meanwhile, this refresh of the manifest records the
+    // end of the journal before the new records are appended, so they fall after the cut (H17).
     if (this.packed.isCutPending) await this.packed.refresh();
     const payloads = records.map(encodeInPieces);
     const positions = await Promise.all(payloads.map((payload) => this.writer.append(FrameType.operation, payload)));
@@ -99,13 +100,13 @@ export class Journals {
 
   /**
    * Resolves when the abort of `operation` is durable: from then on no replay can bring the operation back. Of a group,
-   * `operation` is the carrier, and `followers` are the others in their order.
+   * `operation` is the leader, and `followers` are the others in their order.
    */
   async abort(operation: OperationId, reason: string, followers: readonly OperationId[] = []): Promise<void> {
     // The newest first: if a power cut tears the aborts, no record is left without its base.
     const all = [operation, ...followers.toReversed()];
-    // Noted before the abort is durable, so that no checkpoint can leave the abort record behind without naming it. The
-    // operation is fenced already, so this is true from now on.
+    // Remember the abort before it is durable, so that every checkpoint past the abort record lists it. This is safe,
+    // because the operation is already fenced and can never commit.
     if (partsOf(operation).incarnation !== this.incarnation) {
       for (const each of all) this.aborts.add(each);
       await this.assertKnown();
@@ -122,7 +123,10 @@ export class Journals {
       throw Object.assign(new Error("ENOSPC: this replica is not on the volume yet"), { code: "ENOSPC" });
   }
 
-  /** Begins a new segment if this one holds anything. Its first record aborts `unused`, which no operation has as its id. */
+  /**
+   * Rotates to a new segment if records were written since the last call. The new segment starts with a no-op record:
+   * an abort of `unused`, an id that no operation has.
+   */
   async seal(unused: OperationId): Promise<void> {
     await this.packed.refresh();
     this.own.forgetBefore(this.scans.firstSegmentOf(this.incarnation));
@@ -167,7 +171,7 @@ export class Journals {
         const record = mark?.isFinal ? undefined : await this.findInJournal(operation);
         if (!record && packed) throw packed;
         if (record) return record;
-        // The pack of a capture moves no mark.
+        // A capture adds a pack without advancing a journal's mark, so `mayHave` is checked again, too.
         if (!(await this.scans.hasMoved(incarnation, mark)) && (mayBePacked || !this.packed.mayHave(operation)))
           return undefined;
       } catch (error) {
@@ -177,8 +181,8 @@ export class Journals {
   }
 
   /**
-   * As `find`, for a pass over many paths. What it reads from journals stays only in `passing`, so a caller must not keep
-   * these records. Undefined also where a record cannot be read: `find` then reports the cause.
+   * As `find`, for a pass over many paths. What it reads from journals stays only in `passing`, so a caller must not
+   * keep these records. Undefined also where a record cannot be read: `find` then reports the cause.
    */
   async findAll(wanted: readonly ChangeKey[]): Promise<(OperationRecord | undefined)[]> {
     const reads = new Map<OperationId, Promise<OperationRecord | undefined>>();
@@ -193,7 +197,10 @@ export class Journals {
     return await Promise.all(records);
   }
 
-  /** As `findAll`, for up to `count` operations just before `operation` in its journal. It searches for none of them. */
+  /**
+   * As `findAll`, for up to `count` operations just before `operation` in its journal. Reads only records whose
+   * positions are already known.
+   */
   async findBefore(operation: OperationId, count: number): Promise<OperationRecord[]> {
     const { incarnation, sequence } = partsOf(operation);
     const positions = incarnation === this.incarnation ? this.own : this.followed.get(incarnation);
@@ -218,7 +225,10 @@ export class Journals {
     }
   }
 
-  /** A purged record must not be read again, and a record of a forgotten path must not pass for one of a new file. */
+  /**
+   * Drops the cached records. Purged records must not be served, and those of a path whose history was dropped must not
+   * be attributed to a new file at that path.
+   */
   emptyCaches(): void {
     this.emptyings += 1;
     this.cache.clear();
@@ -232,7 +242,10 @@ export class Journals {
     );
   }
 
-  /** The whole record of a committed operation, to answer a repeated request. "expired": packs keep it no longer. */
+  /**
+   * The whole record of a committed operation, to answer an idempotent retry. Returns "expired" if the packs no longer
+   * keep its request id.
+   */
   async receiptOf(operation: OperationId): Promise<OperationRecord | "expired" | undefined> {
     const record = await this.find(operation);
     return !record?.requestId && this.packed.mayHave(operation) ? "expired" : record;
@@ -288,7 +301,7 @@ export class Journals {
   private follow(incarnation: IncarnationId): Followed {
     let followed = this.followed.get(incarnation);
     const lowest = this.packed.markOf(incarnation)?.at.segment ?? 1;
-    // A reader whose segment is gone would never find the next one.
+    // Start over when compaction has removed segments: a reader positioned in a removed one would never advance.
     if (followed?.lowest !== lowest) {
       followed = new Followed(this.volume, incarnation, this.limits.recordBytesMax, lowest);
       this.followed.set(incarnation, followed);

@@ -1,6 +1,7 @@
 /**
- * Each incarnation has a file that says which process it is: the first name that it makes, and its heartbeat. The
- * upgrade to format 3 moves these files from `incarnations/` to `members/`, so each look goes in that order.
+ * Each incarnation (one run of a replica process) has a member file, which identifies the process and serves as its
+ * heartbeat. It is the first file that the incarnation creates. The upgrade to format 3 moves these files from
+ * `incarnations/` to `members/`, so lookups try the directories in that order.
  */
 import assert from "node:assert/strict";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
@@ -8,7 +9,10 @@ import { type Name, type Stat, succeeded, type Volume } from "../../volume/volum
 
 export const MEMBER_DIRECTORIES = ["incarnations", "members"] as const;
 
-/** What `call` answers for the file of `incarnation`. Undefined and false say that it is not at the name given. */
+/**
+ * Applies `call` to the member file of `incarnation`. If `call` returns undefined or false, which means not found, the
+ * second directory is tried.
+ */
 export async function atMember<T>(
   volume: Volume,
   incarnation: IncarnationId,
@@ -28,11 +32,11 @@ export async function beatMs(volume: Volume, incarnation: IncarnationId): Promis
   return Number((stats?.ctimeNs ?? 0n) / 1_000_000n);
 }
 
-/** Past the caches of a network volume. */
+/** Whether the member file exists. Bypasses the client caches of a network volume. */
 export const isMember = (volume: Volume, incarnation: IncarnationId): Promise<boolean> =>
   atMember(volume, incarnation, (name) => volume.isThere(name));
 
-/** False when the file is gone. */
+/** Updates the heartbeat. Returns false if the member file is gone. */
 export const touchMember = (volume: Volume, incarnation: IncarnationId): Promise<boolean> =>
   atMember(volume, incarnation, (name) => succeeded(volume.touch(name), ["ENOENT"]));
 

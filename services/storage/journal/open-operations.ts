@@ -2,15 +2,15 @@ import type { Appended, JournalEnd } from "./writer.js";
 
 /** One operation from before its record is handed to the journal until it is resolved. */
 export interface OpenOperation {
-  /** The record is durable at that place. */
+  /** Reports that the record is durable at the given position. */
   journaled(appended: Appended): void;
-  /** The operation is resolved: published with its batons passed on, or durably aborted with its batons passed back. */
+  /** The operation is resolved: published with its batons released, or durably aborted with its batons released. */
   close(): void;
 }
 
 /**
- * Tells how far this replica's journal is resolved, which is what a checkpoint says: up to the record before the oldest
- * open operation. An operation whose outcome is unknown stays open until the volume has told it.
+ * Tracks how far a checkpoint of this replica's journal may advance: up to the record before the oldest open operation.
+ * An operation whose outcome is unknown stays open until the outcome has been read from the volume.
  */
 export class OpenOperations {
   private readonly open = new Set<{ before: JournalEnd }>();

@@ -12,7 +12,7 @@ export interface Gap {
   readonly fromMs: number;
 }
 
-/** Consecutive packed revisions of a path, and between which times all their dates lie. */
+/** A range of consecutive packed revisions of a path, with the bounds of their timestamps. */
 export interface RevisionPeriod {
   readonly first: number;
   readonly last: number;
@@ -23,7 +23,7 @@ export interface RevisionPeriod {
 export const gapAt = (gaps: readonly Gap[], revision: number): Gap | undefined =>
   gaps.find(({ first, last }) => first <= revision && revision <= last);
 
-/** The receipt of a committed operation, with the sequence that its record had in the journal. */
+/** The receipt of a committed operation (its record without file contents), with its former sequence in the journal. */
 export interface PackedReceipt {
   readonly type: "packed";
   readonly sequence: number;
@@ -36,10 +36,13 @@ export interface PackedHead {
   readonly revision: number;
 }
 
-/** What the head tables know of a path. */
+/** The entry of a path in the head tables, which map each path to its newest packed revision. */
 export interface HeadEntry extends PackedHead {
   readonly path: FilePath;
-  /** What the path holds. "forgotten" hides older entries; a reader never gets one, and `timeMs` says since when. */
+  /**
+   * What the path holds. "forgotten" is a deletion marker that shadows entries in older tables. It is never returned to
+   * a reader, and its `timeMs` is when the path was dropped.
+   */
   readonly type: "file" | "directory" | "nothing" | "link" | "forgotten";
   readonly sizeBytes: number;
   /** Empty where the path has no content. */
@@ -53,35 +56,47 @@ export interface HeadEntry extends PackedHead {
   readonly firstTimeMs: number;
   /** Nothing of the path can expire before this time. */
   readonly dueMs: number;
-  /** A version up to 0.4.0 has noted `ctimeNs`, which therefore proves nothing about system attributes. */
+  /**
+   * `ctimeNs` was recorded by version 0.4.0 or older, so an unchanged ctime does not prove that the system xattrs are
+   * stored.
+   */
   readonly mayLackXattrs?: true | undefined;
   /** Its content has `hardLink`. */
   readonly isLinked?: true | undefined;
-  /** As in `Content`. */
+  /** The content comes from a fuzzy read: the file changed while it was read. */
   readonly isUnsteady?: true | undefined;
-  /** This very change has read the file while it changed, and has not taken its bytes from an earlier revision. */
+  /** This change made the fuzzy read itself, as opposed to reusing the content of an earlier revision. */
   readonly wasChanging?: true | undefined;
 }
 
-/** The records that compaction has moved from journals into packs. Calls throw HistoryDamagedError. */
+/**
+ * The records that compaction has moved from journals into packs. The manifest, which lists the packs, is cached, and
+ * `refresh` reloads it. Calls throw HistoryDamagedError.
+ */
 export interface Packed {
-  /** By the last look. */
+  /** Whether the volume's format supports `capability`, as of the last refresh. */
   allows(capability: Capability): boolean;
-  /** Whether the last look found an instant that is not struck yet. Then each record needs a look of its own. */
+  /**
+   * Whether the last refresh found a snapshot's consistent cut that is announced but not yet marked. While this is
+   * true, every journal append must refresh first.
+   */
   readonly isCutPending: boolean;
-  /** The number that the last look found. */
+  /** The generation of the manifest at the last refresh. */
   readonly generation: number;
-  /** Looks whether packs or marks have changed, and returns a number that grows when they do. */
+  /** Reloads the manifest and returns its generation, which grows when packs or journal marks change. */
   refresh(): Promise<number>;
-  /** Up to where a journal was packed at the last look. Reading may begin there as at a checkpoint. */
+  /**
+   * The journal's mark: the position up to which it was packed at the last refresh. Reading may begin there as at a
+   * checkpoint.
+   */
   markOf(incarnation: IncarnationId): Checkpoint | undefined;
-  /** The incarnations that had a mark at the last look. */
+  /** The incarnations that had a mark at the last refresh. */
   incarnations(): IncarnationId[];
-  /** False if `operation` was certainly not packed at the last look. */
+  /** False if `operation` was certainly not packed at the last refresh. */
   mayHave(operation: OperationId): boolean;
   /**
-   * With `path`, the record reduced to that path; a known `revision` spares a search. Without it, the receipt: the record
-   * without bodies, or only its time, paths and revisions once its request id has expired.
+   * With `path`, the record reduced to that path; a known `revision` spares a search. Without it, the receipt: the
+   * record without bodies, or only its time, paths and revisions once its request id has expired.
    */
   find(operation: OperationId, path?: FilePath, revision?: number): Promise<OperationRecord | undefined>;
   /** All parts of the receipt of `operation`, in any order. Only a large transaction has more than one. */
@@ -90,28 +105,33 @@ export interface Packed {
   largeSince(generation: number): AsyncIterable<OperationRecord>;
   /** The record that made `revision`, reduced to `path`. */
   at(path: FilePath, revision: number): Promise<OperationRecord | undefined>;
-  /** By the last look; undefined for a path of which nothing is packed. */
+  /** The newest packed revision of `path` as of the last refresh; undefined if it has none. */
   headOf(path: FilePath): Promise<HeadEntry | undefined>;
   /**
-   * The number of the newest revision of `path` that the manifest of `generation` had; 0 for none. It may be a removed or
-   * a lost one. The last look must have found that generation or a later one.
+   * The number of the newest revision of `path` that the manifest of `generation` had; 0 for none. It may be a removed
+   * or a lost one. The last refresh must have found that generation or a later one.
    */
   revisionAt(path: FilePath, generation: number): Promise<number>;
   /**
-   * The heads of `tree` ("" for all) and of the paths below it, in the byte order of UTF-8, from behind the path `after`.
-   * Each is at least as new as the last look before the call. Deleted paths are among them.
+   * The heads of `tree` ("" for all) and of the paths below it, in the byte order of UTF-8, starting after the path
+   * `after`. Each is at least as new as the last refresh before the call. Deleted paths are among them.
    */
   headsIn(tree: string, after?: string): AsyncIterable<HeadEntry>;
   /**
-   * What the sound parts of the packs have of `path` below `revision`: the newest record, and the highest revision
-   * that a range names.
+   * Searches the undamaged parts of the packs for revisions of `path` below `revision`. Returns the newest record, and
+   * as `covered` the highest revision that a pack's revision ranges include.
    */
   below(path: FilePath, revision: number): Promise<{ record: OperationRecord | undefined; covered: number }>;
-  /** Oldest first. "known" goes by the last look. */
+  /**
+   * The revision ranges that retention has removed, oldest first. "known" uses the cached manifest without a refresh.
+   */
   gapsOf(path: FilePath, freshness?: "known"): Promise<readonly Gap[]>;
-  /** Newest first, by the last look. Only paths with many revisions in one pack have any. */
+  /**
+   * The time bounds of the path's revision ranges, newest first, as of the last refresh. Only paths with many revisions
+   * in one pack have any.
+   */
   periodsOf(path: FilePath): Promise<RevisionPeriod[]>;
-  /** The receipts of the records after `sequence` in a journal, in any order. Passes over damage, as `records` does. */
+  /** The receipts of the records after `sequence` in a journal, in any order. Skips damage, as `records` does. */
   since(incarnation: IncarnationId, sequence: number): AsyncIterable<PackedReceipt>;
   /** What the index needs: a record for each kept change, and one without changes for each valid request id. */
   records(): AsyncIterable<OperationRecord>;
@@ -123,7 +143,7 @@ export interface Packed {
 
 async function* nothing(): AsyncGenerator<never> {}
 
-/** For readers of journals alone. */
+/** An empty implementation, for callers that read only journals. */
 export const NOTHING_PACKED: Packed = {
   allows: () => false,
   isCutPending: false,

@@ -18,12 +18,12 @@ export function segmentOf(name: string): number | undefined {
   return digits === undefined ? undefined : Number(digits);
 }
 
-/** A place between two records, with the sequence of the record before it. */
+/** A position between two records, with the sequence of the record before it. */
 export interface Mark {
   readonly sequence: number;
   readonly segment: number;
   readonly offset: number;
 }
 
-/** The place before the first record of a journal. */
+/** The position before the first record of a journal. */
 export const JOURNAL_START: Mark = { sequence: 0, segment: 1, offset: 0 };

@@ -9,7 +9,7 @@ import { JOURNAL_START, type Mark, type Position, segmentName } from "./position
  *
  *     strict       searches the rest of the segment for a sign that there was one, and throws if it finds any
  *     following    stops, and tries again at the next call: a writer may be about to write it
- *     salvaging    goes on behind it if later records show that it is damaged
+ *     salvaging    skips the record if later records show that it is damaged
  */
 export type ReadMode = "strict" | "following" | "salvaging";
 
@@ -43,9 +43,12 @@ export class JournalCorruptError extends Error {
 }
 
 /**
- * Reads one journal. Each call of `readOn` goes on where the last one ended, so a reader can follow a journal that is
- * still being written. What follows the last valid record is corruption if a later record says that it was durable, and
- * a torn tail otherwise.
+ * Reads one journal. Each call of `readOn` continues where the last one ended, so a reader can tail a journal that is
+ * still being written.
+ *
+ * Invalid bytes after the last valid record are corruption if a later frame's durable sequence shows that the missing
+ * record had been fsynced (I9). Otherwise they are a torn tail. Later valid frames of the same batch prove nothing,
+ * because any subset of the pages of an unsynced batch may have reached the disk.
  */
 export class JournalReader {
   private segment: number;
@@ -53,7 +56,10 @@ export class JournalReader {
   /** The last sequence that was read; undefined at the start of a later segment until its first record is read. */
   private sequence: number | undefined;
   private readonly id: Buffer;
-  /** Whether a later record vouches for the one that stopped the last look: it is damaged, or was not visible yet. */
+  /**
+   * Whether the last read stopped at an invalid record that a later frame declares durable. That record is corrupt, or
+   * was not visible yet.
+   */
   isBlocked = false;
 
   constructor(
@@ -79,7 +85,7 @@ export class JournalReader {
       if (this.span.isOneSegment) return;
       const next = this.volume.control(segmentName(this.incarnation, this.segment + 1));
       if (!(await this.volume.stat(next))) return;
-      // The writer begins a segment only after the last batch of this one is durable, so look once more.
+      // The writer begins a segment only after the last batch of this one is durable, so read this one once more.
       const last = await this.readWindow(windowBytes);
       if (last.length > 0) {
         yield last;
@@ -92,11 +98,11 @@ export class JournalReader {
     }
   }
 
-  /** The sound records before damage are returned first. The next call meets the damage again. */
+  /** The valid records before damage are returned first. The next call meets the damage again. */
   private async readWindow(windowBytes: number): Promise<LocatedFrame[]> {
     const frames: LocatedFrame[] = [];
     try {
-      // A segment that compaction removes meanwhile ends as one that was gone before.
+      // A segment that compaction removes during the read is treated as empty.
       return (await unless(["ENOENT"], this.readInto(frames, windowBytes))) ?? [];
     } catch (error) {
       const last = frames.at(-1);
@@ -124,7 +130,8 @@ export class JournalReader {
         if (this.reading === "strict" && !(await this.isTornTail(open, this.offset + at, before)))
           return await this.readWindow(windowBytes); // the writer has completed it meanwhile
         const next = this.reading === "strict" ? undefined : this.behindDamage(bytes, at, before);
-        // The record that vouches for a damaged one follows its whole batch, which may be larger than the window.
+        // The frame that proves a damaged record durable comes after that record's whole batch, which may exceed the
+        // window.
         const isOpen = this.reading !== "strict" && !next && at === 0 && bytes.length === windowBytes;
         if (isOpen && this.seemsWritten(bytes)) return await this.readWindow(windowBytes * 2);
         this.isBlocked = next !== undefined;
@@ -154,13 +161,13 @@ export class JournalReader {
   }
 
   /**
-   * Whether there is only a torn tail at `from`. False if the record due there has been written since the last look;
+   * Whether there is only a torn tail at `from`. False if the record due there has been written since the last read;
    * throws if a later record says that it was durable. Valid records alone prove nothing: of a batch that was never
    * flushed, any pages may have reached the disk.
    */
   private async isTornTail(handle: Handle, from: number, sequence: number): Promise<boolean> {
     for (let offset = from, isEnd = false; !isEnd; offset += WINDOW_BYTES) {
-      // Windows overlap by the largest record, so that none hides on a seam.
+      // Windows overlap by the maximum record size, so that a record across a window boundary is not missed.
       const windowBytes = WINDOW_BYTES + FRAME_HEADER_BYTES + this.recordBytesMax;
       const bytes = await readUpTo(handle, windowBytes, offset);
       for (let found = bytes.indexOf(this.id); found !== -1; found = bytes.indexOf(this.id, found + 1)) {
@@ -177,14 +184,14 @@ export class JournalReader {
   }
 
   /**
-   * Where records go on behind damage, if a later one says that the record due at `at` was durable. Then so were the others
-   * of its batch. So a search for one record is not stopped by damage to another.
+   * Finds the next valid frame after the invalid record at `at`, so that one corrupt record does not hide others.
+   * Returns undefined unless a later frame shows that the invalid record, and thus its whole batch, was durable.
    */
   private behindDamage(bytes: Buffer, at: number, sequence: number): [at: number, sequence: number] | undefined {
     let first: [at: number, sequence: number] | undefined;
     for (let found = bytes.indexOf(this.id, at); found !== -1; found = bytes.indexOf(this.id, found + 1)) {
       const frame = found - 24 > at && decodeFrame(bytes, found - 24, this.id, this.recordBytesMax);
-      // An earlier frame is part of a content: a copy of this journal.
+      // A frame with an earlier sequence is user data: a stored file that contains a copy of this journal.
       if (typeof frame !== "object" || frame.sequence <= sequence) continue;
       first ??= [found - 24, frame.sequence - 1];
       if (frame.durableSequence > sequence) return first;
@@ -192,7 +199,7 @@ export class JournalReader {
     return undefined;
   }
 
-  /** Whether `bytes` are more than the zeros that are written ahead: they begin with something, or hold a header. */
+  /** Whether `bytes` hold more than preallocated zeros: they start with non-zero bytes, or contain a frame header. */
   private seemsWritten(bytes: Buffer): boolean {
     return bytes.subarray(0, FRAME_HEADER_BYTES).some((byte) => byte !== 0) || bytes.includes(this.id);
   }
@@ -211,8 +218,8 @@ export class JournalReader {
 }
 
 /**
- * Reads into a buffer that ends with the bytes. V8 counts a buffer whole, so a few windows that are nearly empty would
- * make it collect the heap, and then allow that much more garbage.
+ * Reads up to `sizeBytes`, and shrinks the buffer to the bytes read. V8 accounts for a buffer's full size, so a few
+ * nearly empty windows would trigger a garbage collection and raise the threshold for the next.
  */
 async function readUpTo(handle: Pick<Handle, "read">, sizeBytes: number, from: number): Promise<Buffer> {
   const window = Buffer.allocUnsafeSlow(sizeBytes);

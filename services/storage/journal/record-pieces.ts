@@ -6,15 +6,16 @@ import type { OperationRecord, PathChange } from "../../model/record.js";
 import { bytesIn, type Payload } from "./frame.js";
 import { encodeChange, encodeContent, encodeOperation } from "./record.js";
 
-/** To copy a smaller content costs less than a piece of its own. */
+/** Smaller contents are cheaper to copy than to write as a separate buffer. */
 const PIECE_BYTES_MIN = 4096;
 
 const largeIn = (content: Content | undefined): Uint8Array | undefined =>
   content && "inline" in content.body && content.sizeBytes >= PIECE_BYTES_MIN ? content.body.inline : undefined;
 
 /**
- * As `encodeOperation`, but large contents are pieces of their own. The encoder would copy each about five times. Fields
- * may come in any order, so a content stands last in its change, and its bytes last in it.
+ * As `encodeOperation`, but returns large contents as separate buffers for a vectored write; the protobuf encoder would
+ * copy each about five times. Protobuf allows any field order, so the content is encoded last in its change, and the
+ * bytes last in the content.
  */
 export function encodeInPieces(record: OperationRecord): Payload {
   if (!record.changes.some(({ content }) => largeIn(content))) return encodeOperation(record);

@@ -25,9 +25,15 @@ export interface Checkpoint {
   readonly at: Mark;
   readonly isFinal: boolean;
   readonly foreignAborts: readonly OperationId[];
-  /** All that the incarnation began before it saw this barrier has ended, and lies before `at`. */
+  /**
+   * The newest barrier (a number in the manifest) that is acknowledged: all operations that the incarnation began
+   * before seeing it have ended, and their records precede `at`.
+   */
   readonly barrier?: number;
-  /** The newest instant that it has seen struck, and its last durable record then (history/snapshots/consistent-cuts.ts). */
+  /**
+   * The newest consistent cut that the incarnation has seen marked, and the sequence of its last durable record at that
+   * time (history/snapshots/consistent-cuts.ts).
+   */
   readonly instant?: { readonly id: number; readonly sequence: number } | undefined;
 }
 
@@ -60,7 +66,10 @@ function encodeBody(body: Content["body"]): stored.Content["body"] {
 const encodeSystemXattrs = (values: Xattrs | undefined): stored.SystemXattrs | undefined =>
   values && { $typeName: "safefile.storage.v1.SystemXattrs", values };
 
-/** Copies: on some hosts every file has a label, and a view would keep the whole record in memory. */
+/**
+ * Copies the values, because a view would keep the whole record in memory, and on some hosts every file has a security
+ * label.
+ */
 function decodeSystemXattrs(found: stored.SystemXattrs | undefined): Xattrs | undefined {
   if (!found || !hasAnyXattr(found.values)) return found && NO_XATTRS;
   return Object.fromEntries(Object.entries(found.values).map(([name, value]) => [name, new Uint8Array(value)]));
@@ -96,7 +105,9 @@ function decodeAcl(acl: Uint8Array): Uint8Array | undefined {
   return acl.length === NO_ACL.length ? NO_ACL : acl;
 }
 
-/** `of` names the revision; a change from outside has none, since it never borrows. */
+/**
+ * `of` identifies the revision, which a delta body needs. It is omitted for external changes, which are never deltas.
+ */
 function decodeBody({ body, loan, blockBytes, blockCrc32c }: stored.Content, of?: () => RevisionId): Content["body"] {
   if (body.case === "inline") return { inline: body.value };
   if (body.case === "own" && loan && of) return { own: body.value, delta: decodeDelta(loan), of: of() };
@@ -123,7 +134,9 @@ function decodeContent(content: stored.Content, of?: () => RevisionId): Content 
   };
 }
 
-/** File systems hold times that 64 bits of nanoseconds do not, so a record has a time in two parts. */
+/**
+ * File times can overflow 64 bits of nanoseconds, so a record stores the low 64 bits and an "era" with the high bits.
+ */
 const withinEra = (timeNs: bigint): bigint => BigInt.asIntN(64, timeNs);
 const eraOf = (timeNs = 0n): bigint => (timeNs - withinEra(timeNs)) >> 64n;
 const inEra = (timeNs: bigint, era: bigint): bigint => timeNs + (era << 64n);

@@ -6,9 +6,9 @@ import { journalDirectory, segmentName } from "./position.js";
 const PIECE_BYTES = 1024 * 1024;
 
 /**
- * Copies the first `sizeBytes` of an open segment that has lost its name into a new file of that name, durably, and
- * returns that file (I19). Undefined if the incarnation was declared dead: then its journal may be packed and removed,
- * and none of its operations can commit.
+ * Recreates a journal segment that was unlinked or replaced while open: durably copies its first `sizeBytes` to a new
+ * file at its path, and returns that file (I19). Returns undefined if the incarnation was declared dead. Its journal
+ * may then have been packed and removed, and none of its operations can commit.
  */
 export async function rescueSegment(
   volume: Volume,
@@ -16,7 +16,7 @@ export async function rescueSegment(
   nameless: Handle,
   sizeBytes: number,
 ): Promise<Handle | undefined> {
-  // A survivor removes the staging directory, and this draft with it.
+  // A replica that declares this one dead removes the staging directory, and with it this temporary file.
   const draft = volume.control(`staging/${incarnation}/journal`);
   await succeeded(volume.unlink(draft), ["ENOENT"]);
   const copy = await unless(["ENOENT"], volume.create(draft));

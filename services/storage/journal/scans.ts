@@ -16,7 +16,10 @@ export type Scanned =
   | { readonly type: "operation"; readonly sequence: number; readonly next: Mark; readonly record: OperationRecord }
   | { readonly type: "abort"; readonly sequence: number; readonly next: Mark; readonly operation: OperationId };
 
-/** Reads journals in the order written, while compaction moves their marks and removes segments (H6). */
+/**
+ * Scans journals in write order. Tolerates concurrent compaction, which advances a journal's mark (the position up to
+ * which it is packed) and removes the segments before it (H6).
+ */
 export class Scans {
   constructor(
     private readonly volume: Volume,
@@ -24,23 +27,24 @@ export class Scans {
     private readonly holes: Holes,
     private readonly recordBytesMax: number,
     private readonly onDamage: (error: unknown) => void,
-    /** Hears where each record that was read lies. */
+    /** Called with the position of each operation record that is read. */
     private readonly onRecord: (operation: OperationId, at: Position) => void,
   ) {}
 
   /** The incarnations that have a journal on the volume or in packs, oldest first. */
   async incarnations(): Promise<IncarnationId[]> {
     const names = await this.volume.list(this.volume.control("journal"));
-    // This replica's journal is in it. A volume that lost its journals must not pass for a new one (I9).
+    // The directory holds this replica's own journal, so it must exist. A volume that lost its journals must not be
+    // mistaken for a new one (I9).
     assert(names, "the directory of the journals is gone");
     await this.packed.refresh();
     return [...new Set([...names, ...this.packed.incarnations()])].sort() as IncarnationId[];
   }
 
   /**
-   * Every record of one journal that is not packed, in the order written, after the checkpoint `from` if given. It goes on
-   * behind damage, where the sequence jumps. After a final checkpoint it reads only a little: hardly anything follows there, and no
-   * acknowledged change does.
+   * Every record of one journal that is not packed, in the order written, after the checkpoint `from` if given. Damaged
+   * records are skipped, which leaves a gap in the sequence. After a final checkpoint it reads in small windows: hardly
+   * anything follows there, and no acknowledged change does.
    */
   scan(incarnation: IncarnationId, from?: Checkpoint): AsyncGenerator<Scanned> {
     const span = { from: from?.at ?? JOURNAL_START, ...(from?.isFinal ? { windowBytes: FINAL_WINDOW_BYTES } : {}) };
@@ -48,8 +52,8 @@ export class Scans {
   }
 
   /**
-   * As `scan`, for every record after `sequence`; damage up to that record is passed over. Then come the receipts of
-   * those that are packed, which may repeat some.
+   * As `scan`, for every record after `sequence`; earlier damage is ignored. Then yields the receipts (records without
+   * contents) of packed operations after `sequence`, which may duplicate records already yielded.
    */
   async *scanSince(incarnation: IncarnationId, sequence: number): AsyncGenerator<Scanned | PackedReceipt> {
     const names = (await this.volume.list(this.volume.control(journalDirectory(incarnation)))) ?? [];
@@ -61,7 +65,7 @@ export class Scans {
       if (scanned.sequence > sequence + 1) break;
       from = scanned.next;
       if (scanned.sequence <= sequence) continue;
-      // Strict reading begins behind the first wanted record: the one before it may be damaged.
+      // Strict reading begins after the first wanted record: the one before it may be damaged.
       yield scanned;
       break;
     }
@@ -113,7 +117,7 @@ export class Scans {
         const isHole = error instanceof JournalCorruptError;
         const behind = isHole && reading === "strict" ? await this.holes.behind(incarnation, from) : undefined;
         if (await this.hasMoved(incarnation, mark)) continue;
-        // A sound frame where the reading failed is one that this version does not understand.
+        // If the frame at the failed position is valid, this version does not understand it, and a retry would loop.
         const isStuck =
           behind?.segment === from.segment && behind.offset === from.offset && behind.sequence === from.sequence;
         if (!isHole || isStuck) throw error;

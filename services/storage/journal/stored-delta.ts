@@ -1,4 +1,6 @@
-/** Loans as storage.proto has them. */
+/**
+ * Converts deltas to and from their stored form, the message `Loan` of storage.proto. Its `lender` is the delta base.
+ */
 import type * as stored from "../../gen/safefile/storage/v1/storage_pb.js";
 import type { Delta, RevisionId, Run } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";

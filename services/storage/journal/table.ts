@@ -7,7 +7,10 @@ const PAGE_ENTRIES = 4096;
 
 /** Where the records of one incarnation are, by the sequence of their operations: 8 bytes each. */
 export class Table {
-  /** Segment and offset in turn; segment 0 for no record. In pages, because many operations never get a record. */
+  /**
+   * Pairs of segment and offset; segment 0 means no record. Pages are allocated on demand, because many operations
+   * never get a record.
+   */
   private readonly pages = new Map<number, Uint32Array>();
 
   set(sequence: number, { segment, offset }: RecordLocation): void {

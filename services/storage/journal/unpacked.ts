@@ -9,7 +9,7 @@ import type { Scans } from "./scans.js";
 export interface UnpackedChange extends Pick<PathChange, "epoch" | "revision" | "baseOperation" | "baseRevision"> {
   readonly operation: OperationId;
   readonly timeMs: number;
-  /** The operation whose staged name decides: this one, or the carrier of its group. */
+  /** The operation whose commit decides the outcome of this change: itself, or the leader of its group commit. */
   readonly decider: OperationId;
 }
 
@@ -30,12 +30,15 @@ const isAborted = ({ operation, decider }: UnpackedChange, aborted: ReadonlySet<
 export class Unpacked {
   /** Weak, because it may be large and is rarely needed. */
   private survey: WeakRef<Survey> | undefined;
-  /** Callers share the reading that has not begun yet, since it will find all that they can know of. */
+  /** Concurrent callers share the next scan, not the running one, so each sees all records written before its call. */
   private readonly current = coalesced(() => this.readOn());
 
   constructor(private readonly journals: Scans) {}
 
-  /** The sound changes of `path` that are not packed and have no abort. Ask the packs afterwards (H6). */
+  /**
+   * The readable changes of `path` that are neither packed nor aborted. Query the packs after this call, so that a
+   * concurrent compaction hides nothing (H6).
+   */
   async changesOf(path: FilePath): Promise<UnpackedChange[]> {
     const { paths, aborted } = await this.current();
     return (paths.get(path) ?? []).filter((change) => !isAborted(change, aborted));
@@ -46,7 +49,7 @@ export class Unpacked {
     return [...(await this.current()).paths.keys()];
   }
 
-  /** The dates of the records that are not packed, have no abort, and change a path that `selects` takes. */
+  /** The timestamps of the records that are neither packed nor aborted, and change a path that `selects` accepts. */
   async operations(selects: (path: FilePath) => boolean): Promise<Map<OperationId, number>> {
     const { paths, aborted } = await this.current();
     const found = new Map<OperationId, number>();
@@ -65,7 +68,7 @@ export class Unpacked {
         survey = { generation, read: new Map(), paths: new Map(), aborted: new Set() };
       this.survey = new WeakRef(survey);
       for (const incarnation of await journals.incarnations()) await this.read(survey, incarnation);
-      // A compaction meanwhile may have taken an abort from behind its record.
+      // Retry after a concurrent compaction: it may have removed an abort after this scan read the aborted record.
       if ((await journals.packed.refresh()) === generation) return survey;
     }
   }

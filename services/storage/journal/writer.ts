@@ -10,9 +10,9 @@ import { rescueSegment } from "./rescue.js";
 export interface JournalLimits {
   /** A segment past this size is sealed and the next one begun. */
   readonly segmentBytesMax: number;
-  /** How much space is zeroed ahead at a time, so that most flushes need not record a new file size. */
+  /** How much space is preallocated with zeros at a time, so that most flushes need not record a new file size. */
   readonly growBytes: number;
-  /** Space that stays zeroed for the records that a full volume must take, too: aborts, and the end of the journal. */
+  /** Preallocated space for records that must be written even on a full volume: aborts and the end frame. */
   readonly reserveBytes: number;
   /** Largest payload of one record; a reader trusts no length above it. */
   readonly recordBytesMax: number;
@@ -39,25 +39,26 @@ type Space = "ordinary" | "reserve";
 interface Waiting {
   readonly type: FrameType;
   readonly payload: Payload;
-  /** Of the whole frame. */
+  /** The size of the frame, including its header. */
   readonly sizeBytes: number;
   readonly space: Space;
-  /** Whether it may use the reserve of the volume (I20). */
+  /** Whether the record belongs to work that frees space, and so may use the volume's reserved space (I20). */
   readonly isFreeing: boolean;
   readonly done: (appended: Appended) => void;
   readonly failed: (error: unknown) => void;
 }
 
 /**
- * The write-ahead log of this incarnation. It has one writer, and all records that wait share one fdatasync (group
- * commit): a record that finds no flush under way is flushed at once, and all that come meanwhile share the next flush.
+ * The write-ahead log of this incarnation, with a single writer and group commit. A record that arrives while no flush
+ * is running is flushed at once; all that arrive meanwhile share the next fdatasync.
  *
- * Space is zeroed before a batch is written. So a full volume shows before any byte of a record is written, and the
- * batch is refused cleanly (I11). A file system that writes nothing in place (btrfs, or one with snapshots) may find no
- * room even then: what was written of the batch is cut off again. Any other failure may have left records behind, and
- * ends this incarnation (I10).
+ * Invariant: `append` resolves only when the record is durable, and reports a full volume only if no part of the record
+ * remains. Space is preallocated with zeros, so most flushes need not update the file size, and ENOSPC occurs before
+ * any record byte is written (I11). A copy-on-write file system may still run out of space; the partial batch is then
+ * truncated. Any other failure may have left records behind, and ends this incarnation (I10).
  *
- * A batch counts only if the segment still has its name. If not, the segment is first copied from the open file (I19).
+ * A batch is acknowledged only if the segment's path still leads to the open inode. Otherwise the segment is first
+ * recreated from the open file (I19).
  *
  *     not begun   the volume was full or read-only: there is no file, and each batch tries to `begin` one
  *     open        batches are written and flushed
@@ -79,9 +80,9 @@ export class JournalWriter {
   private bytes = 0;
   private allocatedBytes = 0;
   private handle: Handle | undefined;
-  /** Of the open segment. */
+  /** The inode of the open segment. */
   private inode = 0n;
-  /** Those who wait in `keepName`. */
+  /** Pending calls of `keepName`. */
   private readonly checks: PromiseWithResolvers<void>[] = [];
   private readonly id: Buffer;
   private readonly zeros: Uint8Array;
@@ -92,7 +93,7 @@ export class JournalWriter {
     private readonly limits: JournalLimits,
     private readonly onFailure: (error: unknown) => void,
     private readonly beforeBegin: () => Promise<void>,
-    /** Called when the segment `name` had lost its name, and has it again. */
+    /** Called after the segment `name` was found unlinked or replaced, and has been recreated. */
     private readonly onRescue: (name: string) => void,
   ) {
     this.id = incarnationBytes(incarnation);
@@ -100,8 +101,8 @@ export class JournalWriter {
   }
 
   /**
-   * On a full or read-only volume, the journal begins with the first record that finds room. It never begins before
-   * `incarnations/<id>` exists, which says whose it is, nor while `beforeBegin` fails.
+   * On a full or read-only volume, the journal is created by the first append that finds space. It is never created
+   * before `incarnations/<id>`, which identifies its process, or while `beforeBegin` fails.
    */
   static async open(
     volume: Volume,
@@ -155,7 +156,7 @@ export class JournalWriter {
     this.sealed = this.segment;
   }
 
-  /** Gives the open segment its name back if it has lost it. Each flush does so too: this is for an idle journal. */
+  /** Recreates the open segment if it was unlinked. For an idle journal: each flush checks this, too. */
   keepName(): Promise<void> {
     if (!this.handle || this.closing || this.failure) return Promise.resolve();
     const check = Promise.withResolvers<void>();
@@ -168,7 +169,7 @@ export class JournalWriter {
   async close(): Promise<void> {
     const end = this.handle && this.append(FrameType.end, new Uint8Array(), "reserve");
     this.closing = true;
-    await end?.catch(() => undefined); // the end frame only vouches for what is durable already
+    await end?.catch(() => undefined); // the end frame only confirms what is already durable
     await this.flushing;
     await this.handle?.[Symbol.asyncDispose]();
     this.handle = undefined;
@@ -198,7 +199,7 @@ export class JournalWriter {
     this.flushing = undefined;
   }
 
-  /** Makes room for `batch` beside the reserve. Throws the volume's error when it is full. */
+  /** Preallocates space for `batch` plus `reserveBytes`. Throws the volume's error when it is full. */
   private async preallocate(batch: readonly Waiting[]): Promise<void> {
     if (this.failure) throw this.failure;
     const sizeBytes = sizeOf(batch);
@@ -215,7 +216,7 @@ export class JournalWriter {
     await this.grow(wantedBytes);
   }
 
-  /** The records of `batch` that find room although `error` has refused the others. */
+  /** The records of `batch` that can use reserved space after preallocation has failed with `error`. */
   private async fitIntoReserves(batch: readonly Waiting[], error: unknown): Promise<Waiting[]> {
     const freeing = batch.filter((each) => each.isFreeing && (each.space === "ordinary" || !this.handle));
     const hasSpace = freeing.length > 0 && isFull(error) && (await this.preallocateMinimum(sizeOf(freeing)));
@@ -258,7 +259,7 @@ export class JournalWriter {
       if (isFull(error) && (await this.takeBack())) throw error;
       throw this.fail(error);
     }
-    // Beside the flush, so that it adds no wait. A look that fails proves no loss, and the heartbeat repeats it.
+    // The stat runs concurrently with the fsync. A failed stat proves no loss, and the next heartbeat repeats it.
     const hasName = this.hasName().catch(() => true);
     try {
       await this.open.sync();
@@ -279,8 +280,8 @@ export class JournalWriter {
   }
 
   /**
-   * Removes what was written of a batch that found no room and was not flushed. True when none of its records can be in
-   * the journal, also after a power cut.
+   * Removes what was written of a batch that found no space and was not flushed. True when none of its records can be
+   * in the journal, also after a power cut.
    */
   private async takeBack(): Promise<boolean> {
     try {
@@ -320,7 +321,9 @@ export class JournalWriter {
     return this.handle;
   }
 
-  /** Zeroes ahead until `sizeBytes` more fit. Throws the volume's error when it is full; no record is lost then. */
+  /**
+   * Preallocates zeros until `sizeBytes` more fit. Throws the volume's error when it is full; no record is lost then.
+   */
   private async grow(sizeBytes: number, stepBytes = this.zeros.length): Promise<void> {
     while (this.offset + sizeBytes > this.allocatedBytes) {
       await this.open.write(this.zeros.subarray(0, stepBytes), this.allocatedBytes);
@@ -329,8 +332,8 @@ export class JournalWriter {
   }
 
   /**
-   * Goes on in a new segment with room for `sizeBytes`. If there is no room, it throws the volume's error and stays in
-   * the old segment, whose reserve is still needed for aborts.
+   * Goes on in a new segment with space for `sizeBytes`. If there is no space, it throws the volume's error and stays
+   * in the old segment, whose reserve is still needed for aborts.
    */
   private async beginSegment(sizeBytes: number, stepBytes = this.zeros.length): Promise<void> {
     const segment = this.segment + 1;

@@ -3,14 +3,16 @@ import { crc32c } from "@node-rs/crc32";
 import type { BlockSums } from "../../model/content.js";
 import { spend } from "../../model/spent-buffers.js";
 
-/** `readHandle` reads this much at once, so no chunk lies in two blocks. */
+/** `readHandle` reads this much at once, so no chunk spans two blocks. */
 const BLOCK_BYTES_MIN = 256 * 1024;
 /** A reader keeps a block in memory until it is checked. */
 const BLOCK_BYTES_MAX = 16 * 1024 * 1024;
-/** The checksums of all contents of one record, 4 bytes each. */
+/** The maximum number of checksums (4 bytes each) over all contents of one record. */
 const SUMS_MAX = 16_384;
 
-/** The checksums of `chunks` for a record with `paths` paths. Undefined for one block, and where too many are needed. */
+/**
+ * The checksums of `chunks` for a record with `paths` paths. Undefined for one block, and where too many are needed.
+ */
 export async function blockSumsOf(
   chunks: AsyncIterable<Uint8Array>,
   sizeBytes: number,
@@ -33,7 +35,7 @@ export function aroundRange({ blockBytes }: BlockSums, from: number, to: number,
   return [from - (from % blockBytes), Math.min(sizeBytes, Math.ceil(to / blockBytes) * blockBytes)];
 }
 
-/** Passes on the blocks that begin at `from`, each after its check. Throws `damaged()` in the place of a wrong one. */
+/** Yields the blocks from offset `from`, each after verifying its CRC. Throws `damaged()` at the first mismatch. */
 export async function* checkedBlocks(
   chunks: AsyncIterable<Uint8Array>,
   { blockBytes, crcs }: BlockSums,

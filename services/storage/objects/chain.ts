@@ -3,31 +3,38 @@ import { bytesInRecord, type Content, sameBytes } from "../../model/content.js";
 import { baseRange, compose, composeAll, isFromBase, keyOf, type RevisionId, type Run } from "../../model/delta.js";
 import { ContentCorruptError } from "./corrupt.js";
 
-/** Runs that are shorter are joined, or each line of a log would be a write or a message of its own. */
+/**
+ * Short runs are joined into chunks of this size. Otherwise each appended line of a log would cost a write or a
+ * message.
+ */
 const CHUNK_BYTES = 256 * 1024;
-/** A read of the root passes over so many bytes that it does not need. Beyond them it begins anew. */
+/** The largest gap that a read of the chain's root reads through. A larger gap starts a new read. */
 const SKIP_BYTES_MAX = 1024 * 1024;
 
-/** Own bytes up to this size stay with their chain. */
+/** A delta's literal bytes are cached with the chain up to this size. */
 const HELD_BYTES_MAX = 256;
 
 /** Finds the contents of revisions, in journals and packs. */
 export interface RevisionContents {
-  /** As a pack has it, if one has. Undefined for a revision that is gone. Throws ContentCorruptError. */
+  /** Prefers the packed form of the content. Undefined for a revision that is gone. Throws ContentCorruptError. */
   find(id: RevisionId): Promise<Content | undefined>;
   isRemoved(id: RevisionId): Promise<boolean>;
 }
 
-/** Reads a range of a content that does not borrow. It may report damage only at its end. */
+/** Reads a range of a content that is not a journal delta. It may report damage only at its end. */
 export type RootReader = (root: Content, from: number, to: number) => AsyncIterable<Uint8Array>;
 
-/** A record with own bytes. Only few of them are kept here, since a chain may have many megabytes. */
+/**
+ * One delta of a chain. `own` holds its literal bytes only if they are small, since a chain may total many megabytes.
+ */
 interface Link {
   readonly id: RevisionId;
   readonly own: Uint8Array | undefined;
 }
 
-/** Follows chains, and keeps the last ones. Each change of a file then adds one record to the chain of its base. */
+/**
+ * Resolves delta chains and caches recent ones, so that a new revision adds only one record to its base's cached chain.
+ */
 export class DeltaChains {
   private readonly known = new Cache<string, DeltaChain>("chains", {
     unitsOf: ({ runs, root }) => 1 + runs.length + Math.ceil(bytesInRecord(root) / HELD_BYTES_MAX),
@@ -39,7 +46,10 @@ export class DeltaChains {
     this.known.clear();
   }
 
-  /** `generation` is that of the packs at a look right before. Throws ContentCorruptError. */
+  /**
+   * Resolves the chain of revision `first`. `generation` must come from a refresh of the manifest just before. Throws
+   * ContentCorruptError.
+   */
   async follow(first: RevisionId, sha256: Uint8Array, generation: number): Promise<DeltaChain> {
     const nameOf = (id: RevisionId): string => `${generation} ${id.operation} ${keyOf(id)}`;
     const links: Run<Link>[][] = [];
@@ -73,14 +83,15 @@ export class DeltaChains {
 }
 
 /**
- * The records through which a content in a journal borrows, back to its root: the first lender that an object, a record
- * or a pack has whole. Compaction and retention may outdate a chain at any moment. It then fails, and is followed anew.
+ * A chain of journal deltas, flattened into one list of runs. Its root is the first delta base that can be read
+ * directly from an object, a record or a pack. Compaction and retention may invalidate a chain at any moment; a read
+ * then fails, and the caller resolves the chain again.
  */
 class DeltaChain {
   constructor(
     private readonly contents: RevisionContents,
     readonly root: Content,
-    /** What they borrow is from the root. */
+    /** Each run is either literal bytes of one delta or, without a `source`, a range of the root. */
     readonly runs: readonly Run<Link>[],
     /** The number of records. */
     readonly links: number,
@@ -122,7 +133,7 @@ class DeltaChain {
     }
   }
 
-  /** The checksum of its frame has covered them. */
+  /** Reads literal bytes of a delta. The checksum of the journal frame has already verified them. */
   private async ownBytes({ id, own }: Link, { offset, length }: Run<unknown>): Promise<Uint8Array> {
     if (own) return own.subarray(offset, offset + length);
     const content = await this.contents.find(id);
@@ -131,7 +142,10 @@ class DeltaChain {
   }
 }
 
-/** Where the lent runs from `first` on end, or reach their first large gap. */
+/**
+ * The offset in the root at which a sequential read for the runs from `first` on ends: after the last run, or at the
+ * first large gap.
+ */
 function endOfPass(runs: readonly Run<unknown>[], first: number): number {
   let end = runs[first]!.offset;
   for (let at = first; at < runs.length; at++) {

@@ -22,7 +22,7 @@ export interface PackedContents {
   /** Returns a number that grows when the packs change. */
   refresh(): Promise<number>;
   holds(content: Content): Promise<boolean>;
-  /** Whether a packed content has borrowed so often that it is slow to read. */
+  /** Whether repeated deltas have fragmented a packed content so much that it is slow to read. */
   isScattered(content: Content): Promise<boolean>;
   /**
    * Checks each block, and the digest of a whole content unless `skipsDigest`. Throws ContentCorruptError, or
@@ -32,9 +32,11 @@ export interface PackedContents {
 }
 
 /**
- * Keeps the contents of revisions. Small ones are in their journal record. Larger ones are objects: files below
- * `objects/`, never linked to a live file that stays, so that a program that writes into one cannot change them.
- * Compaction moves both into packs. A content that borrows has only its own bytes in its record.
+ * Stores the contents of revisions. Small ones are inline in their journal record. Larger ones are objects: files below
+ * `objects/`. Compaction moves both into packs. A delta has only its literal bytes (`own`) in its record.
+ *
+ * An object is never a hard link to a live file that remains in the tree. A link would save the copy, but an in-place
+ * write by another program, or a damaged block, would then corrupt the backup, too.
  */
 export class Store {
   private readonly chains: DeltaChains;
@@ -55,7 +57,10 @@ export class Store {
     return this.packed.allows(capability);
   }
 
-  /** Through how many records a content borrows; "scattered" if nothing more should borrow from it. */
+  /**
+   * The length of the content's delta chain; "scattered" if the content is too fragmented or damaged to be a delta
+   * base.
+   */
   linksOf(content: Content): Promise<number | "scattered"> {
     return this.withChain(content, async (root, links) =>
       "object" in root.body && root.body.packed && (await this.packed.isScattered(root))
@@ -95,7 +100,9 @@ export class Store {
     return object;
   }
 
-  /** Gives the file `source` a durable name in the store, which takes no room. Only for a file that is being deleted. */
+  /**
+   * Durably hard-links `source` into the store, which needs no space for a copy. Only for a file that is being deleted.
+   */
   async adopt(operation: OperationId, suffix: string, source: Name): Promise<string> {
     const object = `${operation}.${suffix}`;
     const shard = await this.makeShard(object);
@@ -112,8 +119,9 @@ export class Store {
   }
 
   /**
-   * Gives the object of `body` a second, durable name that belongs to `operation`: compaction removes an object with
-   * the record of the operation in its name (H10). Undefined when the content has to be copied instead.
+   * Durably hard-links the object of `body` under a name of `operation`. Each operation needs its own link, because
+   * compaction removes an object together with the record that it is named after (H10). Undefined if the content has to
+   * be copied instead.
    */
   async share(operation: OperationId, suffix: string, body: ObjectBody): Promise<string | undefined> {
     if (body.packed) return undefined;
@@ -173,8 +181,8 @@ export class Store {
   }
 
   /**
-   * All bytes of `content`, for a caller that compares their SHA-256 at their destination. That of a packed content is
-   * not computed here as well, since the digests of its blocks already keep damage from being served (I9).
+   * All bytes of `content`, for a caller that compares their SHA-256 at their destination. For a packed content the
+   * SHA-256 is not computed here, since the digests of its blocks already keep damage from being served (I9).
    */
   readUndigested(content: Content): AsyncIterable<Uint8Array> {
     const { body, sizeBytes } = content;
@@ -201,14 +209,15 @@ export class Store {
         }
         return;
       } catch (error) {
-        // Damage of a root without checksums shows only after its bytes, so they must not count as read.
+        // A root without block checksums fails only after its bytes were yielded, so the read cannot resume from
+        // `position`.
         if (error instanceof ContentCorruptError && error.isOfBytesRead) throw error;
         await this.throwUnlessOutdated(error, id, generation);
       }
     }
   }
 
-  /** Runs `use` on the chain of a content, again if compaction has outdated that. */
+  /** Runs `use` on the delta chain of a content, and retries if compaction has invalidated the chain. */
   private async withChain<T>(content: Content, use: (root: Content, links: number) => Promise<T>): Promise<T> {
     if (!("own" in content.body)) return await use(content, 0);
     for (const id = content.body.of; ; ) {
@@ -223,7 +232,7 @@ export class Store {
     }
   }
 
-  /** A failure of a chain counts only if the packs are still the same (H6). */
+  /** Returns, so that the caller retries, if the packs have changed since `generation` (H6). Otherwise throws. */
   private async throwUnlessOutdated(error: unknown, id: RevisionId, generation: number): Promise<void> {
     if (!(error instanceof ContentCorruptError || error instanceof BackupVersionError)) throw error;
     if ((await this.packed.refresh()) !== generation) return;
@@ -231,7 +240,10 @@ export class Store {
     throw error instanceof ContentCorruptError ? error : new ContentCorruptError("the base of a delta was removed");
   }
 
-  /** Goes on in the pack when the object is gone, which on a network volume also happens to one that is open. */
+  /**
+   * Reads an object, and continues from the pack if compaction has removed it. On a network volume even an open file
+   * can vanish.
+   */
   private async *readObject(content: Content, object: string, from: number, to: number): AsyncGenerator<Uint8Array> {
     let position = from;
     try {

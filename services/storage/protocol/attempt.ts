@@ -42,30 +42,27 @@ export interface AttemptDependencies {
 }
 
 /**
- * One operation's way through the commit protocol, walked by the replica that runs it:
+ * One operation's state in the commit protocol, on the replica that runs it. `Resolver` explains the invariants.
  *
  *     new ──enter()──▶ staged ──journal()──▶ journaled ──commit()──▶ committed ──finish()──▶ finished
- *                        │                      │
  *                        └────────stop()────────┴──▶ stopped
  *
- *   new         Nothing of it is on the volume.
- *   staged      Its staged name exists, and the batons of all its paths name it. No other operation publishes there
- *               before it has stopped this one, by renaming that name to its fenced name.
- *   journaled   `record` was handed to the journal and may be durable. From here on "not committed" needs an abort record.
- *   committed   The staged name has moved on: the commit point (I2). Nothing undoes the operation any more.
+ *   staged      Its staged name (a single-use temporary file or directory) exists, and it owns each path's baton
+ *               (ownership record). A competitor must first fence it, by renaming that name into `fenced/`.
+ *   journaled   `record` may be durable. From here on, "not committed" needs an abort record.
+ *   committed   The staged name was renamed or linked: the commit point (I2). Nothing undoes the operation any more.
  *   finished    Every file has its new content, and the batons name this operation as the last one.
  *   stopped     The staged name is fenced, and the batons name the operation before this one. No file has changed.
  *
- * The lane makes the calls of `enter()`, and those of `commit()` and `finish()`, in one trip each where it can. Any
- * replica that meets a baton of this operation may finish or stop it, too (see `Resolver`), so every step here expects
- * that a rival was first.
+ * The fast path batches the calls of `enter()`, and those of `commit()` and `finish()`, into one job each. Any replica
+ * may finish or stop this operation concurrently, and every step tolerates that.
  */
 export class Attempt implements AsyncDisposable {
-  /** Directories made for the new files, to be removed again when nothing comes of it. */
+  /** Parent directories created for the new files. They are removed if the operation does not commit. */
   readonly madeDirectories: FilePath[] = [];
-  /** Contents that it put into the store. They are removed when the operation does not commit: no record names them then. */
+  /** Objects that the operation has put into the store. They are removed if it does not commit. */
   readonly objects: string[] = [];
-  /** How far its names have come. `published`: every live path is changed, and no name of the operation is left. */
+  /** Progress on the volume. `published`: every live path is changed, and no temporary name is left. */
   private reached: "new" | "staged" | "committed" | "published" = "new";
   private journaled: OperationRecord | undefined;
   /** The records of the other changes of its group, which commit with it or not at all. */
@@ -79,16 +76,16 @@ export class Attempt implements AsyncDisposable {
   private overridesMode = false;
   private pass: Disposable | undefined;
   private readonly volume: Volume;
-  /** A single file commits by its own rename. Several changes are staged in one directory, and commit by the rename of that. */
+  /** Whether the parts are staged in a directory, whose rename commits them all. A single file needs none. */
   private readonly asDirectory: boolean;
   private readonly name: Name;
 
   constructor(
     private readonly shared: AttemptDependencies,
     readonly operation: OperationId,
-    /** Sorted by path: what it changes. */
+    /** The changes, sorted by path. */
     readonly parts: readonly Part[],
-    /** Paths that it only reads, sorted. It takes their batons and passes them back, so that they cannot change before it commits. */
+    /** Paths that are only read, sorted. Their batons are held so that they cannot change before the commit. */
     readonly checks: readonly FilePath[],
     /** Its staged name, below `.safefile/`. */
     readonly stagedAt = stagedName(operation),
@@ -110,8 +107,8 @@ export class Attempt implements AsyncDisposable {
   }
 
   /**
-   * Creates the staged name and takes the batons. The lane does as much of that as it can; if it gets all batons, it also
-   * looks at the live paths and writes `prefills` into the staged files. The caller disposes of the looks' live names.
+   * Creates the staged name and takes the batons. If the fast path gets all batons, it also stats the live paths and
+   * writes `prefills` (predicted contents) into the staged files. The caller disposes of each probe's `live`.
    */
   async enter(signal: Abortable, prefills: readonly (Prefill | undefined)[] = [], indexed: Hints = () => undefined) {
     const { paths } = this;
@@ -119,7 +116,7 @@ export class Attempt implements AsyncDisposable {
     this.pass = pass instanceof Promise ? await pass : pass;
     const hintOf = this.shared.batons.hintsFor(paths, indexed);
     const isPlain = this.parts.every(({ makes, uploadId }) => makes !== "directory" && !uploadId);
-    // The lane makes one call after the other, and a network volume answers several at once in the time of one.
+    // The fast path makes its calls serially. On a network volume, parallel calls are faster for several paths.
     const pathsMax = this.volume.kind === "local" ? FAST_PATH_PATHS_MAX : 1;
     const entered = isPlain && paths.length <= pathsMax ? await this.enterFastPath(paths, prefills, hintOf) : undefined;
     if (!entered) await this.stage();
@@ -148,7 +145,7 @@ export class Attempt implements AsyncDisposable {
     return entered;
   }
 
-  /** Creates the staged name. It must exist before a baton is taken: a rival stops this operation by renaming it (I3). */
+  /** Creates the staged name. This precedes taking a baton, as competitors fence the operation by renaming it (I3). */
   private async stage(): Promise<void> {
     try {
       if (this.asDirectory) await this.volume.makeDirectory(this.name);
@@ -181,17 +178,17 @@ export class Attempt implements AsyncDisposable {
     return this.owned.of(path);
   }
 
-  /** Whether the operation is still staged: neither stopped by a rival nor committed. */
+  /** Whether the operation is still staged: neither stopped by a competitor nor committed. */
   async stillStaged(): Promise<boolean> {
     return this.volume.isThere(this.name);
   }
 
-  /** The error that says this operation was stopped by a rival. */
+  /** The error that says this operation was stopped by a competitor. */
   fencedError(): LockFencedError {
     return new LockFencedError({ path: this.parts[0]?.path ?? "", operationId: this.operation });
   }
 
-  /** Makes the record durable (I1), behind those of its riders. */
+  /** Makes the record durable (I1), after those of the followers in its group commit. */
   async journal(record: OperationRecord, followers: readonly OperationRecord[] = []): ReturnType<Journals["append"]> {
     [this.journaled, this.followers] = [record, followers];
     try {
@@ -205,10 +202,10 @@ export class Attempt implements AsyncDisposable {
   }
 
   /**
-   * Passes the commit point, by one rename or link whose source is the staged name. The record must be durable. Throws
-   * LockFencedError when a rival has stopped the operation, EEXIST when a create found a file, and OutcomeUnknownError when this
-   * incarnation was declared dead meanwhile. `isNew` has a single file published so that it replaces nothing.
-   * `keepsBaton` has the lane leave the baton to `keepBaton`.
+   * Passes the commit point by one rename or link of the staged name. The record must be durable. Throws
+   * LockFencedError if the operation was fenced, EEXIST if a create found a file, and OutcomeUnknownError if this
+   * incarnation was declared dead. With `isNew`, a single file is published by link, which replaces nothing. With
+   * `keepsBaton`, the fast path does not release the baton (see `keepBaton`).
    */
   async commit(
     live: LiveName | undefined,
@@ -222,7 +219,7 @@ export class Attempt implements AsyncDisposable {
         createOnly ? this.create(at, keepsBaton) : this.publish("rename", at, keepsBaton),
       );
     if (this.reached === "published") return;
-    // Another process may have removed the created file at once. A rival then found it unpublished, and stopped the operation.
+    // If another program removed the new file at once, a competitor may have seen one link and fenced the operation.
     const isGone = createOnly && !(await succeeded(this.volume.unlink(this.name), ["ENOENT"]));
     if (isGone && (await this.stagedState()) === "STOPPED") throw this.fencedError();
     this.reached = "committed";
@@ -247,7 +244,7 @@ export class Attempt implements AsyncDisposable {
   }
 
   private publish(by: "rename" | "link", live: LiveName, keepsBaton: boolean): Promise<void> {
-    // On a network volume each call is a trip, and `finish` makes those after the commit point at the same time.
+    // On a network volume each call is a round trip, so `finish` makes those after the commit point in parallel.
     if (this.volume.kind === "network") return this.commitAlone(by, this.overridesMode ? live : guarded(live));
     const published = this.publishOnFastPath({ by, live }, keepsBaton);
     if (!this.overridesMode) return published;
@@ -264,7 +261,7 @@ export class Attempt implements AsyncDisposable {
     return this.files.filter((file) => file !== undefined);
   }
 
-  /** Commits and finishes in one trip. Where the lane ends after the commit point, `finish` does the rest. */
+  /** Commits and finishes in one job. If the job stops after the commit point, `finish` does the rest. */
   private async publishOnFastPath(target: CommitTarget<LiveName>, keepsBaton: boolean): Promise<void> {
     const moves = keepsBaton ? [] : [...this.owned].map(([path, baton]) => [baton, this.passedOn(path)] as const);
     const { reached, stats, error } = await fastPathOf(this.volume).publish({
@@ -283,7 +280,7 @@ export class Attempt implements AsyncDisposable {
   }
 
   private async create(live: LiveName, keepsBaton: boolean): Promise<void> {
-    // GlusterFS links the inode that it remembers for a name, also when a rival has taken that name away.
+    // GlusterFS links the inode that it has cached for a name, even after a competitor has renamed that name.
     if (this.volume.kind === "network" && !(await this.stillStaged())) throw gone("the staged name is gone");
     try {
       await this.publish("link", live, keepsBaton);
@@ -312,13 +309,13 @@ export class Attempt implements AsyncDisposable {
     return stagedStateOf(this.volume, this.operation, this.stagedAt);
   }
 
-  /** Whether to keep the baton: that of a single file, if this replica also made the change before, `periodMs` ago. */
+  /** Whether to defer releasing the baton: only for a single file that this replica last changed, `periodMs` ago. */
   mayKeepBaton(periodMs?: number): boolean {
     if (this.asDirectory || this.checks.length > 0 || !this.shared.batons.kept.pays(periodMs)) return false;
     return this.batonOf(this.path).last.startsWith(partsOf(this.operation).incarnation);
   }
 
-  /** After the commit point: leaves the baton to the path's next change. False when `finish` passes it on. */
+  /** After the commit point: holds the baton for the path's next change. False if `finish` must release it. */
   keepBaton(onMoved: () => void): boolean {
     if (!this.shared.batons.kept.keep(this.batonOf(this.path), onMoved)) return false;
     this.owned.clear();
@@ -327,8 +324,8 @@ export class Attempt implements AsyncDisposable {
   }
 
   /**
-   * After the commit point: publishes what is left and passes the batons on. Rivals may have done either already. Returns
-   * the attributes of the published files, by index of the part; undefined where they could not be read.
+   * After the commit point: publishes what is left and releases the batons. Competitors may have done either already.
+   * Returns the attributes of the published files, by index of the part; undefined where they could not be read.
    */
   async finish(): Promise<readonly (Stat | undefined)[]> {
     if (this.reached === "published" && this.owned.size === 0) return this.published;
@@ -343,7 +340,10 @@ export class Attempt implements AsyncDisposable {
     return this.published;
   }
 
-  /** Reads the attributes of the published files. Where that fails, the next operation on the path compares the contents. */
+  /**
+   * Reads the attributes of the published files. Where that fails, the next operation on the path compares the
+   * contents.
+   */
   private async statAll(): Promise<void> {
     const probes = this.files.map((file, part) => this.published[part] ?? file?.stat());
     for (const [part, result] of (await Promise.allSettled(probes)).entries())
@@ -353,14 +353,15 @@ export class Attempt implements AsyncDisposable {
   /** The baton of `path` as this operation leaves it when it has committed. */
   private passedOn(path: FilePath): Baton {
     const baton = this.batonOf(path);
-    // A capture has only checks, and its record says which of their paths have a new revision.
+    // A capture lists all its paths as `checks`. Its record says which of them got a new revision.
     const isOnlyChecked = this.checks.includes(path) && !(this.record && changeOf(this.record, path));
     return isOnlyChecked ? passedBack(baton) : { ...baton, last: this.operation };
   }
 
   /**
-   * Stops this operation, unless it has committed: fences the staged name, then makes an abort record durable if a record may exist.
-   * Only then may a caller be told NOT_COMMITTED. Returns the outcome; `FENCED` if a rival had stopped it before.
+   * Stops this operation, unless it has committed: fences the staged name, then makes an abort record durable if a
+   * record may exist. Only then may a caller be told NOT_COMMITTED. Returns the outcome; `FENCED` if a competitor had
+   * stopped it before.
    */
   async stop(reason: string): Promise<"NOT_COMMITTED" | "FENCED" | "COMMITTED" | "UNKNOWN"> {
     if (this.reached === "new") return "NOT_COMMITTED";

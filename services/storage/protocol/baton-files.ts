@@ -15,25 +15,31 @@ import {
   shardOf,
 } from "./baton.js";
 
-/** A listing that runs beside a rename may miss both names, so a look lists a few times. */
+/** A readdir concurrent with a rename may miss both names, so a lookup lists up to this many times. */
 export const LISTINGS_MAX = 4;
-/** Not ESTALE, which does not say that a name is gone: a baton would stay unfinished, or a hot path seem cold. */
+/**
+ * Errors that prove that a name is gone. ESTALE does not: treating it so would leave a baton unreleased, or overlook an
+ * existing one.
+ */
 export const GONE = ["ENOENT"];
 const TAKEN = ["ENOTEMPTY", "EEXIST"];
 
-/** What a taker writes into a baton, and the epoch that the new one must exceed beside the baton's own. */
+/** The fields to write into a baton when taking it. The new epoch exceeds both the old one and `aboveEpoch`. */
 export interface Claim extends Pick<Baton, "owner" | "last"> {
   readonly aboveEpoch?: number;
 }
 
-/** Given the baton that was seen; undefined declines. */
+/** Computes the claim from the current baton. Returns undefined to leave the baton alone. */
 export type Claiming = (seen: Baton) => Claim | undefined | Promise<Claim | undefined>;
 
-/** What a taker needs if the path is cold. */
+/** What is needed to create a baton for a cold path, which has no baton and whose history is all in packs. */
 export interface Warming {
   /** `<operation>.<number>`, which names no other blank baton of this path. */
   blankId(): `${OperationId}.${number}`;
-  /** Called once a blank baton was seen. It must look at the manifest then, and not before. Undefined declines. */
+  /**
+   * Returns the path's newest packed operation, or undefined to give up. It must check the manifest during this call,
+   * which comes after a blank (placeholder) baton was seen.
+   */
   headNow(): Promise<ColdHead | undefined>;
 }
 
@@ -50,12 +56,18 @@ export interface BatonLayout {
     hint?: Hint,
   ): Promise<Baton | undefined>;
   probe(hash: PathHash, path: FilePath, hint?: Hint): Promise<Baton | undefined>;
-  /** What one listing of the baton's directory tells: "none" for a path without a history, undefined for nothing. */
+  /**
+   * Finds the baton in a listing of its directory. "none": the path has no history. Undefined: the listing is
+   * inconclusive.
+   */
   inList(hash: PathHash, names: readonly string[], path: FilePath): Promise<Baton | "none" | undefined>;
   below(shard: string): AsyncIterable<Baton>;
-  /** What stands for the baton of a path that has records, where `look` finds nothing. Undefined if it is lost then. */
+  /**
+   * The substitute baton for a path that has records although `probe` finds nothing. Undefined if, in this layout, that
+   * means a lost baton.
+   */
   absent(hash: PathHash): Baton | undefined;
-  /** After a power cut: makes again what a path has lost of its files. */
+  /** Recreates the baton files of a path that a power cut has lost. */
   repair?(hash: PathHash, seen: Baton | undefined, maker: () => OperationId): Promise<void>;
 }
 
@@ -64,18 +76,20 @@ export function claimed({ isCold: _, ...seen }: Baton, { owner, last, aboveEpoch
 }
 
 /**
- * The batons on the volume. Changes, the lane, client locks and redos all take a baton here, by `take` or `takeSeen`.
- * It keeps no state, so it also runs on the volume's thread. `Batons` adds what a replica remembers.
+ * File operations on batons, the per-path ownership records (baton.ts). Changes, client locks and redos all acquire a
+ * baton here, by `take` or `takeSeen`. The class is stateless, so it also runs on the volume's I/O thread. `Batons`
+ * adds caching.
  */
 export class BatonFiles {
   constructor(private readonly disk: Disk) {}
 
   /**
-   * One try to take the baton of a path: looks, asks `claim`, and renames. Undefined when `claim` declines, or another
-   * operation was first.
+   * One attempt to take the baton of a path: lists it, calls `claim`, and renames it. Undefined if `claim` declines or
+   * another operation wins the race.
    *
-   * A cold path first gets a blank baton, which says nothing. While that name exists the path has no other baton, so a
-   * head that is read after it was seen is still the head when its rename succeeds (docs/internals/cold-paths.md).
+   * A cold path first gets a blank baton, a placeholder without epoch or owner. While the blank exists, the path has no
+   * other baton and cannot change. So a head that is read after the blank was seen is still current if the rename of
+   * the blank succeeds (docs/internals/cold-paths.md).
    */
   async take(hash: PathHash, warming: Warming | undefined, claim: Claiming): Promise<Baton | undefined> {
     const names = await this.list(hash);
@@ -99,7 +113,7 @@ export class BatonFiles {
     return (await this.move(seen, next)) ? next : undefined;
   }
 
-  /** The compare-and-swap. False when `seen` is gone: another operation has moved or retired it, so look again. */
+  /** Compare-and-swap by rename. False if `seen` no longer exists; the caller must then read the baton again. */
   move(seen: Baton, next: Baton): Promise<boolean> {
     return this.rename(batonName(seen), batonName(next));
   }
@@ -110,7 +124,8 @@ export class BatonFiles {
       const names = await this.list(hash);
       if (names?.length !== 0) return newestBaton({ hash }, names ?? []);
       if (attempt === 1) continue;
-      // The listing may have run beside a rename. On a volume that refuses changes, a reader can only list repeatedly.
+      // The listing may have raced with a rename; only rmdir proves the directory empty. If the volume refuses that,
+      // list repeatedly.
       if (await this.removeIfEmpty(hash).catch(() => attempt >= LISTINGS_MAX)) return undefined;
     }
   }
@@ -129,12 +144,12 @@ export class BatonFiles {
   }
 
   /**
-   * Gives the path a directory with a blank baton, and returns that name; undefined if a rival was first.
+   * Creates the path's directory with a blank baton, and returns the blank's name; undefined if a competitor wins.
    *
-   * The baton is made of a single-use file. Its maker removes the files of all rivals, and only then makes the directory.
-   * Of two makers, one lists after the other has made its file: so it removes that file, or finds the directory taken.
-   * Hence a path never has two batons. To rename a whole directory into place would be simpler, but on a distributed
-   * GlusterFS volume the loser of such a race no longer sees the winner's directory.
+   * A path must never have two batons. So each creator makes a single-use file in `births/`, unlinks its competitors'
+   * files, creates the directory, and renames its file into it. Of two creators, one lists after the other has made its
+   * file, so it either removes that file or finds the directory taken. Renaming a whole directory into place would be
+   * simpler, but on distributed GlusterFS the loser of that race no longer sees the winner's directory.
    */
   private async makeBlank(hash: PathHash, id: `${OperationId}.${number}`): Promise<string | undefined> {
     const { disk } = this;
@@ -142,7 +157,7 @@ export class BatonFiles {
     const remove = (name: string) => succeeded(() => disk.unlink(disk.control(`births/${name}`)), GONE);
     let isPlaced = false;
     try {
-      // EEXIST answers the repetition of a call whose reply was lost.
+      // EEXIST means that a network file system retransmitted a call that had already succeeded.
       await succeeded(() => disk.createWith(disk.control(`births/${own}`), "", false), ["EEXIST"]);
       for (const name of (await disk.list(disk.control("births"))) ?? [])
         if (name !== own && name.endsWith(hash)) await remove(name);
@@ -151,7 +166,7 @@ export class BatonFiles {
         (await this.rename(`births/${own}`, `${batonDirectory({ hash })}/${BLANK}${id}`));
       return isPlaced ? `${BLANK}${id}` : undefined;
     } finally {
-      // What stays goes with the next birth of this path, or when the incarnation is closed.
+      // A leftover file is removed when this path next gets a baton, or when the incarnation is closed.
       if (!isPlaced) await remove(own).catch(() => undefined);
     }
   }
@@ -164,7 +179,7 @@ export class BatonFiles {
         return await make(batonDirectory({ hash }));
       } catch (error) {
         if (!GONE.includes(codeOf(error) ?? "")) throw error;
-        // Retirement removes empty shards.
+        // The shard directory is missing: the cleanup of idle batons removes empty ones.
         if (!isFirst) return false;
         await make(shardOf(hash));
       }

@@ -13,13 +13,13 @@ export interface BatonLocation {
  * one rename from the name that was seen to the next name. Without a baton, two replicas that both believe that they
  * hold the lease could replace the same revision, and one change would be lost (I3).
  *
- *     finished   owner = last: no operation is at work on this path
+ *     finished   owner = last: no operation is in progress on this path
  *        ↓       an operation takes the baton: it becomes the owner, and the epoch grows
- *     taken      owner ≠ last: the owner is at work, or died at it; the next operation has to resolve it first
- *        ↓       the baton is passed on: last := owner if the owner committed, else owner := last
+ *     taken      owner ≠ last: the owner is in progress, or has died; the next operation has to resolve it first
+ *        ↓       the baton is released: last := owner if the owner committed, else owner := last
  *     finished
  *
- * If the owner has committed and the path refuses its change, a state comes in between (waiting.ts):
+ * If the owner has committed and the file system refuses to publish the change, a state comes in between (waiting.ts):
  *
  *     waiting    last is that operation, and owner is its id with an `r`. The next operation has to publish it first
  */
@@ -29,29 +29,38 @@ export interface Baton extends BatonLocation {
   readonly owner: OperationId;
   /** The newest committed operation of the path when the owner took the baton: the base of the owner's change. */
   readonly last: OperationId;
-  /** No such file exists: the path is cold, and this is what the manifest says of it. */
+  /** The path is cold: it has no baton file, and this value was derived from its packed history. */
   readonly isCold?: true;
 }
 
-/** What stands for the baton of a cold path. `last` is NO_OPERATION for a path without a history. */
+/**
+ * The packed state of a cold path, which substitutes for its baton. `last` is NO_OPERATION for a path without a
+ * history.
+ */
 export interface ColdHead {
   readonly last: OperationId;
   readonly epochFloor: number;
 }
 
-/** An operation that has changed the path, as far as the index or a record tells. It is asked for only if that is cold. */
+/**
+ * Returns an operation known to have changed the path, from the index or a record. Called only for a path without a
+ * baton file, to detect a lost baton.
+ */
 export type Hint = () => OperationId | undefined | Promise<OperationId | undefined>;
 
 const OPERATION = "(-|[0-9A-HJKMNP-TV-Z]{26}\\.[1-9][0-9]*r?)";
 const BATON = new RegExp(`^([0-9]+)\\.${OPERATION}\\.${OPERATION}$`);
-/** Begins the name of a new baton, which says nothing yet. */
+/** Name prefix of a blank baton: a placeholder that has no epoch or owner yet. */
 export const BLANK = "blank.";
 
 export const isFinished = (baton: Baton): boolean => baton.owner === baton.last;
 
 export const isWaiting = (baton: Baton): boolean => baton.owner === `${baton.last}r`;
 
-/** Older versions take the `r` for an unfinished redo, so they never take the live file for the head either. */
+/**
+ * The waiting state of `taken`. Older versions read the suffix `r` as an unfinished redo, so they too never mistake the
+ * stale live file for the newest revision.
+ */
 export const waitingBaton = (taken: Baton): Baton => ({
   ...taken,
   epoch: taken.epoch + 1,
@@ -84,7 +93,7 @@ export const coldBaton = (hash: PathHash, { last, epochFloor }: ColdHead): Baton
   isCold: true,
 });
 
-/** The batons of a path in a listing, oldest first. One that ran beside a rename may hold several names. */
+/** The batons of a path in a listing, oldest first. A listing that raced with a rename may hold several names. */
 export function batonsIn({ hash, isFormat2 }: BatonLocation, names: readonly string[]): Baton[] {
   const location: BatonLocation = isFormat2 ? { hash, isFormat2 } : { hash };
   const prefix = prefixOf(location);

@@ -16,7 +16,10 @@ export { type Baton, batonName, type Hint, isFinished, isWaiting } from "./baton
 
 export type Hints = (path: FilePath) => ReturnType<Hint>;
 
-/** The batons of a volume, with what this replica remembers of them. Its callers decide when one may be taken. */
+/**
+ * The batons (per-path ownership records, see baton.ts) of a volume, with a cache of their last known names. Callers
+ * decide when one may be taken. A path without a baton file is called cold.
+ */
 export class Batons {
   /** Finished batons as this replica last saw them: most paths are changed by one replica for a while. */
   private readonly left: Cache<PathHash, Baton>;
@@ -25,7 +28,9 @@ export class Batons {
   readonly format2: Format2Batons;
   readonly kept: KeptBatons;
   readonly gate: Gate;
-  /** A cold path seems to have a change beyond its head. `LostBatons` then makes its baton anew. */
+  /**
+   * Emitted when a cold path seems to have a change newer than its packed head. `LostBatons` then recreates its baton.
+   */
   readonly seemsLost = new Emitter<[path: FilePath, operation: OperationId], Promise<void>>();
 
   constructor(
@@ -42,7 +47,7 @@ export class Batons {
     this.gate = new Gate(cold);
   }
 
-  /** The layout that counts, by the last look at the manifest. */
+  /** The current layout, according to the cached manifest. */
   get layout(): BatonLayout {
     return this.cold.isOn ? this.hot : this.format2;
   }
@@ -52,12 +57,12 @@ export class Batons {
   }
 
   /**
-   * Where this replica last saw the baton, finished or kept: so its owner has committed. Good for a rename only, which
-   * fails if another operation has moved it.
+   * The cached baton, whose owner has committed. It may be stale, so use it only as the source of a rename, which then
+   * fails.
    */
   guess(hash: PathHash): Baton | undefined {
     const guessed = this.kept.get(hash) ?? this.left.get(hash);
-    // The upgrade removes the old batons only later.
+    // Ignore a baton of the old layout: its file outlives the format upgrade for a while.
     return guessed && this.layoutOf(guessed) === this.layout ? guessed : undefined;
   }
 
@@ -68,18 +73,21 @@ export class Batons {
     return guessed;
   }
 
-  /** After a barrier most of the remembered batons are retired, and a wrong guess costs more than none. */
+  /**
+   * Clears the cache. After a compaction barrier most cached batons are removed, and a stale entry costs more than a
+   * miss.
+   */
   forgetGuesses(): void {
     this.left.clear();
   }
 
-  /** `indexed`, but for paths that this replica has seen last: the index may not have heard of that yet. */
+  /** Hints at each path's last operation. Prefers the cached baton's owner to `indexed`, because the index may lag. */
   hintsFor(paths: readonly FilePath[], indexed: Hints): Hints {
     const guessed = new Map(paths.map((path) => [path, this.guess(pathHash(path))?.owner]));
     return (path) => guessed.get(path) ?? indexed(path);
   }
 
-  /** What the lane needs to take the batons of `paths`. */
+  /** What the fast path needs to take the batons of `paths`. */
   async forFastPath(paths: readonly FilePath[], hintOf: Hints): Promise<(Baton | Unseen)[]> {
     const known: (Baton | Unseen)[] = [];
     for (const path of paths)
@@ -89,7 +97,7 @@ export class Batons {
 
   private async unseen(path: FilePath, hint: Hint): Promise<Unseen> {
     const location = this.locationOf(path);
-    // On a network volume the lane takes only guessed batons.
+    // On a network volume the fast path takes only guessed batons.
     if (!this.cold.isOn || this.volume.kind === "network") return location;
     const hinted = await hint();
     const isHinted = hinted !== undefined && hinted !== NO_OPERATION;
@@ -118,7 +126,7 @@ export class Batons {
     return taken;
   }
 
-  /** The compare-and-swap. False when `seen` is gone: another operation has moved the baton, so look again. */
+  /** Compare-and-swap by rename. False if `seen` no longer exists; the caller must then read the baton again. */
   async move(seen: Baton, next: Baton): Promise<boolean> {
     this.left.delete(seen.hash);
     const isMoved = await this.files.move(seen, next);
@@ -131,7 +139,8 @@ export class Batons {
   async probe(path: FilePath, hint?: Hint): Promise<Baton | undefined> {
     const location = this.locationOf(path);
     const { hash } = location;
-    // Spares the caller the work of resolving an own operation. On a volume that refuses changes, reads go on without it.
+    // Releasing a baton that this replica still holds saves the caller from resolving its owner. Errors are ignored, so
+    // that reads work on a read-only volume.
     if (this.kept.get(hash)) await this.kept.passOn(hash).catch(() => undefined);
     const baton = await this.layoutOf(location).probe(hash, path, hint);
     return (await this.counts(location)) ? baton : await this.probe(path, hint);
@@ -152,7 +161,7 @@ export class Batons {
     return baton;
   }
 
-  /** Those batons that one trip to the volume finds finished. For the others, `see` has the answer. */
+  /** Reads the batons of `paths` in one batch, and returns the finished ones. Call `see` for the undefined entries. */
   async seeFinished(paths: readonly FilePath[]): Promise<(Baton | undefined)[]> {
     const locations = paths.map((path) => this.locationOf(path));
     const lists = (await this.volume.listAll?.(locations.map(batonDirectory))) ?? [];
@@ -164,8 +173,8 @@ export class Batons {
   }
 
   /**
-   * What listings of the directories of `locations` on a local volume tell: a baton, or "none" for a path without a
-   * history. Where an answer is missing, `probe` has it.
+   * Finds the batons in listings of their directories on a local volume. "none" means a path without a history. Call
+   * `probe` for the undefined entries.
    */
   async inLists(
     paths: readonly FilePath[],
@@ -192,7 +201,9 @@ export class Batons {
     else this.left.delete(hash);
   }
 
-  /** Whether a baton that was just seen at `location` says anything. It does not if an upgrade has ended meanwhile. */
+  /**
+   * Whether a baton just read at `location` is valid. It is not if a format upgrade has replaced its layout meanwhile.
+   */
   async counts(location: BatonLocation): Promise<boolean> {
     const layout = this.layoutOf(location);
     if (!layout.isLasting) await this.cold.refresh();

@@ -38,13 +38,16 @@ export function toClientError(failure: unknown): unknown {
   return volumeError(failure) ?? new InternalError(failure, "NOT_COMMITTED");
 }
 
-/** For a call that needs a path whose last change is not published. It has the reason of the obstacle. */
+/**
+ * The error for a call that is blocked by a committed but unpublished change of its path. Reason and status are those
+ * of the failure that blocks the publication.
+ */
 function heldUpBy(error: UnpublishedError): SafeOperationError {
   const { reason, status, facts } = toClientError(error.cause) as SafeOperationError;
   const [path] = error.paths;
   const sentence = `An earlier change is committed, but cannot be published at ${JSON.stringify(path)}. ${obstacleAndRemedyOf(error)} Nothing was changed; try again when that is corrected.`;
   const metadata = { ...facts.metadata, path, unpublished_operation_id: error.record.operation };
-  // Jobs repeat a change that names a time to try again, and this obstacle lasts until a person acts.
+  // Jobs retry errors that have `retryAfterMs`, so omit it if the failure needs an operator.
   const { retryAfterMs: _, ...lasting } = facts;
   return new SafeOperationError(reason, status, sentence, {
     ...(error.remedy ? lasting : facts),

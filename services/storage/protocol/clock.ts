@@ -4,13 +4,13 @@ import type { OperationRecord, PathChange } from "../../model/record.js";
 import type { Volume } from "../../volume/volume.js";
 import { statMember, touchMember } from "../journal/members.js";
 
-/** Clocks that are synchronised differ by less. A comparison that takes longer than half of this proves nothing. */
+/** The tolerated difference between two clocks. A comparison that takes longer than half of this is discarded. */
 export const DIFFERENCE_MS_MAX = 10_000;
 /** How long a clock that agreed with the volume's is trusted until the next comparison. */
 const RECHECK_MS = 60_000;
 /** The shortest time between two comparisons while the clocks differ. */
 const CHECK_INTERVAL_MS_MIN = 1_000;
-/** How far ahead of the clock a base may be dated for the next revision to be dated after it. */
+/** How far in the future a previous revision's timestamp may be for its successor still to be dated after it. */
 const SKEW_MS_MAX = 1_000;
 
 /**
@@ -32,9 +32,9 @@ export interface ClockReport {
 
 /**
  * The clock that dates revisions. It compares this process's clock with the change times that the volume gives to
- * files, because no program can set those. If they differ, the volume's time counts on a local volume, where the kernel
- * sets it. On a network volume nothing tells whether the server's clock or this host's is wrong, and this host's
- * counts.
+ * files, because no program can set those. If they differ, the volume's time is used on a local volume, where the
+ * kernel sets it. On a network volume nothing tells whether the server's clock or this host's is wrong, and this host's
+ * is used.
  */
 export class Clock {
   /** The time that the last comparison found, and the monotonic clock's reading then. */
@@ -57,7 +57,8 @@ export class Clock {
     if (isDue) await this.check();
     const { seen } = this;
     if (this.isRight() || !seen) return Date.now();
-    // The last comparison lags by the time that its answer took, and would date a change before its request.
+    // Read the volume's time again: the extrapolated time lags by the last comparison's latency, and could date a
+    // change before its request.
     const volumeMs = this.volume.kind === "local" ? await this.volumeMs().catch(() => undefined) : undefined;
     return Math.max(this.expectedMs(seen), volumeMs ?? 0);
   }
@@ -76,7 +77,7 @@ export class Clock {
     return Math.round(timeMs + performance.now() - atMs);
   }
 
-  /** Compares the clocks; never throws. If the volume fails or answers too late, this process's clock counts. */
+  /** Compares the clocks; never throws. If the volume fails or answers too late, this process's clock is used. */
   async check(): Promise<void> {
     const askedMs = performance.now();
     const volumeMs = await this.volumeMs().catch(() => undefined);

@@ -3,41 +3,58 @@ import type { FilePath } from "../../model/path.js";
 import type { ColdHead } from "./baton.js";
 import type { UnpublishedError } from "./unpublished.js";
 
-/** A head that is right as long as the name `witness` exists: that of the manifest from which it was read. */
+/**
+ * A path's packed head, read from a cached manifest. It is valid as long as the file `witness` exists, which marks that
+ * manifest as current.
+ */
 export interface ColdGuess extends ColdHead {
   readonly witness: string;
 }
 
-/** The claims of large transactions, which change cold paths without batons. Each may throw UnpublishedError. */
+/**
+ * The claims of large transactions: manifest entries that reserve whole trees, in place of a baton per path. Each
+ * method may throw UnpublishedError.
+ */
 export interface TreeClaims {
-  /** By the last look: whether the head of the path may be one that its live file does not show yet. */
+  /**
+   * Whether the path may have a committed revision that its live file does not show yet, according to the cached
+   * manifest.
+   */
   isPublishing(path: FilePath): boolean;
-  /** Publishes that head. */
+  /** Publishes such a pending revision at `path`. */
   publishAt(path: FilePath): Promise<void>;
-  /** What this replica's last try to publish the transaction has met. */
+  /** The error from this replica's last attempt to publish the transaction. */
   obstacleOf(operation: OperationId): UnpublishedError | undefined;
-  /** Tries again to publish the transactions at which any replica has met an obstacle. Returns what is still in the way. */
+  /** Retries the transactions that any replica has failed to publish. Returns the remaining errors. */
   retryObstructed(): Promise<UnpublishedError[]>;
   /** Stops the transactions of a dead incarnation that have not committed. */
   stopAllOf(incarnation: IncarnationId): Promise<void>;
-  /** Stops or publishes each transaction that `isOver` names, and ends its claim. Returns those. */
+  /** Stops or publishes each transaction for which `isOver` is true, and releases its claim. Returns their ids. */
   endAll(isOver: (operation: OperationId) => Promise<boolean>): Promise<OperationId[]>;
 }
 
-/** What batons need of the manifest. Unless a member says otherwise, it answers by the last look. */
+/**
+ * The manifest's view of cold paths: those without a baton (ownership record), whose history is all in packs. Members
+ * use the cached manifest unless they say otherwise.
+ */
 export interface ColdPaths {
   /** False while every path has a baton of format 2. */
   readonly isOn: boolean;
   readonly claims?: TreeClaims;
-  /** The number of the newest barrier. */
+  /**
+   * The number of the newest barrier, which asks all replicas to finish and checkpoint the work that they have begun.
+   */
   readonly barrier: number;
-  /** Undefined if batons may be taken at this moment. Otherwise wait for it, and ask again. */
+  /** Undefined if batons may be taken now. Otherwise await the promise, and call again. */
   waiting(): Promise<void> | undefined;
-  /** Looks at the manifest. */
+  /** Reloads the manifest. */
   refresh(): Promise<unknown>;
-  /** For a reader. */
+  /** The path's newest packed operation, for a reader. */
   headOf(path: FilePath): Promise<ColdHead>;
-  /** For a writer that has seen a blank baton: from the manifest that counts now, which is durable afterwards. */
+  /**
+   * As `headOf`, for a writer that has seen a blank (placeholder) baton. Reads the current manifest, and makes sure
+   * that it is durable.
+   */
   headForWriter(path: FilePath): Promise<ColdHead>;
   /** What `headForWriter` will answer if the manifest stays the same; undefined where that is not known. */
   guess(path: FilePath): Promise<ColdGuess | undefined>;

@@ -6,12 +6,13 @@ import type { Name } from "../../volume/volume.js";
 const PARALLEL = 16;
 
 /**
- * Passes the commit point, for changes on and off the lane and for redos: gives the staged name to `target`, which is
- * the live name of a single file or a name in `committed/`. A link replaces nothing. A rival stops the operation by
- * taking the staged name away, and then this fails with ENOENT (I3).
+ * Passes the commit point of a change or redo: renames or links its temporary name `staged` to `target`, which is the
+ * live name of a single file or a name in `committed/`. A link replaces nothing. A competitor fences the operation by
+ * renaming `staged` away, and this call then fails with ENOENT (I3).
  *
- * The bytes of `files` reach the disk first. So after a power cut a published name never leads to a file that is torn or
- * empty, also before a replica has recovered the volume (I2).
+ * The data of `files` is written back first (sync_file_range). ext4 and XFS persist directory operations in order, and
+ * flush the disk's cache before each of their journal commits. So after a power cut a published name never leads to a
+ * torn or empty file, even before recovery has run (I2).
  */
 export async function passCommitPoint(
   disk: Disk,

@@ -1,16 +1,22 @@
-/** Publishes new rights of an existing directory. No rename can do that, because the directory has entries. */
+/**
+ * Publishes new permissions of an existing directory in place. A directory with entries cannot be replaced by a rename.
+ */
 import type { PathChange } from "../../model/record.js";
 import { codeOf, NotPlainError, succeeded, type Volume } from "../../volume/volume.js";
 
-/** Whether a change takes a right from the directory's owner. It comes last then: the service may be that owner. */
+/**
+ * Whether the new mode denies the directory's owner any of rwx. Such a change is applied last, since the service may be
+ * that owner.
+ */
 export const locksOwnerOut = ({ directoryBefore, directoryMode }: PathChange): boolean =>
   directoryBefore !== undefined && (directoryMode & 0o700) !== 0o700;
 
 /**
- * Changes the live directory while the control name `leaf` says that this is still to do, and then removes that. False
- * when the directory is gone: `leaf` has the same rights, and can take its place.
+ * Sets the permissions of the live directory if the staged directory `leaf`, which marks the change as pending, still
+ * exists. Then removes `leaf`. Returns false if the live directory is gone; the caller can then publish `leaf`, which
+ * has the same permissions.
  *
- * Unlike a rename, these calls cannot be fenced. A replica that freezes right after its look may set the rights late.
+ * Unlike a rename, these calls cannot be fenced: a replica that stalls right after checking `leaf` may apply them late.
  */
 export async function changeInPlace(volume: Volume, leaf: string, change: PathChange): Promise<boolean> {
   const { path, directoryMode, directoryRights } = change;

@@ -13,7 +13,7 @@ import type { Takeover } from "./takeover.js";
 const DIRECTORIES_MAX = 16;
 const DURABLE_MAX = 10_000;
 
-/** The result of raising the batons of a lock's paths. */
+/** The result of raising the epochs in the batons (ownership records) of a lock's paths. */
 export interface Raised {
   /** The new epoch of each path, in the order given. */
   readonly tokens: readonly number[];
@@ -21,9 +21,12 @@ export interface Raised {
   readonly stopped: ReadonlyMap<OperationId, Resolution>;
 }
 
-/** Raises the epochs of paths, which are the fencing tokens, and resolves the operations at work there. */
+/** Raises the epochs of paths, which are the fencing tokens, and resolves the operations in progress there. */
 export class Fence {
-  /** Paths whose directory is durable, with the barrier of that time. Only a later barrier lets that directory go. */
+  /**
+   * Paths whose baton directory is known to be durable, each with the compaction barrier that was current then. The
+   * directory can be removed only after a later barrier.
+   */
   private readonly durable = new LRUCache<PathHash, number>(entriesAtMost(DURABLE_MAX));
 
   constructor(
@@ -54,7 +57,8 @@ export class Fence {
     const stopped = new Map<OperationId, Resolution>();
     const raised: Baton[] = [];
     for (const path of paths) raised.push(await this.raiseOne(path as FilePath, aboveEpoch, stopped));
-    // The upgrade does not wait for a replica that was declared dead, and the old batons say nothing after it.
+    // Start over if a format upgrade has invalidated these batons. It does not wait for a replica that was declared
+    // dead.
     if (raised[0] && !(await this.batons.counts(raised[0]))) return await this.raise(paths, aboveEpoch);
     const directories = new Set<string>();
     for (const baton of raised) {
@@ -67,8 +71,8 @@ export class Fence {
   }
 
   /**
-   * False if one is gone. No barrier waits for a replica that was declared dead, so its batons may be retired meanwhile.
-   * The floor of the epochs then keeps their tokens.
+   * Fsyncs the directories; false if one is gone. That happens if this replica was declared dead and compaction has
+   * removed its batons. The manifest's epoch floor then keeps the tokens from being reused.
    */
   private async syncEach(directories: Iterable<string>): Promise<boolean> {
     for (const name of directories)

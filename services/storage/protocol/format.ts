@@ -30,7 +30,10 @@ export const FEATURES = [SPREAD_STAGING, UPGRADED, EXACT_TREES, PATH_ORDER, HIST
 export const MOVING_HISTORY = "moving-history";
 /** A rebuild from a mirror is filling the directory. No version serves a volume with this feature. */
 export const REBUILDING = "rebuilding";
-/** Likewise for a rebuild in place. Any other rebuild, also of an older version, would overwrite the live files. */
+/**
+ * As `REBUILDING`, for a rebuild in place. It has its own name, because resuming it as an ordinary rebuild, also by an
+ * older version, would overwrite the live files.
+ */
 export const REBUILDING_IN_PLACE = "rebuilding-in-place";
 
 export const isUnfinished = ({ features }: Format): boolean =>
@@ -53,7 +56,7 @@ export class FormatDamagedError extends FormatError {
   }
 }
 
-/** Whether a replica has worked here. Each makes these names only after `format` is there. */
+/** Whether a replica has ever used this volume. These directories get entries only after `format` exists. */
 async function hasTraces(volume: Volume): Promise<boolean> {
   for (const directory of ["closed", "journal", "history", "batons", "objects", "found"])
     if ((await volume.list(volume.control(directory)))?.length) return true;
@@ -80,7 +83,7 @@ export async function openFormat(volume: Volume, version = FORMAT_VERSION): Prom
   }
   // A new format would give an old volume another id, and a version that its files may not have.
   if (opened.has(volume) || (await hasTraces(volume))) {
-    // Another replica may have made the volume since the first look.
+    // Another replica may have made the volume since the first read.
     const made = (await volume.isThere(name)) ? await volume.readSmall(name) : undefined;
     if (made === undefined) throw new FormatDamagedError(".safefile/format is missing");
     return checkFormat(made);
@@ -91,7 +94,7 @@ export async function openFormat(volume: Volume, version = FORMAT_VERSION): Prom
   return checkFormat((await volume.readSmall(name)) ?? "");
 }
 
-/** As `openFormat` tells it, but also while a rebuild is under way. */
+/** Reads the volume id. Unlike `openFormat`, this also works during a rebuild. */
 export async function readVolumeId(volume: Volume): Promise<string> {
   const text = await volume.readSmall(volume.control("format"));
   if (text === undefined) return (await openFormat(volume)).volumeId;
@@ -105,7 +108,8 @@ export async function createFormat(volume: Volume, version: number, more: readon
   const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), ...more];
   const format: Format = { volumeId: ulid(), version, features };
   if (volume.roots) {
-    // The mark is durable first: a format without it means that the history root is not mounted.
+    // Write the history root's marker file first: a `format` without the marker means that the history root is not
+    // mounted.
     format.volumeId = await createHistoryMark(volume.roots, format.volumeId);
     features.push(HISTORY_ROOT);
   }

@@ -2,18 +2,29 @@ import { ulid } from "ulid";
 import { inRootOf, withinRoot } from "../../volume/history-root.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 
-/** Files that may be the only copy of something. The service never removes them (I19). */
+/**
+ * The quarantine directory, like lost+found, for files that may be the only copy of some data. The service never
+ * removes them (I19).
+ */
 export const FOUND = "found";
 
-/** Something is missing or older than expected, so the service has kept what it would have removed. An incident. */
+/**
+ * Reported as an incident when stored state is missing or older than expected, so that the service has kept files that
+ * it would normally remove.
+ */
 export class DoubtError extends Error {
   override readonly name = "DoubtError";
 }
 
-/** What another program wrote to a file at the moment of its replacement lies in `found/`. Nothing stored is damaged. */
+/**
+ * What another program wrote to a file at the moment of its replacement lies in `found/`. Nothing stored is damaged.
+ */
 export class SetAsideError extends DoubtError {}
 
-/** Moves a control name to `found/` of its root, durably. Returns its name there; undefined if it is gone. */
+/**
+ * Durably moves an internal file to the `found/` of its own root (`.safefile/` or the history root). Returns the new
+ * name; undefined if the file is gone.
+ */
 export async function keepFound(volume: Volume, name: string): Promise<string | undefined> {
   const found = inRootOf(volume, name, FOUND);
   await makeFound(volume, found);
@@ -24,7 +35,10 @@ export async function keepFound(volume: Volume, name: string): Promise<string | 
   return kept;
 }
 
-/** Gives files of one root that are in use a second name in `found/`, durably. Returns those that had none. */
+/**
+ * Durably hard-links files that are still in use into `found/`. All must be in the same root. Returns those that were
+ * newly linked.
+ */
 export async function linkFound(volume: Volume, names: readonly string[]): Promise<string[]> {
   if (names.length === 0) return [];
   const found = inRootOf(volume, names[0]!, FOUND);
@@ -45,7 +59,10 @@ export async function noteFound(volume: Volume, name: string): Promise<void> {
   await volume.syncDirectory(volume.control(FOUND));
 }
 
-/** Durably, also if it is there: other code makes it without a flush, and so may a replica that dies. */
+/**
+ * Creates `found/`, and fsyncs its parent even if it exists: other code, or a replica that crashed, may have created it
+ * without an fsync.
+ */
 export async function makeFound(volume: Volume, found = FOUND): Promise<void> {
   await succeeded(volume.makeDirectory(volume.control(found)), ["EEXIST"]);
   await volume.syncDirectory(volume.control("."));

@@ -6,14 +6,20 @@ interface Cohort {
   onEmpty?: () => void;
 }
 
-/** Counts the changes and lock raises that may take batons, so that a barrier can wait for them, or hold new ones back. */
+/**
+ * Tracks the in-flight changes and lock acquisitions that may take batons (per-path ownership records), so that a
+ * compaction barrier can wait for them and a format upgrade can pause new ones.
+ */
 export class Gate {
   private cohort: Cohort = { size: 0 };
   private earlier: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly cold: Pick<ColdPaths, "waiting">) {}
 
-  /** Waits while the upgrade pauses changes. The caller has to dispose of the pass when it has ended. */
+  /**
+   * Registers one piece of work; waits while an upgrade pauses changes. The caller disposes of the result when the work
+   * ends.
+   */
   enter(signal?: Pick<AbortSignal, "throwIfAborted">): Disposable | Promise<Disposable> {
     signal?.throwIfAborted();
     const waiting = this.cold.waiting();

@@ -18,7 +18,10 @@ import { type IndexedHead, LostChanges } from "./lost-changes.js";
 /** The longest that a client of a network file system shows an old name by default: 60 s with NFS. */
 const CACHED_MS_MAX = 60_000;
 
-/** The rename that publishes a file sets its change time, mostly this soon after the commit. A later one costs a read. */
+/**
+ * The publishing rename usually sets a file's ctime within this time of the commit. A file with a later ctime is read
+ * and compared.
+ */
 const PUBLISHED_MS = 1_000;
 
 /** The newest committed change of a path. */
@@ -37,7 +40,7 @@ interface Seen {
   readonly mtimeNs: bigint;
   /** Whether they are the same. A mismatch is remembered as well, because it takes as long to find. */
   readonly matches: boolean;
-  /** Only inode, size and times spoke for the match. Another program can write into a file and keep those. */
+  /** The match rests only on inode, size and times, which another program can preserve while writing to the file. */
   readonly isPresumed: boolean;
 }
 
@@ -70,8 +73,8 @@ export class Heads {
   }
 
   /**
-   * As `headAt`, for the operation that the baton of `path` names as its last. A stand-in takes the place of a lost
-   * record. `isBinding` is for a writer, whose revision follows that number.
+   * As `headAt`, for the last committed operation in the path's baton. Returns a placeholder if the record is lost.
+   * Writers set `isBinding`, because they number their revision after the placeholder's.
    */
   async lastOf(path: FilePath, operation: OperationId, isBinding = false): Promise<Head | undefined> {
     try {
@@ -79,14 +82,15 @@ export class Heads {
     } catch (error) {
       if (!isDamage(error)) throw error;
       const record = await this.lost.last(path, operation, isBinding);
-      // Since the look, the path may have changed and retention may have removed what was its head (H6).
+      // Since the caller read the baton, the path may have changed and retention may have removed what was its head
+      // (H6).
       if ((await this.batons.probe(path))?.last !== operation) throw new MissingRecordError(operation);
       this.journals.onDamage(error);
       return headIn(record);
     }
   }
 
-  /** `headAt` by `Journals.findAll`. Where an answer is missing, `headAt` has it, or the cause. */
+  /** Batch form of `headAt`. For an undefined entry, call `headAt` to get the head or the error. */
   async headsAt(wanted: readonly (ChangeKey | undefined)[]): Promise<(Head | undefined)[]> {
     const asked = wanted.filter((each): each is ChangeKey => each !== undefined && each.operation !== NO_OPERATION);
     const records = await this.journals.findAll(asked);
@@ -110,8 +114,8 @@ export class Heads {
   }
 
   /**
-   * The change before `change`. If retention has removed its record, it is the newest one before that gap. If the record
-   * is lost, it is a stand-in.
+   * The change before `change`. If retention has removed its record, it is the newest one before that gap. If the
+   * record is lost, it is a placeholder.
    */
   async before(change: Pick<PathChange, "path" | "baseOperation" | "baseRevision">): Promise<Head | undefined> {
     const { path, baseOperation, baseRevision } = change;
@@ -122,10 +126,10 @@ export class Heads {
       damage ??= error;
     };
     const base = await this.headAt(path, baseOperation, baseRevision).catch(note);
-    // With another number, the record has come back after its successor was numbered without it.
+    // The numbers differ if the base record was lost when its successor was numbered, and has been restored since.
     if (base?.change.revision === baseRevision) return base;
     let revision = baseRevision;
-    // The gap may grow between the two looks.
+    // Retention may widen the gap between `gapsOf` and `packedAt`, hence the loop.
     for (let gap = gapAt(await this.gapsOf(path), revision); gap; gap = gapAt(await this.gapsOf(path), revision)) {
       revision = gap.first - 1;
       if (revision === 0) return undefined;
@@ -156,19 +160,22 @@ export class Heads {
     return this.journals.packed.periodsOf(path);
   }
 
-  /** `gapsOf` for each path, with one look at the manifest. */
+  /** `gapsOf` for each path, with one refresh of the manifest. */
   async gapsOfAll(paths: readonly FilePath[]): Promise<(readonly Gap[])[]> {
     const { packed } = this.journals;
     await packed.refresh();
     return await Promise.all(paths.map((path) => packed.gapsOf(path, "known")));
   }
 
-  /** Whether a look that found `stats`, or nothing, found what was there before `head`, as a cache may show it. */
+  /**
+   * Whether `stats` (undefined for a missing file) match the path's state before the head, as a stale client cache
+   * would show it.
+   */
   async isFromBefore({ record, change }: Head, stats: Stat | undefined): Promise<boolean> {
     if (record.timeMs + CACHED_MS_MAX < Date.now()) return false;
     const baseOf = (of: PathChange) => this.headAt(of.path, of.baseOperation).catch(ignoreDamage);
     let before = await baseOf(change);
-    // The riders of a group never were live files.
+    // Skip the followers of a group commit: only the leader's revision was ever a live file.
     while (before !== undefined && before.record.leader === record.operation) before = await baseOf(before.change);
     const content = before?.change.content;
     if (!stats || !content) return !stats && !content;
@@ -198,7 +205,7 @@ export class Heads {
    */
   async isLive(head: Head | undefined, live: Name, stats: Stat | undefined, needsProof = false): Promise<boolean> {
     const content = head?.change.content;
-    // Parents are made and removed along with files, without a revision, so a directory here is no change from outside.
+    // Parents are made and removed along with files, without a revision, so a directory here is no external change.
     if (!content && stats?.type === "directory") return true;
     if (!head || !content) return stats === undefined && (!head || leavesNothing(head.change));
     if (content.link)
@@ -210,7 +217,8 @@ export class Heads {
     if (stats?.type !== "file" || stats.sizeBytes !== content.sizeBytes || !sameStatFields(content, stats))
       return false;
     if (this.hasSeen(head, stats) && !(needsProof && this.seen.get(head.change.path)?.isPresumed)) return true;
-    // What the service may not read cannot be shown to be the head. So it is not replaced, and is listed all the same.
+    // An unreadable file cannot be shown to be the head. Returning false keeps it from being replaced, and does not
+    // fail listings.
     return (await unless(["EACCES"], this.hasContentOf(head, content, live, stats, needsProof))) ?? false;
   }
 
@@ -246,8 +254,8 @@ export class Heads {
   }
 
   /**
-   * Programs may write into a file and keep its size and modification time. Only its change time shows that. Undefined if
-   * nothing speaks for it, and no known change time against it.
+   * Whether the ctime shows a change since the head. Programs can write to a file and preserve its size and mtime, but
+   * not its ctime. Undefined if there is no evidence either way.
    */
   private async isTouched(
     { record: { operation, timeMs }, change: { path, captured } }: Head,
@@ -266,7 +274,10 @@ export class Heads {
 
 const headIn = (record: OperationRecord): Head => ({ record, change: record.changes[0] as PathChange });
 
-/** The record of `head` for the index, which takes `before` as its base and so passes over removed revisions. */
+/**
+ * The head's record for the index, with `before` as its base revision, so that the index skips revisions that retention
+ * has removed.
+ */
 export const bridged = ({ record, change }: Head, before: Head | undefined): OperationRecord =>
   withoutBytes({ ...record, changes: [{ ...change, baseRevision: before?.change.revision ?? 0 }] });
 
@@ -294,7 +305,7 @@ export function ignoreDamage(error: unknown): undefined {
 }
 
 /**
- * Since when a path has held a change from outside over `head`, in milliseconds since 1970. That is the file's change
+ * Since when a path has held an external change over `head`, in milliseconds since 1970. That is the file's change
  * time, since programs can set any modification time. 0 means unknown: a file that last changed before `head` came
  * there with its directory.
  */
@@ -310,7 +321,7 @@ export function outsideSinceMs(
 
 /** Etags, quoted (RFC 9110): of a revision, and of what another program put at a path. */
 export const etagOf = (operation: OperationId): string => `"${operation}"`;
-/** That of an EXTERNAL revision must differ from that of the change that found it. */
+/** The etag of an EXTERNAL revision, which must differ from the etag of the operation that recorded it. */
 export const externalEtagOf = (operation: OperationId): string => `"x-${operation}"`;
 export const outsideEtagOf = (stats: Stat): string =>
   `"x-${stats.inode.toString(36)}-${stats.sizeBytes.toString(36)}-${stats.mtimeNs.toString(36)}"`;

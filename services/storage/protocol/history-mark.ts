@@ -1,4 +1,7 @@
-/** The file `volume` of a history root, which says whose history that is. An empty mount point lacks it. */
+/**
+ * The marker file `volume` in a history root (a separate directory for the history). It names the volume that owns the
+ * history, and distinguishes the root from an empty mount point.
+ */
 import { ulid } from "ulid";
 import { z } from "zod";
 import { linkOnce, renameOnce } from "../../volume/repeats.js";

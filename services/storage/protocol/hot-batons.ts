@@ -5,7 +5,10 @@ import { type Baton, type BatonLocation, coldBaton, type Hint, isPathHash, newes
 import { BatonFiles, type BatonLayout, type Claiming } from "./baton-files.js";
 import type { ColdPaths } from "./cold-paths.js";
 
-/** Only a hot path has a baton, in a directory of its own. The manifest answers for the others. */
+/**
+ * The baton layout of format 3. Only a hot (recently changed) path has a baton, its ownership record, in a directory of
+ * its own. The state of a cold path comes from the manifest.
+ */
 export class HotBatons implements BatonLayout {
   readonly isLasting = true;
   private readonly files: BatonFiles;
@@ -25,11 +28,12 @@ export class HotBatons implements BatonLayout {
 
   take(hash: PathHash, maker: () => OperationId, claim: Claiming, path: FilePath, hint?: Hint) {
     const warming = {
-      // The lane's blank batons have the number 0.
+      // Numbers start at 1, because the fast path uses 0 for its placeholder batons.
       blankId: () => `${maker()}.${++this.blanks}` as const,
       headNow: async () => {
         const head = await this.cold.headForWriter(path);
-        // A baton that is made anew takes the place of the blank one, whose rename then fails.
+        // If this recreates a lost baton, that replaces the placeholder. The caller's rename of the placeholder then
+        // fails, and it retries.
         await this.repairIfLost(path, head.last, hint);
         return head;
       },
@@ -40,7 +44,7 @@ export class HotBatons implements BatonLayout {
   async probe(hash: PathHash, path: FilePath, hint?: Hint): Promise<Baton | undefined> {
     const baton = await this.files.probe(hash);
     if (baton) return baton;
-    // The manifest comes second: a baton is retired only after the manifest has its head.
+    // Read the manifest after the baton: a baton is removed only once the manifest has the path's newest revision.
     await this.cold.refresh();
     const cold = await this.coldOf(hash, path);
     return (await this.repairIfLost(path, cold?.last ?? NO_OPERATION, hint)) ? await this.probe(hash, path) : cold;
@@ -68,7 +72,10 @@ export class HotBatons implements BatonLayout {
     return head.last === NO_OPERATION ? undefined : coldBaton(hash, head);
   }
 
-  /** A baton is retired only when all changes of its path are packed. So a later change shows a lost baton. */
+  /**
+   * A baton is removed only when all changes of its path are packed. So a hint at another operation than the packed
+   * `head` may mean a lost baton. Returns whether a repair was tried.
+   */
   private async repairIfLost(path: FilePath, head: OperationId, hint: Hint | undefined): Promise<boolean> {
     const hinted = await hint?.();
     if (!hinted || hinted === head || hinted === NO_OPERATION) return false;

@@ -23,9 +23,9 @@ const Identity = z.object({
   features: z.array(z.string()).optional(),
   /** Whether it follows the index to another Redis server; missing up to version 0.4.0. */
   followsIndex: z.boolean().optional(),
-  /** Tells a repair that has no `format` where the history is. */
+  /** Whether the history is stored outside `.safefile/`. A repair needs this if the file `format` is lost. */
   hasHistoryRoot: z.boolean().optional(),
-  /** Whether it keeps `systemXattrs` in records. Likewise. */
+  /** Whether it keeps `systemXattrs` in records; missing up to version 0.4.0. */
   keepsSystemXattrs: z.boolean().optional(),
 });
 
@@ -43,7 +43,7 @@ export class Incarnation {
   private isIdentified = false;
   private hasStaging = false;
   private controlInode: bigint | undefined;
-  /** The error that keeps this incarnation off the volume; undefined once it has entered. */
+  /** The error that made `enter` fail; undefined once it has succeeded. */
   private obstacle: unknown;
   private entering: Promise<void> | undefined;
 
@@ -65,7 +65,10 @@ export class Incarnation {
     return this.obstacle === undefined;
   }
 
-  /** Makes the names of this incarnation unless they are there. Throws the volume's error. */
+  /**
+   * Registers this incarnation by creating its member file and staging directory. Idempotent. Throws the volume's
+   * error.
+   */
   enter(): Promise<void> {
     this.entering ??= orFromReserve(() => this.makeNames()).then(
       () => {
@@ -114,7 +117,7 @@ export class Incarnation {
     }
   }
 
-  /** Throws while this incarnation is kept off the volume: other replicas could not tell whose its names are. */
+  /** Throws until `enter` has succeeded: other replicas could not attribute the operation's files to a process. */
   nextOperation(): OperationId {
     this.assertEntered();
     this.sequence += 1;
@@ -130,7 +133,7 @@ export class Incarnation {
   private assertEntered(): void {
     if (this.obstacle === undefined) return;
     const { obstacle } = this;
-    // The volume may have room again: this attempt is for the next caller.
+    // The volume may have space again: this attempt is for the next caller.
     this.enter().catch(() => undefined);
     throw toClientError(obstacle);
   }
@@ -147,7 +150,10 @@ export class Incarnation {
     return alive && (await this.volume.stat(this.volume.control(firstToGo))) !== undefined;
   }
 
-  /** A write, which shows when the history root hangs. It also tells a copy of the tree that this history is in use. */
+  /**
+   * Writes a heartbeat to the separate history directory. This detects a hung mount, and shows a replica on a copy of
+   * the volume that the history is in use.
+   */
   private async beatInHistory({ history }: Roots): Promise<void> {
     this.controlInode ??= (await this.volume.stat(this.volume.control(".")))?.inode ?? 0n;
     const name = history.control(historyBeatName(this.id, this.controlInode));
@@ -156,8 +162,8 @@ export class Incarnation {
   }
 
   /**
-   * Whether the volume carries out a change of this replica. Reads do not tell: while the server of a network file system
-   * is away, they may be answered from a cache. No cache answers for a link.
+   * Probes whether the volume accepts writes, by making a hard link. A read would not do: a network file system may
+   * serve it from a cache while the server is down.
    */
   async reachesVolume(): Promise<boolean> {
     const probe = this.volume.control(probeName(this.id));
@@ -174,7 +180,7 @@ export class Incarnation {
       return true;
     } catch (error) {
       const code = codeOf(error);
-      // A volume without room has answered. On a read-only one, no replica can show that it is alive.
+      // A volume without space has answered. On a read-only one, no replica can show that it is alive.
       return isRefusal(code) && meaningOf(code ?? "") !== "readOnly";
     }
   }

@@ -3,7 +3,7 @@ import type { PathHash } from "../../model/path.js";
 import type { VolumeKind } from "../../volume/kind.js";
 import type { Baton } from "./baton.js";
 
-/** A replica that drains has to pass all of them on. */
+/** The maximum number of kept batons. A replica has to release all of them when it shuts down. */
 const KEPT_MAX: Record<VolumeKind, number> = { local: 4_096, network: 256 };
 const PARALLEL = 16;
 
@@ -14,11 +14,12 @@ interface Kept {
 }
 
 /**
- * Batons that committed operations of this replica have not passed on yet. The next change of such a path passes the
- * baton on and takes it by the same rename, which saves a third of its renames.
+ * Batons (per-path ownership records) whose release this replica has deferred after a commit. The path's next change
+ * releases and retakes the baton by a single rename, which saves a third of its renames.
  *
- * To other replicas the owner looks slow: they resolve it, and find it committed. The owner counts as open until its
- * baton has moved, so no checkpoint covers it, and a survivor passes the baton on (I1).
+ * This is safe because to other replicas the owner merely looks slow: they resolve it, and find it committed. The owner
+ * stays open until its baton has been renamed, so no checkpoint covers it, and after a crash the recovering replica
+ * finds its record and releases the baton (I1).
  */
 export class KeptBatons {
   private readonly kept = new Map<PathHash, Kept>();
@@ -29,12 +30,15 @@ export class KeptBatons {
     private readonly kind: VolumeKind,
   ) {}
 
-  /** Whether there is room for the baton of a path that changes every `periodMs`, and its next change would find it. */
+  /**
+   * Whether keeping a baton is worthwhile: the limit is not reached, and a path that changes every `periodMs` will
+   * change again within `keepMs`.
+   */
   pays(periodMs = 0): boolean {
     return Math.abs(periodMs) < this.keepMs && this.kept.size < KEPT_MAX[this.kind];
   }
 
-  /** Keeps the baton of an operation that is published. False when the operation has to pass it on itself. */
+  /** Keeps the baton of a published operation. False if the operation has to release the baton itself. */
   keep(baton: Baton, onMoved: () => void): boolean {
     if (!this.pays() || this.kept.has(baton.hash)) return false;
     const kept = { baton, onMoved };
@@ -47,13 +51,13 @@ export class KeptBatons {
     return this.kept.get(hash)?.baton;
   }
 
-  /** A kept baton has moved when a rename of it has succeeded, or has found that another replica was first. */
+  /** Stops tracking `seen` after a rename of it has succeeded, or has lost to another replica. */
   moved(seen: Baton): void {
     const kept = this.kept.get(seen.hash);
     if (kept?.baton === seen) this.forget(kept);
   }
 
-  /** A kept baton has moved when a later one is seen. */
+  /** Stops tracking a kept baton when one with a higher epoch is seen. */
   overtake({ hash, epoch }: Baton): void {
     const kept = this.kept.get(hash);
     if (kept && kept.baton.epoch < epoch) this.forget(kept);
@@ -64,7 +68,10 @@ export class KeptBatons {
     if (baton) await this.move(baton, { ...baton, last: baton.owner });
   }
 
-  /** Must succeed before the incarnation is closed: from then on an unfinished owner counts as not committed. */
+  /**
+   * Releases all kept batons. Must succeed before the incarnation is closed: from then on an unfinished owner counts as
+   * not committed.
+   */
   passAllOn(): Promise<void> {
     return eachOf([...this.kept.keys()], PARALLEL, (hash) => this.passOn(hash));
   }

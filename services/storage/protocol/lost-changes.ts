@@ -8,31 +8,30 @@ import type { UnpackedChange } from "../journal/unpacked.js";
 import { fencedName } from "./names.js";
 import { isStaged } from "./staging.js";
 
-/** The newest revision of a path that the index has heard of. */
+/** The newest revision of a path that the index knows. */
 export type IndexedHead = (
   path: FilePath,
 ) => Promise<{ readonly revision: number; readonly operation: OperationId | undefined }>;
 
-/** The newest change below lost ones that is known: a sound one, or one that retention has removed. */
+/** The newest known change before the lost ones: a readable one, or one that retention has removed. */
 type Below = Pick<UnpackedChange, "operation" | "revision" | "timeMs">;
 
 const NOTHING_BELOW: Below = { operation: NO_OPERATION, revision: 0, timeMs: 0 };
 
 /**
- * Makes stand-ins for changes whose records are damaged or missing (I18). A stand-in has no content, answers for all
- * revisions between two sound ones, and is built on the older of those. So a walk along a path's history goes on.
- *
- * Stand-ins are never stored. If the record comes back from a backup, it counts again.
+ * Makes placeholder records for changes whose records are damaged or missing (I18), so that a walk along a path's
+ * history can continue. A placeholder has no content, covers all revisions between two readable ones, and has the older
+ * of them as its base. Placeholders are never stored, so a record that is restored from a backup is used again.
  */
 export class LostChanges {
   constructor(
     private readonly volume: Volume,
     private readonly journals: Journals,
-    /** Only a number is taken from the index, and only where it is higher than what the volume tells. */
+    /** The index supplies only a revision number, which is used if it exceeds the one found on the volume. */
     private readonly indexedHead: IndexedHead = async () => ({ revision: 0, operation: undefined }),
   ) {}
 
-  /** The stand-in for `operation`, which is known to have made `revision`. */
+  /** The placeholder for `operation`, which is known to have made `revision`. */
   async at(path: FilePath, operation: OperationId, revision: number): Promise<OperationRecord> {
     const unpacked = await this.journals.unpacked.changesOf(path);
     const { below } = await this.below(path, revision, unpacked);
@@ -40,8 +39,8 @@ export class LostChanges {
   }
 
   /**
-   * The stand-in for the newest change of a path. Its number is the highest that anything still tells. With `isBinding`
-   * a new revision follows it, and then an index that does not answer is an error.
+   * The placeholder for the newest change of a path, with the highest revision number that any source reports.
+   * `isBinding` means that a new revision will be numbered after it; an unreachable index is then an error.
    */
   async last(path: FilePath, operation: OperationId, isBinding: boolean): Promise<OperationRecord> {
     const unpacked = await this.journals.unpacked.changesOf(path);
@@ -57,7 +56,9 @@ export class LostChanges {
     return standIn(path, operation, Math.max(below.revision + 1, covered, ...reported), below);
   }
 
-  /** What the head tables and the receipt of `operation` tell, as far as they are sound. */
+  /**
+   * The path's revision according to the head tables and to the packed record of `operation`, where those are readable.
+   */
   private async packedHeads(path: FilePath, operation: OperationId): Promise<(PackedHead | undefined)[]> {
     const { packed } = this.journals;
     const receipt = await packed.find(operation).catch(ignoreDamagedPack);
@@ -82,7 +83,8 @@ export class LostChanges {
   private async isUncommitted(operation: OperationId): Promise<boolean> {
     if (await isStaged(this.volume, operation)) return true;
     const fenced = await this.volume.stat(this.volume.control(fencedName(operation)));
-    // A create is published by a link, so it can be published and fenced.
+    // A create commits by link, so its staged name can still be fenced afterwards. Two links show that it has
+    // committed.
     return fenced !== undefined && (fenced.type !== "file" || fenced.links < 2);
   }
 }
@@ -95,7 +97,7 @@ function standIn(path: FilePath, operation: OperationId, revision: number, below
   };
   return {
     ...{ operation, changes: [change], identity: "", requestSha256: new Uint8Array(), labels: {}, traceId: "" },
-    // No caller's id has a space.
+    // Cannot collide with a real request id, which never contains a space.
     requestId: "was lost",
     // The earliest time at which the first of its revisions can have been made.
     timeMs: below.timeMs + 1,

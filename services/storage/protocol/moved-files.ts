@@ -1,7 +1,7 @@
 /**
- * How a file that moves keeps its inode, and so what a program writes to it through an open descriptor. Mostly a second
- * name of it is staged. Where the kernel refuses that, a copy is published first, and the file then takes the copy's place
- * instead of being unlinked. Either way it is always at one of its paths (I2).
+ * Preserves the inode of a moved file, so that writes through open descriptors are not lost. Normally the move stages a
+ * hard link to the source. If the kernel refuses the link, a copy is published at the target first, and the source is
+ * then renamed over the copy instead of being unlinked. Either way the file always exists at one of its paths (I2).
  */
 import { ChangedMeanwhileError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
@@ -15,32 +15,39 @@ import { ignoreDamage } from "./heads.js";
 /** Linux refuses a link to another user's file that the service may not write, and some file systems have no links. */
 const NO_LINK = ["EPERM", "EACCES", "EMLINK", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
 const PARALLEL = 16;
-/** A copy gets the time of its file to within this. */
+/** The precision with which a copy gets the mtime of its source. */
 const TIME_ERROR_NS = 2_000;
 
 /** A live file by its path and inode. */
 export type Identified = Pick<PathChange, "path" | "inode">;
 
-/** Gives a live file the staged name `name`, too. False if the kernel refuses. Throws if another file has its path now. */
+/**
+ * Hard-links a live file to the staged name `name`. False if the kernel refuses. Throws if the path now has another
+ * inode.
+ */
 export async function linkMoved(volume: Volume, { path, inode }: Identified, name: Name): Promise<boolean> {
   await using live = await unless(["ENOENT"], volume.locate(path));
-  // EEXIST answers the repetition of a call whose reply was lost.
+  // EEXIST means that a network file system retransmitted a call that had already succeeded.
   if (live && !(await succeeded(succeeded(volume.link(live, name), ["EEXIST", "ENOENT"]), NO_LINK))) return false;
   const linked = await volume.stat(name);
   if (linked?.type !== "file" || linked.inode !== inode) throw new ChangedMeanwhileError({ path });
   return true;
 }
 
-/** Whether `change` is the source of a move whose target gets a copy first. It then has the inode of that copy. */
+/**
+ * Whether `change` is the source of a move whose target gets a copy first. `change.inode` is then the inode of that
+ * copy.
+ */
 export const followsCopy = ({ movedTo, inode }: PathChange): boolean => movedTo !== undefined && inode !== 0n;
 
-/** The files of `record` that follow a copy, as they should be at their targets. */
+/** The target path and expected inode of each moved file in `record` that is published as a copy first. */
 export const followersIn = (record: OperationRecord): Identified[] =>
   record.changes.filter(followsCopy).flatMap(({ movedTo }) => (movedTo && changeOf(record, movedTo.path)) ?? []);
 
 /**
- * For the file that the source of a move has given up to the control name `taken`. Returns whether its target has that
- * very file now. `taken` goes before any replica passes on the target's baton, so a late publisher renames nothing (I3).
+ * Renames a moved file over its copy at the target. The file has already been renamed from its source path to the
+ * internal name `taken`. Returns whether the target now has its inode. `taken` is removed before any replica releases
+ * the target's baton, so a delayed replica renames nothing (I3).
  */
 export async function deliver(
   { volume, journals }: { readonly volume: Volume; readonly journals: Journals },
@@ -66,7 +73,9 @@ export async function deliver(
   return await succeeded(volume.rename(taken, live), ["ENOENT"]);
 }
 
-/** After the publication: names each of `files` that is not at its target itself. It never throws, as all is committed. */
+/**
+ * After publication, warns of each moved file whose target is still a copy. Never throws, since the move has committed.
+ */
 export function warnOfCopies(volume: Volume, files: readonly Identified[], warnings: Warnings): Promise<void> {
   return eachOf(files, PARALLEL, async ({ path, inode }) => {
     const probe = volume.refresh(path).then(() => volume.peek(path));
@@ -80,7 +89,10 @@ export function warnOfCopies(volume: Volume, files: readonly Identified[], warni
 export const copiedForOldName = (path: string): string =>
   `${path} is a copy of the file that was moved, because other hosts of this file system would still find that file at its old path. A program that has the file open must open it anew`;
 
-/** Names the moved files of `record` on a volume that keeps old names, where they are copied. */
+/**
+ * Warns of every moved file of `record`. For volumes whose clients cache old names after a rename (GlusterFS), where
+ * moves always copy.
+ */
 export function warnOfAllCopies({ changes }: OperationRecord, warnings: Warnings): void {
   for (const { path, movedFrom, content } of changes)
     if (movedFrom && content && !content.link) warnings.add(copiedForOldName(path));

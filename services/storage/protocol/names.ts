@@ -30,16 +30,18 @@ export async function namesIn(volume: Volume, directory: (typeof TOP_DIRECTORIES
 }
 
 export const stagingOf = (incarnation: IncarnationId): string => `staging/${incarnation}`;
-/** In the flat layout, which redos always have. staging.ts knows the other one. */
+/**
+ * The temporary name of an operation in the flat layout, which redos always use. See staging.ts for the spread layout.
+ */
 export const stagedName = (operation: OperationId): string => `staging/${partsOf(operation).incarnation}/${operation}`;
 export const fencedName = (operation: OperationId): string => `fenced/${operation}`;
 export const committedName = (operation: OperationId): string => `committed/${operation}`;
-/** A second name of `format`, which an incarnation makes and removes to learn whether the volume carries out changes. */
+/** A hard link to `format`, which an incarnation creates and removes to probe whether the volume accepts writes. */
 export const probeName = (incarnation: IncarnationId): string => `fenced/${incarnation}.probe`;
 /** In a history root: the heartbeat of an incarnation, with the inode of its `.safefile`. */
 export const historyBeatName = (incarnation: IncarnationId, inode: bigint): string =>
   `fenced/${incarnation}.${inode}.beat`;
-/** The last name of a deleted file on a network volume. */
+/** Where a deleted file is moved just before it is unlinked, on a network volume. */
 export const deletedName = (operation: OperationId, index: number): string => `fenced/${operation}.d${index}`;
 export const closedName = (incarnation: IncarnationId): string => `closed/${incarnation}`;
 /** Says up to where every operation in the journal of this incarnation is resolved. */
@@ -55,14 +57,14 @@ export const checkpointDraftName = (incarnation: IncarnationId, number: number):
 export const writeLeaf = (index: number): string => `w${index}`;
 export const directoryLeaf = (index: number): string => `m${index}`;
 export const deleteLeaf = (index: number): string => `d${index}`;
-/** A hard link to a live file, until it takes the place of the new content. */
+/** The temporary name of a hard link to a live file, before it is renamed to `writeLeaf`. */
 export const linkLeaf = (index: number): string => `h${index}`;
 /** The name of a deleted file or directory inside its `deleteLeaf`, until it is unlinked. */
 export const DELETED = "x";
 
 export const uploadName = (uploadId: string): string => `uploads/${uploadId}`;
 
-/** Removes a control name and everything below it. Another replica may be removing the same. */
+/** Recursively removes a path below `.safefile/`. Tolerates a concurrent removal by another replica. */
 export async function removeTree(volume: Volume, name: string): Promise<void> {
   const stats = await volume.stat(volume.control(name));
   if (stats?.type !== "directory") {

@@ -1,4 +1,6 @@
-/** A change was not made in its group. It begins again, alone and as a new operation; no caller sees this. */
+/**
+ * A change was dropped from its group commit, and is retried alone as a new operation. Clients never see this error.
+ */
 export class NotGroupedError extends Error {
   constructor() {
     super("the change has left its group");

@@ -21,8 +21,9 @@ export class OutsideFiles {
   ) {}
 
   /**
-   * Renames `staged` to `live`. A second name keeps the other program's file, so that a late publisher takes nothing
-   * away (I3). Where the kernel refuses that name, the path waits until a person has given the file to this user.
+   * Renames `staged` to `live`. A file that another program wrote there is first hard-linked into `found/`. It is not
+   * renamed, so that a delayed replica cannot remove a newer file (I3). If the kernel refuses the link, publication
+   * fails until an operator changes the file's owner.
    */
   async replace(operation: OperationId, change: PathChange, staged: Name, live: Name): Promise<void> {
     const { volume } = this;
@@ -31,7 +32,7 @@ export class OutsideFiles {
     if (!(await this.isOutside(change, live)) || !(await volume.isThere(staged)))
       return await volume.rename(staged, live);
     await makeFound(volume);
-    // Each try has a name of its own, because it removes that after a failure.
+    // Each attempt uses a unique name, because it unlinks that name after a failure.
     const kept = `${FOUND}/${ulid()}.${pathHash(change.path)}`;
     if (!(await succeeded(volume.link(live, volume.control(kept)), ["ENOENT"])))
       return await volume.rename(staged, live);
@@ -40,7 +41,7 @@ export class OutsideFiles {
       await volume.syncDirectory(volume.control(FOUND));
       await volume.rename(staged, live);
     } catch (error) {
-      // The rename may have been carried out all the same.
+      // The rename may have been carried out anyway.
       if ((await volume.stat(live))?.inode === inode) await volume.unlink(volume.control(kept));
       else this.report(operation, change, kept);
       throw error;
@@ -48,14 +49,17 @@ export class OutsideFiles {
     this.report(operation, change, kept);
   }
 
-  /** For the file that a delete has moved to the control name `gone`, before it is unlinked there. */
+  /**
+   * Moves a deleted file from its internal name `gone` to `found/` if another program had changed it. Call this before
+   * unlinking it.
+   */
   async keepDeleted(operation: OperationId, change: PathChange, gone: string): Promise<void> {
     if (!(await this.isOutside(change, this.volume.control(gone)))) return;
     const kept = await keepFound(this.volume, gone);
     if (kept) this.report(operation, change, kept);
   }
 
-  /** Whether `name` holds another content than the one that `change` has kept as a revision. In doubt it does. */
+  /** Whether the content at `name` differs from the revision that `change` replaces. True when in doubt. */
   private async isOutside(change: PathChange, name: Name): Promise<boolean> {
     const { volume } = this;
     const stat = await volume.stat(name);
@@ -64,7 +68,7 @@ export class OutsideFiles {
     if (!content) return true;
     if (stat.type === "symlink") return !sameTarget(await volume.readLink(name), content.link);
     if (content.link || stat.sizeBytes !== content.sizeBytes) return true;
-    // The time spares each try of a path that waits the reading of its file.
+    // Comparing the mtime first avoids reading the file on every retry of a blocked publication.
     return stat.mtimeNs !== mtimeNs && !(await this.hasDigest(name, stat, content.sha256));
   }
 

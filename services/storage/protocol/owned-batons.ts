@@ -13,7 +13,7 @@ export type Abortable = Pick<AbortSignal, "throwIfAborted">;
 /** The baton as it was before its owner took it, with the higher epoch. */
 export const passedBack = (baton: Baton): Baton => ({ ...baton, owner: baton.last });
 
-/** The batons that one operation has taken, and has not passed on yet. */
+/** The batons (per-path ownership records) that one operation has taken and not yet released. */
 export class OwnedBatons extends Map<FilePath, Baton> {
   constructor(
     private readonly shared: { readonly batons: Batons; readonly takeover: Takeover },

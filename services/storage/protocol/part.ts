@@ -1,7 +1,7 @@
 import type { FilePath } from "../../model/path.js";
 import { deleteLeaf, directoryLeaf, writeLeaf } from "./names.js";
 
-/** One path that an operation changes, as far as it decides which names the operation needs. */
+/** One path that an operation changes, with the properties that determine how it is staged. */
 export interface Part {
   readonly path: FilePath;
   readonly makes: "file" | "directory" | "nothing";

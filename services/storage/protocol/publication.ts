@@ -3,7 +3,10 @@ import { type CommitTarget, FAST_PATH_PATHS_MAX } from "./fast-path/jobs.js";
 import { followsCopy } from "./moved-files.js";
 import { committedName, DELETED, deleteLeaf, writeLeaf } from "./names.js";
 
-/** How the lane publishes a staged directory. Undefined for what only the resolver takes: many paths, directories, captures, and files that follow their copies. */
+/**
+ * The fast path's plan for publishing a staged directory. Undefined for cases that need `Resolver`: many paths,
+ * directories, captures, and moves that publish a copy first.
+ */
 export function directoryTarget({ operation, changes }: OperationRecord): CommitTarget<never> | undefined {
   if (
     changes.length > FAST_PATH_PATHS_MAX ||

@@ -13,7 +13,10 @@ const quoted = ({ path }: Pick<Entry, "path">): string => shellWord(path.replace
 const run = (command: string): string => `To end that, run \`${command}\` in the volume's directory.`;
 const moveAside = (entry: Entry): string => run(`mv ${quoted(entry)} ${quoted({ path: `${entry.path}.aside` })}`);
 
-/** One sentence on what removes the obstacle `cause` at `path`, from a look at that path. Empty if nothing is known. */
+/**
+ * One sentence that tells an operator how to fix the error `cause` at `path`, based on a stat of the path. Empty if no
+ * fix is known.
+ */
 export async function remedyOf(volume: Volume, path: FilePath, cause: unknown): Promise<string> {
   const code = codeOf(cause) ?? "";
   const meaning = meaningOf(code);
@@ -30,19 +33,23 @@ export async function remedyOf(volume: Volume, path: FilePath, cause: unknown): 
   }
   if (meaning === "busy")
     return entry ? `If something is mounted there, run \`umount ${quoted(entry)}\` in the volume's directory.` : "";
-  // The publication makes a missing directory anew, without the quota or the encryption of the old one.
+  // The publication makes a missing directory again, without the quota or the encryption of the old one.
   if (meaning === "elsewhere") return directory.stat ? moveAside(directory) : "";
   if (code === "EACCES") {
     const chown = isForeign(directory) || !directory.stat ? `chown ${uid} ${quoted(directory)} && ` : "";
     return run(`${chown}chmod u+rwx ${quoted(directory)}`);
   }
-  // EPERM is a flag of the entry or its directory, or else a rule that only the entry's owner passes.
+  // EPERM comes from an immutable or append-only flag on the entry or its directory, or from a check that requires
+  // owning the entry.
   const flagged = entry?.stat?.type === "file" || entry?.stat?.type === "directory" ? [directory, entry] : [directory];
   const chown = entry && isForeign(entry) ? `; chown -h ${uid} ${quoted(entry)}` : "";
   return run(`chattr -ia ${flagged.map(quoted).join(" ")}${chown}`);
 }
 
-/** Goes from the root towards `path`: the last directory on the way, and the entry in it at which the way ends. */
+/**
+ * Walks from the root towards `path`. Returns the deepest existing ancestor directory, and its entry that is `path` or
+ * a non-directory ancestor.
+ */
 async function probeOne(volume: Volume, path: FilePath): Promise<{ directory: Entry; entry?: Entry }> {
   let directory: Entry = { path: ".", stat: undefined };
   for (const each of [...ancestorsOf(path).reverse(), path]) {

@@ -45,8 +45,21 @@ const PARALLEL = 16;
 export type Resolution = "COMMITTED" | "STOPPED" | "CLOSED";
 
 /**
- * Resolves in-doubt operations, whose owner may be slow, dead or about to wake up. To commit and to fence are renames
- * of the same staged name, so exactly one of them happens (docs/internals/commit-protocol.md).
+ * Resolves in-doubt operations, whose replica may be slow, dead or about to wake up.
+ *
+ * File locks can be lost silently on a network file system, and a stat may be stale by the time of a rename. So the
+ * commit protocol relies only on this: a rename fails if its source is gone, and link and O_EXCL fail if their target
+ * exists. Each operation has a single-use temporary name, its staged name. The invariants are:
+ *
+ * - Exactly one outcome. An operation commits by a rename or link of its staged name, and is fenced by a rename of
+ *   the same name. Whichever comes first decides. No clock, lease or Redis key takes part.
+ * - No lost update. Before taking a path's baton (ownership record), an operation resolves the previous owner, which
+ *   is then either fenced, or committed and the base of the new change.
+ * - No change without a record. The record is durable before the commit point, an abort before the response.
+ * - Idempotent requests. The baton's owner searches all earlier commits for its request id.
+ * - Readers see whole files. A live path changes by one rename or link of a file that is verified and on the disk.
+ *
+ * docs/internals/commit-protocol.md lists the steps.
  */
 export class Resolver {
   private readonly outside: OutsideFiles;
@@ -95,7 +108,7 @@ export class Resolver {
     try {
       return (await this.journals.find(operation)) !== undefined;
     } catch (error) {
-      // A record that is damaged was there.
+      // A damaged record still shows that a record was written.
       if (!isDamage(error)) throw error;
       return true;
     }
@@ -107,7 +120,8 @@ export class Resolver {
     await fenceStaged(this.volume, operation);
     const stats = await this.volume.stat(fenced);
     if (stats) {
-      // A create is published by a link, so it can be published and fenced: then the file has both names.
+      // A create commits by link, so its staged name can still be fenced afterwards. Two links show that it has
+      // committed.
       if (stats.type !== "file" || stats.links < 2) return "STOPPED";
       await succeeded(this.volume.unlink(fenced), ["ENOENT"]);
       return "COMMITTED";
@@ -119,7 +133,8 @@ export class Resolver {
 
   /**
    * Publishes what a committed operation still has in `committed/`. Each name there exists once, so any replica may do
-   * this repeatedly and late. Throws UnpublishedError when a path cannot be published; with `only`, when that path cannot.
+   * this repeatedly and late. Throws UnpublishedError when a path cannot be published; with `only`, when that path
+   * cannot.
    */
   async finish(operation: OperationId, only?: FilePath): Promise<void> {
     const left = await this.publishAll(operation);
@@ -127,8 +142,8 @@ export class Resolver {
   }
 
   /**
-   * As `finish`, but returns the error. `isFresh` says that the
-   * operation committed just now: most likely all of its names are still there, so the looks for them are left out.
+   * As `finish`, but returns the error. `isFresh` says that the operation committed just now: most likely all of its
+   * names are still there, so the existence checks are skipped.
    */
   async publishAll(operation: OperationId, isFresh = false): Promise<UnpublishedError | undefined> {
     const failures = new Map<FilePath, unknown>();
@@ -160,7 +175,7 @@ export class Resolver {
       PARALLEL,
       (step) => (obstacle ? Promise.reject(obstacle) : this.finishDelete(operation, step, isFresh)),
     );
-    // Such a file may still replace its copy, so no other change may come to its target yet (I3).
+    // The source of such a move may still be renamed over its copy, so the target must stay blocked, too (I3).
     for (const { path, movedTo } of files.filter(followsCopy))
       if (movedTo && failures.has(path) && !failures.has(movedTo.path)) failures.set(movedTo.path, failures.get(path));
     // Directories are removed last, the deepest first, when what was in them is gone.
@@ -172,7 +187,7 @@ export class Resolver {
       for (const [below, failure] of failures) if (isBelow(below, step.path)) throw failure;
       await this.publishDirectory(directory, step, isFresh);
     });
-    // Another replica may have finished it meanwhile, and a missing name is no obstacle: look for each name this time.
+    // The failures may only mean that another replica has finished the operation. Retry with existence checks.
     if (isFresh && failures.size > 0) return this.publishAll(operation);
     const [first, ...others] = failures.keys();
     if (first) {
@@ -183,7 +198,7 @@ export class Resolver {
     return undefined;
   }
 
-  /** Names the files of a published operation that have not taken the place of their copies. */
+  /** Warnings for the moved files of a published operation that ended up as copies, with a new inode. */
   async warningsOf(record: OperationRecord): Promise<Warnings> {
     const warnings = new Warnings();
     if (this.volume.keepsOldNames) warnOfAllCopies(record, warnings);
@@ -191,7 +206,10 @@ export class Resolver {
     return warnings;
   }
 
-  /** Call this before a waiting baton moves on: a checkpoint has passed its record, so no replay repeats the publication. */
+  /**
+   * Makes a delayed publication durable. Call this before its baton is released: a checkpoint may already cover the
+   * record, so a replay would not repeat the publication.
+   */
   async syncPublished(): Promise<void> {
     if (this.volume.kind === "local") await this.volume.syncAll();
   }
@@ -199,7 +217,8 @@ export class Resolver {
   private async stepsOf({ operation, changes }: OperationRecord): Promise<Step[]> {
     const steps = changes.flatMap((change, index) => (change.captured ? [] : { ...change, index }));
     if (!this.journals.packed.mayHave(operation)) return steps;
-    // A receipt shrinks to an outline. The changes that are not published are heads, so the packs have them whole.
+    // Packed records lose detail when their request id expires, so reload each unpublished change. It is the newest of
+    // its path, which the packs keep in full.
     const names = new Set(await this.volume.list(this.volume.control(committedName(operation))));
     const left = steps.filter(({ index }) =>
       [writeLeaf, directoryLeaf, deleteLeaf].some((leaf) => names.has(leaf(index))),
@@ -211,7 +230,10 @@ export class Resolver {
     return left;
   }
 
-  /** Only its record tells where the files of an operation belong. Without it they are kept for a person (I18). */
+  /**
+   * Moves the files of an operation whose record is lost to `found/`, since only the record has their target paths
+   * (I18).
+   */
   private async giveUp(operation: OperationId): Promise<undefined> {
     const kept = await keepFound(this.volume, committedName(operation));
     if (!kept) return undefined;
@@ -226,7 +248,7 @@ export class Resolver {
       await this.publish(directory, leaf, step.path, isFresh ? "directory" : undefined);
   }
 
-  /** `type` is what most likely is still at the name; undefined to look first. */
+  /** Renames one committed entry to `path`. `type` is the entry's expected type; without it, a stat comes first. */
   private async publish(
     directory: string,
     name: string,
@@ -305,12 +327,12 @@ export class Resolver {
       const stats = await this.volume.stat(held);
       if (stats && stats.type !== "directory") await succeeded(this.volume.rename(held, name), ["ENOENT"]);
     }
-    // A directory took the place of the file after the look, and is not this operation's to delete.
+    // A directory took the place of the file after the stat, and is not this operation's to delete.
     if ((await this.volume.stat(name))?.type === "directory") await this.putBack(`${operation}.${index}`, gone, path);
     const { volume, journals } = this;
     if ((!isFresh || followsCopy(step)) && !(await deliver({ volume, journals }, operation, step, name)))
       await this.outside.keepDeleted(operation, step, gone);
-    // An NFS client keeps a file that is open under a hidden name in its directory, and this one has to go.
+    // NFS silly-renames an open file on unlink, which would block the rmdir below. So move the file out first.
     const last = this.volume.kind === "network" ? this.volume.control(deletedName(operation, index)) : name;
     if (last !== name) await succeeded(this.volume.rename(name, last), ["ENOENT"]);
     await succeeded(this.volume.unlink(last), ["ENOENT"]);
@@ -318,9 +340,8 @@ export class Resolver {
   }
 
   /**
-   * Gives a directory that was taken away, but is not empty, its path back: writers that held it open may have
-   * published into it (I1). If there is a new directory at the path, the contents go into that. What has no place there
-   * is kept under `found/`.
+   * Moves a removed directory back because it turned out not to be empty: writers that held it open may have published
+   * into it (I1). If the path has a new directory, the two are merged. Conflicting entries go to `found/`.
    */
   private async putBack(keptName: string, gone: string, path: FilePath): Promise<void> {
     await this.putInto(gone, path).catch(ignoreNotPlain);

@@ -33,14 +33,17 @@ export async function vacate(
   files: (Handle | undefined)[],
 ): Promise<Name> {
   const [file] = files.splice(index, 1, undefined);
-  // First, because NFS keeps an open file under a hidden name in its directory.
+  // Close before unlinking: NFS would keep an open file under a hidden name in the directory.
   await file?.[Symbol.asyncDispose]();
   const leaf = volume.control(`${staged}/${writeLeaf(index)}`);
   await succeeded(volume.unlink(leaf), ["ENOENT"]);
   return leaf;
 }
 
-/** Removes the names of live files from the directory of a stopped operation. They would keep a deleted file's blocks. */
+/**
+ * Removes the hard links to live files from the directory of a fenced operation. They would pin the blocks of files
+ * that are deleted later.
+ */
 export async function unlinkLinks(
   volume: Volume,
   fenced: string,
@@ -55,7 +58,7 @@ async function stageUpload(volume: Volume, uploadId: string, leaf: Name): Promis
   const upload = volume.control(uploadName(uploadId));
   // Only this operation uses the name. If it exists, the link was made and its reply was lost.
   await succeeded(volume.link(upload, leaf), ["EEXIST"]);
-  // Unlinked before a baton is taken: from then on a second link tells a replica that resolves this operation "published".
+  // Unlink before taking a baton: from then on, other replicas read a link count of two as "committed".
   await volume.unlink(upload);
   return volume.openWrite(leaf);
 }

@@ -1,6 +1,6 @@
 /**
- * Where operations have their staged names. The kernel changes one name of a directory at a time, and on a network volume
- * each change waits for the server. So there an incarnation spreads its staged names over several directories.
+ * Where operations have their staged names. The kernel changes one name of a directory at a time, and on a network
+ * volume each change waits for the server. So there an incarnation spreads its staged names over several directories.
  *
  * An operation has one of two names for its whole life. Other replicas try both, so they need not know its layout.
  */
@@ -41,10 +41,16 @@ export async function fenceStaged(volume: Volume, operation: OperationId): Promi
     if (await succeeded(volume.rename(volume.control(stagedNameIn(layout, operation)), fenced), ["ENOENT"])) return;
 }
 
-/** Without its staging directory this incarnation was declared dead, and its process is about to end. */
+/**
+ * Maps ENOENT during staging to DrainingError. A missing staging directory means that this incarnation was declared
+ * dead, and is about to exit.
+ */
 export const notStaged = (error: unknown): unknown => (codeOf(error) === "ENOENT" ? new DrainingError(error) : error);
 
-/** Where the staged name of an own operation went. The order matters: the staging directory is looked up last. */
+/**
+ * Derives the state of one of this replica's operations from its files. The staging directory must be checked last:
+ * only while it exists does the absence of both other names prove a commit.
+ */
 export async function stagedStateOf(
   volume: Volume,
   operation: OperationId,

@@ -6,13 +6,13 @@ import type { Resolver } from "./resolver.js";
 
 const ATTEMPTS_MAX = 1000;
 
-/** A change or a client lock that wants the baton of a path. */
+/** A change or a client lock that wants the baton (ownership record) of a path. */
 export interface Taker {
-  /** What is known of the path beside its baton, so that a lost one is noticed. */
+  /** A known operation on the path, used to detect a lost baton. */
   readonly hint: Hint;
   /** An epoch that the new one must exceed. */
   readonly aboveEpoch?: number;
-  /** Names the file from which a first baton is made. */
+  /** Returns the operation id after which a newly created baton file is named. */
   maker(): OperationId;
   /** The new owner, given the path's last committed operation. */
   ownerAfter(last: OperationId): OperationId;
@@ -20,7 +20,7 @@ export interface Taker {
   meet(seen: Baton): boolean | Promise<boolean>;
 }
 
-/** Takes a baton whose owner may still be at work: that operation is stopped or finished first (I3). */
+/** Takes a baton whose owner may still be in progress: that operation is stopped or finished first (I3). */
 export class Takeover {
   constructor(
     private readonly batons: Batons,

@@ -22,7 +22,10 @@ export class UnpublishedError extends Error {
   }
 }
 
-/** Stands for a record. It has no request id, so a change that meets the error does not take it for its own first run. */
+/**
+ * An empty placeholder record for an UnpublishedError. It has no request id, so no request mistakes it for its own
+ * earlier attempt.
+ */
 export const blankRecord = (operation: OperationId): OperationRecord => ({
   ...{ operation, requestId: "", identity: "", requestSha256: new Uint8Array() },
   ...{ timeMs: 0, changes: [], labels: {}, traceId: "" },

@@ -14,9 +14,10 @@ import type { UnpublishedError } from "./unpublished.js";
 const PARALLEL = 16;
 
 /**
- * Committed operations that wait for an obstacle to go (docs/internals/commit-protocol.md). The batons of the paths that
- * they could not publish say so. Such an operation counts as resolved, so it holds up no checkpoint, no barrier and not
- * the end of its incarnation. Its files stay in `committed/`, and any replica may publish them.
+ * Committed operations that cannot be published yet, for example because of an immutable file or a full volume. The
+ * baton (ownership record) of each blocked path is put into the state "waiting". The operation then counts as resolved,
+ * so it blocks neither checkpoints, compaction nor the closing of its incarnation. Its files stay in `committed/`, and
+ * any replica may publish them (docs/internals/commit-protocol.md).
  */
 export class WaitingOperations {
   private readonly resolver: Resolver;
@@ -29,12 +30,15 @@ export class WaitingOperations {
     this.resolver = new Resolver(volume, journals);
   }
 
-  /** Lets the unpublished paths of an operation wait. False if an upgrade would drop their batons. */
+  /**
+   * Marks the batons of the unpublished paths as waiting. False on a volume whose format upgrade would drop those
+   * batons.
+   */
   async begin({ record: { operation }, paths }: UnpublishedError): Promise<boolean> {
     if (!this.batons.layout.isLasting) return false;
     await eachOf(paths, PARALLEL, async (path) => {
       const baton = await this.batons.probe(path);
-      // The rename fails only if another replica has published the path, or has let it wait.
+      // The rename fails only if another replica has published the path, or has marked it as waiting.
       if (baton?.owner === operation && !isFinished(baton))
         await orFromReserve(() => this.batons.move(baton, waitingBaton(baton)));
     });
@@ -60,7 +64,10 @@ export class WaitingOperations {
     }
   }
 
-  /** Tries to publish a waiting operation, and frees its paths as far as that succeeds. Returns the obstacle. */
+  /**
+   * Tries to publish a waiting operation, and releases the batons of the paths that succeed. Returns the error for the
+   * rest.
+   */
   async retry(operation: OperationId, known?: Map<FilePath, Baton>): Promise<UnpublishedError | undefined> {
     const batons = known ?? (await this.batonsOf(operation));
     const left = await this.resolver.publishAll(operation);
@@ -69,7 +76,7 @@ export class WaitingOperations {
     return left;
   }
 
-  /** Tries all that waits, also large transactions. Returns what still cannot be published. */
+  /** Retries all waiting operations and large transactions. Returns the errors of those that still fail. */
   async retryAll(): Promise<UnpublishedError[]> {
     const left = (await this.batons.cold.claims?.retryObstructed()) ?? [];
     for await (const [operation, batons] of this.all()) {

@@ -5,14 +5,16 @@ import { journalDirectory } from "../journal/position.js";
 import { identityOf } from "../protocol/incarnation.js";
 import { closedName, namesIn } from "../protocol/names.js";
 
-/** Tells whether an incarnation ran in this start of the host or in an earlier one, so before or after a power cut. */
+/** Tells whether an incarnation ran in this boot of the host or in an earlier one, so before or after a power cut. */
 export class Boots {
   /** The boot id of each incarnation; it never changes. An incarnation without an identity file is asked again. */
   private readonly bootIds = new Map<IncarnationId, string>();
 
   constructor(private readonly volume: Volume) {}
 
-  /** The incarnations that cannot have survived the power cut: all of another boot id, but none that is just starting. */
+  /**
+   * The incarnations that cannot have survived the power cut: all of another boot id, but none that is just starting.
+   */
   async before(): Promise<Set<IncarnationId>> {
     const names = new Set<string>(await membersOf(this.volume));
     for (const directory of ["staging", "journal"] as const)
@@ -22,11 +24,12 @@ export class Boots {
     return before;
   }
 
-  /** Whether `incarnation` runs, or ran, in this start of the host. */
+  /** Whether `incarnation` runs, or ran, in this boot of the host. */
   async isCurrent(incarnation: IncarnationId): Promise<boolean> {
     const known = this.bootIds.get(incarnation);
     if (known !== undefined) return known === this.volume.bootId;
-    // Looked at first: otherwise an incarnation that begins between the two looks would seem to be from before the power cut.
+    // Check this before the identity. Otherwise an incarnation that starts between the two reads would seem to predate
+    // the power cut.
     const hasBegun = await this.hasBegun(incarnation);
     const identity = await identityOf(this.volume, incarnation);
     // Without a journal it has changed nothing yet, and is about to write its identity.

@@ -5,17 +5,20 @@ import type { Batons } from "../protocol/batons.js";
 import { closedName, namesIn, removeTree, stagingOf } from "../protocol/names.js";
 import { isInnerDirectory } from "../protocol/staging.js";
 
-/** The last step in the end of an incarnation, when all its operations are resolved: it removes the names it had. */
+/**
+ * Marks an incarnation (one run of a replica process) as closed and removes its temporary files, once all its
+ * operations are resolved.
+ */
 export class Closing {
   constructor(
     private readonly volume: Volume,
-    /** A process that has taken no baton, and closes only itself, needs none. */
+    /** May be undefined in a process that has taken no baton and closes only itself. */
     private readonly batons: Batons | undefined,
   ) {}
 
   /**
    * Closes the incarnation of this process, so that no other replica has to wait until it counts as dead. All its
-   * operations must have ended, and no new one may begin. False if one is not resolved: survivors do the rest.
+   * operations must have ended, and no new one may begin. False if one is not resolved: other replicas then recover it.
    */
   async closeOwn(id: IncarnationId, isWaiting?: (operation: OperationId) => Promise<boolean>): Promise<boolean> {
     for (const name of await namesIn(this.volume, "committed"))
@@ -33,7 +36,7 @@ export class Closing {
 
   /** Closes an incarnation when no baton names an unfinished operation of it any more. */
   async close(incarnation: IncarnationId): Promise<void> {
-    // `closed/<inc>` stays for ever: it says that the incarnation's names are gone for good, and in which start of the
+    // `closed/<inc>` stays for ever: it says that the incarnation's names are gone for good, and in which boot of the
     // host it ran. A hard link is complete at once, even if this survivor is killed or the volume is full.
     const closed = this.volume.control(closedName(incarnation));
     const link = (own: Name) => succeeded(unless(["EEXIST"], this.volume.link(own, closed)), ["ENOENT"]);
@@ -41,7 +44,7 @@ export class Closing {
       await succeeded(this.volume.createWith(closed, "", true), ["EEXIST"]);
     await this.volume.syncDirectory(this.volume.control("closed"));
     await this.forget(incarnation);
-    // Last, so that the next survivor repeats what a killed one has left.
+    // Remove the member file last, so that another replica repeats these steps after a crash.
     await atMember(this.volume, incarnation, (own) => succeeded(this.volume.unlink(own), ["ENOENT"]));
   }
 

@@ -5,9 +5,12 @@ import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
 import { type Format, FormatDamagedError, UPGRADED } from "../protocol/format.js";
 import { TOP_DIRECTORIES } from "../protocol/names.js";
 
-/** The directories that the volume should have, and lacks. Tools that drop empty directories leave it so. */
+/**
+ * The required directories that are missing below `.safefile/`, as after a copy by a tool that drops empty directories.
+ */
 export async function missingDirectories(volume: Volume, format: Format): Promise<string[]> {
-  // Upgrades put others in the place of these two, which must stay away to keep older versions out.
+  // Format upgrades replace these two directories. They must not be recreated, since their absence locks older versions
+  // out.
   const successors: Readonly<Record<string, readonly [name: string, isDue: boolean]>> = {
     generations: ["starts", format.features.includes(UPGRADED)],
     incarnations: ["members", formatAllows(format, "members")],
@@ -16,7 +19,7 @@ export async function missingDirectories(volume: Volume, format: Format): Promis
   const missing: string[] = [];
   for (const name of TOP_DIRECTORIES) {
     const [successor, isDue] = successors[name] ?? [];
-    // In the order in which an upgrade goes, so that one of the two is seen.
+    // Check the old name before the new one, so that a concurrent upgrade cannot hide both.
     if ((await isThere(name)) || (successor && (await isThere(successor)))) continue;
     missing.push(successor && isDue ? successor : name);
   }
@@ -34,8 +37,8 @@ export async function makeDirectories(volume: Volume, names: readonly string[]):
 }
 
 /**
- * For a start: makes the missing directories again, and returns their names. Whatever was in one is gone either way,
- * and batons, records and the manifest show that where it matters (I21).
+ * Recreates missing directories at startup, and returns their names. This hides no data loss: batons, records and the
+ * manifest still reveal missing files that matter (I21).
  */
 export async function remakeDirectories(volume: Volume, format: Format): Promise<string[]> {
   const missing = await missingDirectories(volume, format);

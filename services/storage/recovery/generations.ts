@@ -4,11 +4,11 @@ import { identityOf } from "../protocol/incarnation.js";
 import { namesIn } from "../protocol/names.js";
 
 /**
- * Whether a volume needs a replay in this start of its host:
+ * Whether a volume needs a replay in this boot of its host:
  *
- *     CURRENT   no: it was recovered for this start
- *     NEW       no: nothing can have been acknowledged on it before this start
- *     KEPT      no: the server of a network volume keeps all names that it answered for, and contents were synced first
+ *     CURRENT   no: it was recovered for this boot
+ *     NEW       no: nothing can have been acknowledged on it before this boot
+ *     KEPT      no: the server of a network volume persists acknowledged renames, and contents were synced first
  *     BEHIND    yes: there may have been a power cut since it was last recovered
  */
 export type BootState = "CURRENT" | "NEW" | "KEPT" | "BEHIND";
@@ -16,7 +16,7 @@ export type BootState = "CURRENT" | "NEW" | "KEPT" | "BEHIND";
 /** Takes the place of `generations/` on a volume that was upgraded from format 1. */
 export const MOVED = "starts";
 
-/** Records the starts of hosts for which a volume was recovered, as `generations/<number>.<boot id>`. */
+/** Records the host boots for which a volume was recovered, as `generations/<number>.<boot id>`. */
 export class Generations {
   constructor(private readonly volume: Volume) {}
 
@@ -27,9 +27,9 @@ export class Generations {
     return newest === 0 && (await this.isNew()) ? "NEW" : "BEHIND";
   }
 
-  /** Records durably that the volume is recovered for this start. */
+  /** Records durably that the volume is recovered for this boot. */
   async record(): Promise<void> {
-    // The directory may have been moved in between.
+    // Retry once: a format upgrade may have moved the directory.
     if (!(await succeeded(this.recordOnce(), ["ENOENT"]))) await this.recordOnce();
   }
 
@@ -37,13 +37,14 @@ export class Generations {
     const { directory, newest, isCurrent } = await this.read();
     const name = this.volume.control(`${directory}/${newest + 1}.${this.volume.bootId}`);
     if (!isCurrent) await succeeded(this.volume.createWith(name, "", true), ["EEXIST"]);
-    // Also if another replica made the name and may have died before its sync: a power cut could go unnoticed without it.
+    // Fsync even if the file existed: its creator may have died before the fsync, and without the file a power cut
+    // could go unnoticed.
     await this.volume.syncDirectory(this.volume.control(directory));
   }
 
   private async read(): Promise<{ directory: string; newest: number; isCurrent: boolean }> {
     const { volume } = this;
-    // In the order in which names move, so that none is missed.
+    // List the old directory first, so that no entry is missed while an upgrade moves them.
     const first = await volume.list(volume.control("generations"));
     const moved = await volume.list(volume.control(MOVED));
     const names = moved ? [...(first ?? []), ...moved] : (first ?? (await namesIn(volume, "generations")));
@@ -56,7 +57,7 @@ export class Generations {
     };
   }
 
-  /** Whether no incarnation of another start of the host has been here. One without an identity is just starting. */
+  /** Whether no incarnation of another boot of the host has been here. One without an identity is just starting. */
   private async isNew(): Promise<boolean> {
     for (const incarnation of await namesIn(this.volume, "journal")) {
       const identity = await identityOf(this.volume, incarnation as IncarnationId);

@@ -5,7 +5,7 @@ import { byEpoch } from "../../model/record.js";
 /** What the history has to know of a durable record. */
 export interface Recorded {
   readonly operation: OperationId;
-  /** The last operation of its group. An abort of that one holds for all. */
+  /** The leader (last operation) of its group commit. Aborting the leader aborts the whole group. */
   readonly leader?: OperationId | undefined;
   readonly changes: readonly {
     readonly path: FilePath;
@@ -14,13 +14,15 @@ export interface Recorded {
     /** Orders the changes of a group, which share an epoch. */
     readonly baseRevision?: number;
   }[];
-  /** A checkpoint vouches that it committed. It was read only for what it proves about others. */
+  /**
+   * The record precedes a checkpoint, and is known to have committed. It was read only as evidence about other records.
+   */
   readonly isResolved?: boolean;
 }
 
 /**
- * What a baton proves about its path, even if a power cut has brought back one of its old names: when it got that name,
- * all operations of epochs below `epoch` were resolved, and `last` was the newest of them that committed.
+ * What a baton (a path's ownership record) proves, even if a power cut has rolled it back: when it was written, all
+ * operations with epochs below `epoch` were resolved, and `last` was the newest of them that committed.
  */
 export interface BatonWitness {
   readonly epoch: number;
@@ -54,7 +56,7 @@ export interface CommitHistory {
 /** The journals contradict each other: a record was lost or damaged. */
 export class HistoryError extends Error {}
 
-/** A witness speaks of the epochs below its own. Epochs are whole numbers, so this sorts it right above those. */
+/** A witness covers the epochs below its own. Subtracting this sorts it between those and its own epoch. */
 const WITNESS_BEFORE = 0.5;
 
 interface Step {
@@ -65,10 +67,16 @@ interface Step {
 }
 
 /**
- * Finds out which operations are committed after a power cut, when names may have gone back in time. A recorded
- * operation is committed unless an abort of it or of its carrier is durable in any journal, or a record of a later epoch
- * on one of its paths is not built on it: the later writer had resolved all operations before its own. A baton left from any time
- * proves as much as a record of its owner would (docs/internals/recovery.md).
+ * Decides which operations are committed after a power cut, when unsynced renames may have been lost.
+ *
+ * A record is durable before its commit point, and an abort before a failure is reported. So a recorded operation is
+ * committed unless there is evidence against it:
+ *
+ * - an abort of it, or of its group's leader, is durable in any journal; or
+ * - a record with a later epoch on one of its paths does not have it as an ancestor. That later writer had resolved
+ *   all earlier operations, and built on the newest committed one.
+ *
+ * A surviving baton of any age is the same evidence as a record of its owner.
  */
 export function commitHistoryOf(
   records: readonly Recorded[],
@@ -119,7 +127,7 @@ function leftOutOf(list: Step[], witness: BatonWitness | undefined): OperationId
   for (const step of all.toSorted((left, right) => byEpoch(right, left))) {
     const isWitness = step.operation === NO_OPERATION;
     if (allowed && !allowed.has(step.operation) && !isWitness) out.push(step.operation);
-    // An allowed step proves nothing new: all records above are built on it, and so on what it is built on.
+    // Skip an allowed step: it is an ancestor of all later records, so its own ancestors add no constraint.
     else if (allowed && !isWitness) continue;
     const ancestors = new Set<OperationId>();
     for (let at = byOperation.get(step.base); at && !ancestors.has(at.operation); at = byOperation.get(at.base))

@@ -6,13 +6,13 @@ import { keepFound } from "../protocol/found.js";
 import { ignoreDamage, MissingRecordError } from "../protocol/heads.js";
 import { committedName, namesIn, removeTree, stagingOf } from "../protocol/names.js";
 
-/** What incarnations from before a power cut left on the volume and nobody needs. A replay may need its room. */
+/** Removes the temporary files of incarnations from before a power cut. The replay may need their space. */
 export class Leftovers {
   constructor(
     private readonly volume: Volume,
     private readonly journals: Journals,
     private readonly incarnations: ReadonlySet<IncarnationId>,
-    /** The operations that wait to be published, and that no replay repeats. */
+    /** Committed operations whose publication is blocked, and which the replay will not redo. Their files must stay. */
     private readonly kept: ReadonlySet<OperationId>,
   ) {}
 
@@ -30,7 +30,7 @@ export class Leftovers {
         }
   }
 
-  /** A record is durable before the commit point. Without it, these files may be the only copies (I19). */
+  /** Moves a committed operation's files to `found/` if its record is lost, since they may be the only copies (I19). */
   private async keepIfUnrecorded(operation: OperationId): Promise<void> {
     if (await this.journals.find(operation).catch(ignoreDamage)) return;
     const kept = await keepFound(this.volume, committedName(operation));
@@ -39,8 +39,8 @@ export class Leftovers {
   }
 
   /**
-   * Gives back the space that their journals had zeroed ahead. `endOf` says where the last record of a journal ends:
-   * a record may end in zeros, too. What is left of a torn record stays.
+   * Truncates the preallocated zeros of their journals. `endOf` says where the last record of a journal ends: a record
+   * may end in zeros, too. What is left of a torn record stays.
    */
   async trimJournals(endOf: (incarnation: IncarnationId) => Mark | undefined): Promise<void> {
     for (const incarnation of this.incarnations) {

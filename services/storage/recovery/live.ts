@@ -22,22 +22,25 @@ import type { PathHistory } from "./history.js";
 /** How many revisions from before the checkpoint a live file is compared with. The newest of them was live then. */
 const OLDER_MAX = 16;
 
-/** Judges what lies at live paths after a power cut: whether it is the head, and whether a person may want it. */
+/**
+ * Inspects live files after a power cut: whether each matches its head (newest committed revision), and whether it
+ * holds unknown data that must be saved in `found/`.
+ */
 export class Live {
   constructor(
     private readonly volume: Volume,
     private readonly heads: Heads,
   ) {}
 
-  /** Moves a directory that had to go to `found/`, because another program has put something into it. */
+  /** Saves a directory in `found/` that was to be removed, but into which another program has put entries. */
   async keepFound(operation: OperationId, gone: Name): Promise<void> {
     await succeeded(this.volume.makeDirectory(this.volume.control("found")), ["EEXIST"]);
     await succeeded(this.volume.rename(gone, this.volume.control(`found/${operation}`)), ["ENOENT"]);
   }
 
   /**
-   * Links a file that lies in the place of the head to a name under `found/`, unless it is a revision: another program
-   * may have written it, and a person may want it.
+   * Before a redo replaces the live file, hard-links it into `found/` unless it matches a known revision. Another
+   * program may have written it.
    */
   async keepUnknown(path: FilePath, known: PathHistory, live: LiveName, stats: Stat | undefined): Promise<void> {
     if (!stats || !hasContent(stats.type) || stats.sizeBytes === 0) return;
@@ -47,7 +50,7 @@ export class Live {
     await succeeded(this.volume.makeDirectory(this.volume.control("found")), ["EEXIST"]);
     const name = `found/${pathHash(path)}.${stats.inode}.${stats.mtimeNs}`;
     const kept = this.volume.control(name);
-    // The kernel gives a second name only to a symbolic link of this user.
+    // A symlink is recreated, because the kernel refuses a hard link to another user's symlink.
     await succeeded(link ? this.volume.makeLink(kept, link, stats) : this.volume.link(live, kept), [
       "EEXIST",
       "ENOENT",
@@ -110,7 +113,7 @@ export class Live {
     if (stat.inode !== moved?.inode || stat.mtimeNs < moved.mtimeNs) return false;
     const start = await this.digestAt(live, content.sizeBytes);
     if (!start || !sameBytes(start, content.sha256)) return false;
-    // An earlier file of the path may have come back that had the same inode number.
+    // The power cut may have brought back an earlier revision that had the same inode number.
     const sha256 = await this.digestAt(live, stat.sizeBytes);
     return sha256 !== undefined && !(await this.isRevision(path, known, { sha256 }));
   }
@@ -127,13 +130,13 @@ export class Live {
     return sameTarget(await this.volume.readLink(live), content.link);
   }
 
-  /** Those of the plain file at `path`, for old records that lack some; undefined if there is no such file. */
+  /** The xattrs and ACL of the regular file at `path`, to complete old records; undefined if there is no such file. */
   async extendedAt(path: FilePath): Promise<LiveAttributes | undefined> {
     const live = await unless(["ENOENT", "EACCES"], this.volume.examine(path, 0)).catch(ignoreNotPlain);
     return live?.stat.type === "file" ? live.extended : undefined;
   }
 
-  /** Whether a directory may be one that was gone before the power cut, and is back with it: then it is empty. */
+  /** Whether the directory at `path` may be one whose removal the power cut has undone. Such a directory is empty. */
   private async cameBack(path: FilePath, { kind, content }: Left): Promise<boolean> {
     if (kind !== "REMOVE_DIRECTORY" && !content) return false;
     return (await this.volume.listLive(path)).length === 0;

@@ -5,7 +5,7 @@ import type { Volume } from "../../volume/volume.js";
 import { MEMBER_DIRECTORIES, statMember } from "../journal/members.js";
 import { identityOf } from "../protocol/incarnation.js";
 
-/** The pause between two looks at the heartbeats. */
+/** The interval at which heartbeats are polled. */
 const POLL_MS = 100;
 
 /** As `membersOf`, for a volume that may have lost its directories. */

@@ -13,12 +13,16 @@ import { Generations } from "./generations.js";
 
 const PARALLEL = 16;
 const ATTEMPTS_MAX = 100;
-/** A client's lock raises an epoch without a record. No path is locked this often between two of its changes. */
+/**
+ * Added to the last recorded epoch for a recreated baton. Client locks raise the epoch without a record, but are
+ * assumed not to do so this often between two changes.
+ */
 export const EPOCH_MARGIN = 2 ** 20;
 
 /**
- * Makes the batons anew that a person or a faulty file system has removed. A baton is retired only when all records of
- * its path are packed, so a cold path with any other record has lost it, and the journals tell what it said.
+ * Recreates batons (per-path ownership records) that a person or a faulty file system has removed. The service removes
+ * a baton only when all records of its path are packed. So a path with an unpacked record and no baton has lost it, and
+ * its state can be derived from the journals.
  */
 export class LostBatons {
   private readonly resolver: Resolver;
@@ -33,7 +37,10 @@ export class LostBatons {
     this.resolver = new Resolver(volume, journals);
   }
 
-  /** For a cold path whose head is not `operation`. That may be an older change, or a wrong hint from Redis. */
+  /**
+   * Checks and repairs a path that has no baton, and whose packed head is not the hinted `operation`. The hint may also
+   * just be old or wrong.
+   */
   async check(path: FilePath, operation: OperationId): Promise<void> {
     const { packed } = this.journals;
     if (packed.mayHave(operation) && (await packed.find(operation, path).catch(ignoreDamage))) return;
@@ -50,13 +57,16 @@ export class LostBatons {
     return lost.sort();
   }
 
-  /** After a power cut names prove nothing, and the replay makes the batons. */
+  /** False in formats 1 and 2, and while a replay after a power cut is pending, which recreates the batons itself. */
   private async applies(): Promise<boolean> {
     await this.batons.cold.refresh();
     return this.batons.cold.isOn && (await new Generations(this.volume).bootState()) !== "BEHIND";
   }
 
-  /** The record was there before the look and is not packed after it, so no retirement can lie between. */
+  /**
+   * The baton is lost if the same record is unpacked both before and after the baton is found missing. That rules out a
+   * concurrent removal by compaction.
+   */
   private async isLost(path: FilePath): Promise<boolean> {
     if (await this.isHot(path)) return false;
     const before = await this.newest(path);
@@ -75,14 +85,16 @@ export class LostBatons {
     throw new Error(`a lost ownership record could not be made in ${ATTEMPTS_MAX} attempts`);
   }
 
-  /** The base of the newest record or group has committed, whatever became of that itself. */
+  /**
+   * The fields of the new baton. If the newest record or group was fenced, its base is the last committed operation.
+   */
   private async claimFor(path: FilePath) {
     const changes = await this.changesOf(path);
     const newest = changes.at(-1);
     if (!newest) return undefined;
     const first = changes.find(({ decider }) => decider === newest.decider) ?? newest;
     const isStopped = (await this.resolver.resolve(newest.decider, path)) === "STOPPED";
-    // Read again after the names: an incarnation is closed, and its names go, only when its aborts are durable.
+    // Read the journals again: closing an incarnation removes its fenced names, but only after its aborts are durable.
     if ((await this.newest(path))?.operation !== newest.operation) return undefined;
     const packed = await this.journals.packed.headOf(path);
     const own = isStopped ? { operation: first.baseOperation, revision: first.baseRevision } : newest;

@@ -4,8 +4,9 @@ import type { Volume } from "../../volume/volume.js";
 const NAME = /^rebuilt\.([0-7][0-9A-HJKMNP-TV-Z]{25})$/;
 
 /**
- * `rebuilt.<ulid>` says that the store was made again at that time, under the volume's old id. Redis may name earlier
- * incarnations of which the store has no file, so those do not prove that its keys belong to another copy.
+ * The marker file `rebuilt.<ulid>` records when the store was rebuilt under the volume's old id. Redis may still list
+ * incarnations from before then, which the store no longer knows. They must not be taken as evidence that the Redis
+ * keys belong to another copy of the volume.
  */
 export class RebuildMark {
   constructor(private readonly volume: Volume) {}
@@ -21,7 +22,7 @@ export class RebuildMark {
     return id ? decodeTime(id) : undefined;
   }
 
-  /** The ids of earlier incarnations sort before the result. Empty without a mark. */
+  /** The ULID of the newest marker, or "" if there is none. The ids of earlier incarnations sort before it. */
   async newest(): Promise<string> {
     const names = (await this.volume.list(this.volume.control("."))) ?? [];
     const ids = names.flatMap((name) => NAME.exec(name)?.[1] ?? []);

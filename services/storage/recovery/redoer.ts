@@ -20,7 +20,7 @@ import { SharedSync } from "./shared-sync.js";
 
 const REDO_ATTEMPTS_MAX = 1000;
 
-/** One attempt to make a path what its head left. */
+/** One attempt to restore a path to its head, the newest committed revision. */
 interface PathRedo {
   readonly path: FilePath;
   readonly known: PathHistory;
@@ -29,7 +29,14 @@ interface PathRedo {
   readonly seen: Baton;
 }
 
-/** Redoes single paths after a power cut: each under its baton, so that several replicas may do it at once (I7). */
+/**
+ * Redoes single paths after a power cut: makes the live file match the head. Each redo holds the path's baton
+ * (ownership record), so several replicas may run it at once (I7).
+ *
+ * A redo's operation id ends in `r`. While it owns the baton, the baton's `last` may be stale, so whoever finds it
+ * unfinished must repeat the redo. The epoch is raised to at least the highest in any record, aborted ones included. A
+ * path whose baton names an operation from after the power cut is left alone.
+ */
 export class Redoer {
   private readonly synced: SharedSync;
   private readonly live: Live;
@@ -49,8 +56,8 @@ export class Redoer {
   }
 
   /**
-   * Leaves the baton to an unfinished redo, which the next operation on the path has to repeat before it begins. The
-   * baton names the head meanwhile, so that reads find that revision.
+   * Defers the redo: marks the baton as owned by an unfinished redo, which the next operation on the path must repeat
+   * first. Meanwhile the baton names the head, so that reads find that revision.
    */
   async putOff(path: FilePath, { epoch, head: last }: PathHistory): Promise<void> {
     for (let attempt = 0; attempt < REDO_ATTEMPTS_MAX; attempt++) {
@@ -65,8 +72,9 @@ export class Redoer {
   }
 
   /**
-   * Makes live file and baton of `path` those of its head. True if the live file was another one. `leftOf` tells what
-   * the head left at the path; undefined for a path without one. Throws `obstacle` in the place of a redo.
+   * Makes the live file and baton of `path` match its head. Returns true if the live file had to change. `leftOf`
+   * returns the head's state, or undefined if there is no head. If `obstacle` is set, throws it instead of changing
+   * anything.
    */
   async run(path: FilePath, known: PathHistory, leftOf: () => Promise<Left | undefined>): Promise<boolean> {
     const hash = pathHash(path);
@@ -78,7 +86,7 @@ export class Redoer {
       if (await this.isFromAfterPowerCut(seen)) return false;
       const operation = known.head;
       const left = await leftOf();
-      // A captured revision was never published. What is there now belongs to another program.
+      // A capture only records a file that another program wrote, so there is no publication to redo.
       const isLive =
         !left ||
         left.captured !== undefined ||
@@ -108,7 +116,10 @@ export class Redoer {
     }
   }
 
-  /** Removes what a failed redo had staged: on a full volume others need the room. What it took away stays. */
+  /**
+   * Frees the space of a failed redo's staged files, unless they include an entry that it has moved out of the live
+   * tree.
+   */
   private async discard(operation: OperationId): Promise<void> {
     const staged = stagedName(operation);
     const taken = await this.volume.stat(this.volume.control(`${staged}/${DELETED}`)).catch(() => undefined);
@@ -131,12 +142,12 @@ export class Redoer {
     return await this.batons.move(taken, { ...taken, owner: known.head, last: known.head });
   }
 
-  /** Publishes the staged copy of the head's content, which is durable. False if a rival has fenced this redo. */
+  /** Publishes the staged copy of the head's content, which is durable. False if a competitor has fenced this redo. */
   private async publish({ path, known }: PathRedo, operation: OperationId): Promise<boolean> {
     const { live, stat } = await this.findWithParents(path);
     await using target = live;
     await this.live.keepUnknown(path, known, target, stat);
-    // A directory that was removed before the power cut may have come back, empty, in the place of the file.
+    // A directory that was removed before the power cut may have come back, empty, in place of the file.
     if (stat?.type === "directory")
       await succeeded(this.volume.removeDirectory(target), ["ENOENT", "ENOTDIR", "ENOTEMPTY", "EEXIST"]);
     const staged = this.volume.control(stagedName(operation));
@@ -165,7 +176,10 @@ export class Redoer {
     await handle.setAttributes(attributes);
   }
 
-  /** Stages a directory. It holds the directory to be published, if there is one, and takes up what is in the way. */
+  /**
+   * Creates the redo's staged directory. It holds the new directory, if any, and receives the entry that is removed
+   * from the live path.
+   */
   private async stage(operation: OperationId, left: Left): Promise<void> {
     await this.volume.makeDirectory(this.volume.control(stagedName(operation)));
     if (left.kind !== "MAKE_DIRECTORY") return;
@@ -187,7 +201,7 @@ export class Redoer {
     await using target = live;
     await this.live.keepUnknown(path, known, target, stat);
     const staged = stagedName(operation);
-    // It may have entries, so it stays, and gets only its rights.
+    // An existing directory may have entries, so only its permissions are set.
     if (stat?.type === "directory") {
       if (!(await this.volume.isThere(this.volume.control(staged)))) return false;
       if (left.directoryRights) await this.volume.giveRights(path, left.directoryMode, left.directoryRights);
@@ -213,20 +227,21 @@ export class Redoer {
       if (!(await this.takeAway(held, gone))) return false;
       if (left.kind === "REMOVE_DIRECTORY")
         await succeeded(this.volume.removeDirectory(gone), ["ENOENT", "ENOTEMPTY", "EEXIST", "ENOTDIR"]);
-      // Another program has put something into it after the look, which is not for a redo to remove.
+      // Another program has added entries to the directory since the check. A redo must not delete them.
       if ((await this.volume.stat(gone))?.type === "directory") await this.live.keepFound(operation, gone);
     }
     await removeTree(this.volume, stagedName(operation));
     return true;
   }
 
-  /** False if it is still there: then a rival has fenced this redo. */
+  /** Moves the live entry to `gone`. False if the entry is still there, which means that this redo was fenced. */
   private async takeAway(held: Name, gone: Name): Promise<boolean> {
     try {
       return (await succeeded(this.volume.rename(held, gone), ["ENOENT"])) || !(await this.volume.stat(held));
     } catch (error) {
       if (!["EXDEV", "EACCES"].includes(codeOf(error) ?? "")) throw error;
-      // A directory of another user, or of a lower layer of overlayfs, can only be removed in place. One that is not empty stays.
+      // A directory of another user, or of a lower layer of overlayfs, can only be removed in place. One that is not
+      // empty stays.
       const removed = succeeded(this.volume.removeDirectory(held), ["ENOENT", "ENOTEMPTY", "EEXIST"]);
       return await removed.then(
         () => true,
@@ -235,7 +250,10 @@ export class Redoer {
     }
   }
 
-  /** Whether an operation from after the power cut has the baton. It found the path redone, or it had not begun. */
+  /**
+   * Whether the baton names an ordinary operation of the current boot. Such an operation starts only after the path has
+   * been redone.
+   */
   private async isFromAfterPowerCut({ owner, last }: Baton): Promise<boolean> {
     for (const operation of [owner, last]) {
       if (operation === NO_OPERATION || isRedo(operation)) continue;
@@ -250,8 +268,8 @@ export class Redoer {
   }
 
   /**
-   * A cold path gets its baton with `claim` in it at once. A finished one with the cold head would prove to another
-   * replay that the records after that head have not committed.
+   * Takes the baton. A missing one is created with `claim` in one step: an intermediate baton that named the packed
+   * head would convince a concurrent replay that the later records had not committed.
    */
   private take(path: FilePath, seen: Baton, claim: Claim): Promise<Baton | undefined> {
     if (!seen.isCold) return this.batons.takeSeen(seen, claim);

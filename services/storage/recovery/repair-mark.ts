@@ -11,10 +11,11 @@ export class UnfinishedRepairError extends Error {
 }
 
 /**
- * Keeps a repair and replicas apart, and tells the next replica that the index is from before the repair.
+ * Mutual exclusion between an offline repair and replicas, by a marker file. It also tells the next replica that the
+ * index predates the repair.
  *
  *     none        replicas serve
- *        ↓        `begin`; then the repair looks for replicas, and each replica looks for this mark after it has registered
+ *        ↓        `begin`; the repair then checks for replicas, and each replica checks this mark after registering
  *     repairing   no replica starts
  *        ↓        `end`
  *     repaired    the index in Redis may name what the volume no longer has

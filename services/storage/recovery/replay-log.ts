@@ -56,7 +56,10 @@ interface Newest {
   readonly left: Left | undefined;
 }
 
-/** Copies the digest, because a decoded record points into the buffer that was read. */
+/**
+ * The state that `change` left at its path, without the bytes. Copies the digest, because a decoded record points into
+ * the read buffer.
+ */
 function leftBy(change: PathChange): Left | undefined {
   const { kind, captured, content, directoryMode, directoryRights } = change;
   if (change.directoryBefore) return undefined;
@@ -66,9 +69,9 @@ function leftBy(change: PathChange): Left | undefined {
 }
 
 /**
- * What the journals, their checkpoints and the batons tell about which operations are committed. It reads all records
- * after the checkpoints. Of those before, it reads only the ones that may prove something about them: later operations
- * on the same paths, to which the batons lead.
+ * Collects the evidence from which `commitHistoryOf` decides which operations are committed. It reads all records after
+ * the checkpoints. Of earlier records it reads only later operations on the same paths, which it finds through base
+ * pointers and batons (per-path ownership records).
  */
 export class ReplayLog {
   private readonly readings = new Map<IncarnationId, Reading>();
@@ -108,8 +111,8 @@ export class ReplayLog {
     for (const each of await journals.incarnations())
       await this.readJournal(each, extent === "all" ? journals.packed.markOf(each) : await checkpoints.read(each));
     await eachOf(this.steps, parallel, ([path, read]) => this.readBaton(path, read));
-    // Read again after the batons: another replica that replays aborts what it leaves out before it moves the first
-    // baton. So the aborts that explain any baton seen above are there by now.
+    // Read the aborts again after the batons. A concurrent replay writes its aborts before it changes any baton, so the
+    // aborts that explain the batons seen above are visible by now.
     for (const incarnation of await journals.incarnations()) await this.readAborts(incarnation);
   }
 
@@ -121,13 +124,13 @@ export class ReplayLog {
     return commitHistoryOf([...this.records.values()], this.aborted, { witnesses: this.witnesses, isUnread });
   }
 
-  /** Whether the record of `operation` lies behind its checkpoint. */
+  /** Whether the record of `operation` comes after its journal's checkpoint. */
   isUnresolved(operation: OperationId): boolean {
     const record = this.records.get(operation);
     return record !== undefined && !record.isResolved;
   }
 
-  /** What `operation` made of `path`; undefined if its record was not read. */
+  /** The replay phase for the change of `path` by `operation`; undefined if its record was not read. */
   waveOf(path: FilePath, operation: OperationId): Wave | undefined {
     return this.steps.get(path)?.get(operation)?.wave;
   }
@@ -138,7 +141,10 @@ export class ReplayLog {
     return newest?.operation === operation ? newest.left : undefined;
   }
 
-  /** The final checkpoint for `incarnation`, true once all that was read of it is resolved; undefined if it has one. */
+  /**
+   * The final checkpoint to write for `incarnation` once its records are resolved; undefined if it already has that
+   * one.
+   */
   finalOf(incarnation: IncarnationId): Checkpoint | undefined {
     const reading = this.readings.get(incarnation);
     if (!reading || (reading.from?.isFinal && reading.from.at.sequence === reading.at.sequence)) return undefined;
@@ -162,8 +168,9 @@ export class ReplayLog {
   }
 
   /**
-   * Whether a record behind a final checkpoint goes on with a group that began before it. A slow replica wrote it after
-   * it was fenced. Its base is aborted, or packed away as such, so it proves nothing.
+   * Whether a record after a final checkpoint continues a group commit that began before the checkpoint. A slow replica
+   * wrote it after being fenced. Its base is aborted, and may have been dropped by compaction, so the record is
+   * ignored.
    */
   private async isCutOff({ leader, changes: [change] }: OperationRecord): Promise<boolean> {
     if (!leader || !change || change.baseOperation === NO_OPERATION || this.records.has(change.baseOperation))
@@ -183,7 +190,7 @@ export class ReplayLog {
     for (const change of summary) this.stepsOf(change.path).set(operation, change);
     for (const change of changes) {
       const { path, epoch } = change;
-      // The records of a group stand in their order.
+      // `>=`, because the records of a group commit share an epoch and are journaled in order.
       if (epoch >= (this.newest.get(path)?.epoch ?? -1))
         this.newest.set(path, { operation, epoch, left: leftBy(change) });
     }
@@ -195,7 +202,7 @@ export class ReplayLog {
     return steps;
   }
 
-  /** Reads only aborts. Operations that were recorded since the first reading found their paths redone. */
+  /** Reads only new aborts. New operations can be ignored, since they ran after their paths were redone. */
   private async readAborts(incarnation: IncarnationId): Promise<void> {
     const reading = this.readings.get(incarnation);
     if (reading?.from?.isFinal) return;
@@ -205,13 +212,14 @@ export class ReplayLog {
   }
 
   /**
-   * Reads the operations that lie between the records of `path` read so far. One from before a checkpoint may have a
-   * later epoch than one from after another journal's checkpoint, and so prove that this one did not commit. It is
-   * committed itself, so the baton or a later record leads to it.
+   * Reads the baton of `path`, and the operations missing between the records read so far. A checkpointed operation in
+   * one journal may have a later epoch than an unresolved one in another, and so prove that the latter did not commit.
+   * Being committed, it is reachable from the baton or a later record.
    */
   private async readBaton(path: FilePath, read: Map<OperationId, Change>): Promise<void> {
     const lowest = Math.min(...[...read.values()].map(({ epoch }) => epoch));
-    // Every committed revision up to the last removed one is packed. A record from there did not commit (H11).
+    // All committed revisions up to the last one that retention has removed are packed. So a journal record in that
+    // range did not commit (H11).
     const removed = (await this.journals.packed.gapsOf(path, "known")).at(-1)?.last ?? -1;
     const [, ...others] = [...read.values()].sort(byEpoch);
     for (const { baseOperation, epoch } of others.filter(({ baseRevision }) => baseRevision > removed))
@@ -226,7 +234,10 @@ export class ReplayLog {
     if (witness) this.witnesses.set(path, witness);
   }
 
-  /** Adds `operation` and what it is built on, down to epoch `lowest`, until it meets one that is known or removed. Its epoch is below `above`. */
+  /**
+   * Adds `operation` and what it is built on, down to epoch `lowest`, until it meets one that is known or removed. Its
+   * epoch is below `above`.
+   */
   private async readBack(
     path: FilePath,
     operation: OperationId,
@@ -251,14 +262,14 @@ export class ReplayLog {
   }
 
   /**
-   * Adds a stand-in for a committed operation whose record is lost. Without it, the records before it would count as
+   * Adds a placeholder for a committed operation whose record is lost. Without it, the records before it would count as
    * refuted by those after it (I18). It is built on the newest earlier one that has no abort.
    */
   private noteLost(path: FilePath, operation: OperationId, above: number, lowest: number): void {
     this.journals.onDamage(new MissingRecordError(operation));
     const steps = this.stepsOf(path);
     const successors = [...steps.values()].filter(({ baseOperation }) => baseOperation === operation);
-    // The changes of a group share an epoch, so that of a successor in a group may be the lost one's, too.
+    // The changes of a group commit share an epoch, so the lost record may have the same epoch as its successor.
     const [next] = successors.sort(byEpoch);
     const epoch = next?.leader ? next.epoch : Math.min(above, next?.epoch ?? above) - 1;
     if (epoch < lowest) return;
@@ -277,8 +288,9 @@ export class ReplayLog {
 }
 
 /**
- * What a baton proves. The owner of a finished one is resolved, too. An unfinished redo proves nothing: it has raised
- * the epoch, and its `last` is from before the power cut. Nor does a cold path: the power cut may have taken a new baton away.
+ * The evidence that a baton gives. A finished baton also covers its own epoch. An unfinished redo gives none: it has
+ * raised the epoch, but its `last` predates the power cut. Nor does a missing baton file (`isCold`), which the power
+ * cut may have lost.
  */
 function witnessOf(baton: Baton): BatonWitness | undefined {
   const { epoch, owner, last } = baton;

@@ -28,7 +28,7 @@ export interface Replayed {
   /** Paths whose live file was not the head. */
   readonly republished: number;
   readonly leftOut: number;
-  /** Paths whose head the file system does not let be published. The next change of such a path redoes it first. */
+  /** Paths at which the file system refused the redo. The next change of such a path redoes it first. */
   readonly refused?: readonly FilePath[];
 }
 
@@ -42,9 +42,12 @@ interface ReplayProgress {
   readonly leftovers: Leftovers;
   readonly log: ReplayLog;
   readonly history: CommitHistory;
-  /** Operations that are left out and have no abort yet. */
+  /** Operations found not to have committed, which still need an abort record. */
   readonly notAborted: OperationId[];
-  /** Paths that are not known yet to be as they were acknowledged. What other programs make of the others stays. */
+  /**
+   * Paths that remain to be checked or redone. A retry touches only these, so other programs' changes to the rest
+   * survive.
+   */
   readonly open: Set<FilePath>;
   readonly refused: FilePath[];
   republished: number;
@@ -63,9 +66,17 @@ interface ReplayParts {
 }
 
 /**
- * Brings a local volume back to what was acknowledged, after its host may have lost power: names may have gone back in
- * time and unsynced contents may be gone, but the journals are durable. It runs before the replica serves anything.
- * Several replicas may do it at once, each path under its baton, and repeat it after being killed anywhere (I1, I7).
+ * Crash recovery for a local volume. After a power cut, renames and unsynced contents may be lost, but the journals are
+ * durable. The replay restores every acknowledged change from them before the replica serves (I1). It is idempotent,
+ * and several replicas may run it at once, since each path is redone under its baton (ownership record) (I7).
+ *
+ * On a full or read-only volume it continues with as little space as possible:
+ *
+ * 1. It truncates the preallocated zeros of dead incarnations' journals.
+ * 2. It redoes one path at a time, smallest files first. Each redo frees the file that it replaces.
+ * 3. Once a redo finds no space, it only compares the remaining paths. Otherwise a later phase could remove the old
+ *    name of a moved file whose new name is missing.
+ * 4. It throws UnfinishedReplayError with the paths that may differ. The next call works only on those.
  */
 export class Replay {
   /** The replay under way, also between two attempts; undefined after it. */
@@ -74,7 +85,7 @@ export class Replay {
   private history: CommitHistory | undefined;
   /** The history of all records, read only when a path is not in `history`. */
   private wholeHistory: CommitHistory | undefined;
-  /** What has kept this replica's replay from bringing paths back. */
+  /** The error for each path that this replica's replay could not redo. */
   private readonly obstacles = new Map<FilePath, UnpublishedError>();
   private readonly boots: Boots;
   private readonly redoer: Redoer;
@@ -93,7 +104,7 @@ export class Replay {
   }
 
   /**
-   * Replays if this host has started anew since the volume was last recovered; undefined if it has not. Throws
+   * Replays if this host has rebooted since the volume was last recovered; undefined if it has not. Throws
    * UnfinishedReplayError on a volume that is full or read-only; the next call goes on from there.
    */
   async runIfNeeded(): Promise<Replayed | undefined> {
@@ -108,7 +119,7 @@ export class Replay {
     }
   }
 
-  /** The obstacle of the first path that the replay has left, and that no change has redone since. */
+  /** The error of the first path whose redo was deferred and is still pending. */
   async firstObstacle(): Promise<UnpublishedError | undefined> {
     for (const [path, error] of this.obstacles) {
       const baton = await this.parts.batons.probe(path);
@@ -135,11 +146,12 @@ export class Replay {
     const { paths, leftOut } = this.history;
     const open = new Set(paths.keys());
     const kept = new Set<OperationId>();
-    // A checkpoint has made the files and batons of such an operation durable, so it goes on waiting.
+    // An operation whose publication is blocked keeps waiting if a checkpoint covers it, since its files and batons are
+    // then durable.
     for await (const [operation, batons] of this.parts.waiting.all()) {
       if (log.isUnresolved(operation)) continue;
       kept.add(operation);
-      // A record of a later epoch shows that the path was published, and that the power cut has brought its baton back.
+      // A record of a later epoch shows that the path was published, and that the power cut has rolled its baton back.
       for (const [path, { epoch }] of batons) if (epoch > (paths.get(path)?.epoch ?? 0)) open.delete(path);
     }
     return {
@@ -159,18 +171,18 @@ export class Replay {
     return ReplayLog.read(journals, checkpoints, batons, extent, this.parallel);
   }
 
-  /** Does what is left of the replay. Throws the volume's error if it has no room for all of it. */
+  /** Does what is left of the replay. Throws the volume's error if it has no space for all of it. */
   private async goOn(progress: ReplayProgress, parallel: number): Promise<Replayed> {
     const { before, log } = progress;
     this.redoer.obstacle = undefined;
-    // On a full volume, the paths are compared all the same: if each is as acknowledged, they can be served.
+    // On a full volume, the paths are compared anyway: if each is as acknowledged, they can be served.
     await this.prepare(progress).catch((error: unknown) => this.meet(error));
     await this.endClaims(progress);
     await this.redoAll(progress, parallel);
     if (this.redoer.obstacle) throw this.redoer.obstacle;
     await this.parts.checkpoints.syncNames();
-    // Each names all its aborts of other incarnations, even of those that get a final checkpoint in this loop: the
-    // power may fail before they have it.
+    // Each final checkpoint lists all its aborts of other incarnations' operations, even if those incarnations are
+    // finalized in this loop: the power may fail again in between.
     for (const incarnation of before) {
       const final = log.finalOf(incarnation);
       if (final) await this.parts.checkpoints.write(incarnation, final);
@@ -181,7 +193,10 @@ export class Replay {
     return { paths: paths.size, republished, leftOut: leftOut.length, ...(refused.length > 0 && { refused }) };
   }
 
-  /** Aborts what is left out before the first redo: that takes a baton, which may be the only proof against it. */
+  /**
+   * Writes aborts for uncommitted operations before the first redo. A redo overwrites a baton, which may be the only
+   * evidence that they did not commit.
+   */
   private async prepare({ leftovers, notAborted }: ReplayProgress): Promise<void> {
     await leftovers.remove();
     await this.parts.incarnation.enter();
@@ -191,7 +206,10 @@ export class Replay {
     }
   }
 
-  /** Large transactions have no records. One that has committed has all that it needs to be published, durably. */
+  /**
+   * Stops or publishes the large transactions of earlier boots. They have no journal records: their staged data is
+   * durable before they commit.
+   */
   private async endClaims({ refused }: ReplayProgress): Promise<void> {
     const isOver = async (operation: OperationId) => !(await this.boots.isCurrent(partsOf(operation).incarnation));
     try {
@@ -227,7 +245,7 @@ export class Replay {
     };
     const redo = (path: FilePath) => redoOrPutOff(path).catch((error: unknown) => this.meet(error));
     const known = (path: FilePath) => history.paths.get(path) as PathHistory;
-    // A moved file stays at its old path while the new one refuses it (I2).
+    // If the target of a move could not be written, defer the deletion of its source (I2).
     const remove = async (path: FilePath): Promise<void> => {
       if (!unwritten.has(known(path).head)) return await redo(path);
       await this.redoer.putOff(path, known(path));
@@ -237,7 +255,7 @@ export class Replay {
       log.leftAt(path, (history.paths.get(path) as PathHistory).head)?.content?.sizeBytes ?? 0;
     for (const { gone, made, files, removed } of inOrder(waves)) {
       await eachOf(made.sort(), 1, redo);
-      // The smallest first, so that a file for which there is no room keeps no smaller one from its redo.
+      // The smallest first, so that a file for which there is no space keeps no smaller one from its redo.
       const bySize = files.sort((left, right) => sizeOf(left) - sizeOf(right));
       const before = refused.length;
       await eachOf(bySize, parallel, redo);
@@ -248,15 +266,15 @@ export class Replay {
     }
   }
 
-  /** Notes what keeps the replay from its end. Throws any error but that of a full or read-only volume. */
+  /** Records the error of a full or read-only volume, which suspends further redos. Rethrows any other error. */
   private meet(error: unknown): void {
     if (!refusalIn(error)) throw error;
     this.redoer.obstacle ??= error;
   }
 
   /**
-   * The history of a path; undefined if it has none. During a replay it is known. A replica that later meets a redo
-   * which a dead one left unfinished may have to read all journals, because by then checkpoints vouch for everything.
+   * The history of a path; undefined if it has none. It is cached during a replay. Repeating a dead replica's
+   * unfinished redo later may require reading the whole journals, because checkpoints cover the records by then.
    */
   private async historyOf(path: FilePath): Promise<PathHistory | undefined> {
     this.history ??= (await this.readLog("unresolved")).history();
@@ -266,14 +284,20 @@ export class Replay {
     return this.wholeHistory.paths.get(path) ?? (await this.packedHistoryOf(path));
   }
 
-  /** Records are packed only when their baton leads to them. So without any other record, the baton names the head. */
+  /**
+   * The history of a path without journal records. Only records reachable from the baton are packed, so the baton names
+   * the head.
+   */
   private async packedHistoryOf(path: FilePath): Promise<PathHistory | undefined> {
     const baton = await this.parts.batons.probe(path);
     const isPacked = baton && baton.last !== NO_OPERATION && this.parts.journals.packed.mayHave(baton.last);
     return isPacked ? { chain: [], head: baton.last, epoch: baton.epoch } : undefined;
   }
 
-  /** What `operation` left at `path`, mostly without reading its record again; undefined for NO_OPERATION, and for a lost record. */
+  /**
+   * What `operation` left at `path`, mostly without reading its record again; undefined for NO_OPERATION, and for a
+   * lost record.
+   */
   private async leftAt(path: FilePath, operation: OperationId): Promise<Left | undefined> {
     return (
       this.progress?.log.leftAt(path, operation) ??
@@ -282,8 +306,8 @@ export class Replay {
   }
 
   /**
-   * Makes live file and baton of `path` those of its head, under the baton. True if the live file was another one. It
-   * also repeats an unfinished redo of another replica, because the `last` of that baton may be out of date.
+   * Makes the live file and baton of `path` match its newest committed revision. True if the live file had to change.
+   * Also repeats another replica's unfinished redo, whose baton may have a stale `last`.
    */
   async redo(path: FilePath): Promise<boolean> {
     const known = await this.historyOf(path);
@@ -299,7 +323,7 @@ export class Replay {
           await remedyOf(this.parts.volume, path, error),
         );
       if (!(error instanceof ContentCorruptError) && !isDamage(error)) throw error;
-      // The content of the head is lost. What lies at the path stays, and counts as a change from outside (I18).
+      // The content of the head is lost. What lies at the path stays, and counts as an external change (I18).
       const revision = (await this.parts.heads.headAt(path, known.head).catch(ignoreDamage))?.change.revision ?? 0;
       this.parts.journals.onDamage(
         new RevisionCorruptError({ path, revision, where: (error as Error).message }, error),

@@ -1,4 +1,7 @@
-/** What a survivor needs of the index. The index lies above `storage/`, and none of its answers decides an outcome. */
+/**
+ * What `Survivor`, which recovers dead replicas, needs from the Redis index. It is an interface because the index is a
+ * higher layer than `storage/`. The index never decides whether an operation committed.
+ */
 import type { IncarnationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { PackedReceipt } from "../journal/packed.js";

@@ -20,22 +20,28 @@ import type { SurvivorIndex, SurvivorTails } from "./survivor-index.js";
 interface Watched {
   /** Its heartbeats on the volume and in Redis. */
   readonly sign: string;
-  /** How long the sign has been the same, as far as this replica could have seen another one. */
+  /** For how long `sign` has been unchanged, counting only time in which this replica could have seen a change. */
   readonly silentMs: number;
 }
 
 const REMOVE_ATTEMPTS_MAX = 100;
-/** How many looks it takes at least to find an incarnation silent for long enough. */
+/** The minimum number of polls before a silent incarnation is declared dead. */
 const POLLS_MIN = 3;
 
 /**
- * Notices incarnations that died, and ends them: every operation that one left is resolved, then it is closed for ever.
- * Any number of survivors may do this at once, be killed at any step, and repeat it (I7). A wrong guess costs the other
- * replica its work under way, never data.
+ * Detects dead incarnations (runs of a replica process), resolves their operations, and closes them for good. Recovery
+ * is idempotent: any number of surviving replicas may run it at once, and be killed at any step (I7).
+ *
+ * An incarnation is dead if its process is known to be gone, or if neither its heartbeat file nor its Redis key has
+ * changed for `deadMs` of the observer's monotonic clock. Time in which the observer could not write to the volume does
+ * not count, since the others could not either.
+ *
+ * Safety does not depend on this detector, because recovery first fences every staged operation. A replica that is
+ * wrongly declared dead loses its in-flight work, never data: it finds its files gone, and exits.
  */
 export class Survivor {
   private readonly watched = new Map<IncarnationId, Watched>();
-  /** When the volume answered the last look, by this process's monotonic clock; undefined if it did not. */
+  /** When the volume answered the last probe, by this process's monotonic clock; undefined if it did not. */
   private answeredMs: number | undefined;
   private readonly closing: Closing;
 
@@ -57,14 +63,15 @@ export class Survivor {
     this.closing = new Closing(volume, batons);
   }
 
-  /** Looks once at all other incarnations, and ends the dead ones. Returns those. */
+  /** Checks all other incarnations once, and recovers the dead ones. Returns their ids. */
   async poll(): Promise<IncarnationId[]> {
     const ended: IncarnationId[] = [];
     const heardMs = await this.listen();
     for (const incarnation of await this.others()) {
       try {
         if (!(await this.isDead(incarnation, heardMs))) continue;
-        // Until it is closed, the end of its journal cannot be packed.
+        // May use reserved space on a full volume: the tail of the journal cannot be compacted until the incarnation is
+        // closed.
         await orFromReserve(() => this.end(incarnation));
         this.watched.delete(incarnation);
         ended.push(incarnation);
@@ -77,8 +84,8 @@ export class Survivor {
   }
 
   /**
-   * How much of the time since the last look counts against those that were silent in it. None if the volume did not
-   * answer then: the others could not show that they are alive either. Undefined if it does not answer at present.
+   * Probes the volume, and returns how much time since the last poll counts as silence of other replicas: 0 if the
+   * previous probe failed, since they could not write heartbeats either. Undefined if this probe fails.
    */
   private async listen(): Promise<number | undefined> {
     const { answeredMs } = this;
@@ -87,7 +94,7 @@ export class Survivor {
     this.answeredMs = undefined;
     if (!(await this.own.reachesVolume())) return undefined;
     this.answeredMs = performance.now();
-    // What held up this process between two looks may have held up another one, too: that time counts only in part.
+    // Cap the interval: whatever stalled this process between two polls may have stalled the others, too.
     return answeredMs === undefined ? 0 : Math.min(nowMs - answeredMs, this.deadMs / POLLS_MIN);
   }
 
@@ -145,7 +152,7 @@ export class Survivor {
    */
   private async emptyStaging(staging: string): Promise<void> {
     for (let attempt = 0; attempt < REMOVE_ATTEMPTS_MAX; attempt++) {
-      // Sorted, so that the first directory to go is the one whose loss tells the incarnation that it is dead.
+      // Sorted, so that the subdirectory that `Incarnation.beat` checks is removed first.
       for (const name of (await this.volume.list(this.volume.control(staging)))?.sort() ?? [])
         if (isOperationId(name)) await this.resolver.fence(name);
         else if (isInnerDirectory(name)) await this.emptyStaging(`${staging}/${name}`);
@@ -165,7 +172,7 @@ export class Survivor {
   }
 
   /**
-   * Passes on every baton that an unfinished operation of the incarnation owns, and aborts those operations that were
+   * Releases every baton that an unfinished operation of the incarnation owns, and aborts those operations that were
    * stopped and have a record. Redis decides nothing here: its watermark only spares paths that are indexed. Returns
    * the final checkpoint, to be written once all that is durable.
    */
@@ -177,11 +184,15 @@ export class Survivor {
     const from = last && last.at.sequence <= indexed ? last : undefined;
     const foreignAborts = new Set(last?.foreignAborts);
     let at = last?.at ?? JOURNAL_START;
-    /** The records without an abort. Each has the operation whose staged name decides: itself, or its carrier. */
+    /**
+     * Maps each record without an abort to the operation that decides its outcome: itself, or the leader of its group
+     * commit.
+     */
     const journaled = new Map<OperationId, OperationId>();
     const paths = new Map<FilePath, { readonly recorded: OperationId; readonly isOpen: boolean }>();
     for await (const scanned of this.journals.scan(incarnation, from)) {
-      // Never back: a final checkpoint before a damaged record would let compaction remove that unnoticed.
+      // Never move the checkpoint backwards: a final one before a damaged record would let compaction remove that
+      // record unnoticed.
       if (scanned.sequence > at.sequence) at = scanned.next;
       if (scanned.type === "abort") {
         journaled.delete(scanned.operation);
@@ -192,7 +203,7 @@ export class Survivor {
           paths.set(path, { recorded: scanned.record.operation, isOpen: scanned.sequence > indexed });
       }
     }
-    // A kill may have torn a group, so that its riders have records and its carrier has none.
+    // A kill may have torn a group, so that its followers have records and its leader has none.
     const decided = Map.groupBy(journaled.keys(), (operation) => journaled.get(operation));
     for (const operation of await this.fencedOf(incarnation)) {
       const followers = decided.get(operation)?.filter((each) => each !== operation);

@@ -14,7 +14,7 @@ export class UnfinishedReplayError extends Error {
   readonly code: string;
 
   constructor(
-    /** Paths that are not known to be as they were acknowledged. */
+    /** Paths whose live files may still differ from their last acknowledged change. */
     readonly paths: readonly FilePath[],
     cause: unknown,
   ) {
@@ -29,7 +29,10 @@ export class UnfinishedReplayError extends Error {
     this.code = code;
   }
 
-  /** Why a read of `path`, "" for the whole volume, could show what was not acknowledged; undefined if it cannot. */
+  /**
+   * The error for a read of `path` ("" for the whole volume) that overlaps an unrecovered path; undefined if the read
+   * is safe.
+   */
   refusalOf(path: string): SafeOperationError | undefined {
     const open = this.paths.find((each) => isWithin(each, path) || isWithin(path, each));
     if (open === undefined) return undefined;
@@ -43,7 +46,7 @@ export class UnfinishedReplayError extends Error {
 
 /** The errno by which a volume says that it is full or read-only; undefined for any other error. */
 export function refusalIn(error: unknown): string | undefined {
-  // An incarnation that is kept off the volume says so by a client error.
+  // An incarnation that could not register on the volume wraps the errno in a client error.
   const code = codeOf(error instanceof SafeOperationError ? error.cause : error);
   return isRefusal(code) ? code : undefined;
 }

@@ -2,7 +2,10 @@ import { ancestorsOf, type FilePath } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
 import { unspelled } from "../../model/spelling.js";
 
-/** What the head of a path left there: nothing, a directory, a file, or nothing in the place of a directory. */
+/**
+ * The phase of a replay in which a path is redone, by its newest change: file deleted (`gone`), directory created
+ * (`made`), file written (`files`) or directory removed (`removed`).
+ */
 export type Wave = "gone" | "made" | "files" | "removed";
 export type Waves = Readonly<Record<Wave, FilePath[]>>;
 

@@ -30,7 +30,8 @@ export class ContentRules {
     const { contentRulesFile, parseBytesMax } = settings;
     if (contentRulesFile === undefined) return undefined;
     const rules = await files.open(SETTING, async (read) => {
-      // A process of its own: behind the contents that wait, a schema would hold up the renewal of certificates, too.
+      // Use a separate parser process. Queuing behind content checks would delay the reload of all configured files,
+      // including certificates.
       using parser = new ParserProcess(settings);
       return await readContentRules(contentRulesFile, read, parser);
     });
@@ -53,14 +54,15 @@ export class ContentRules {
   }
 
   /**
-   * Throws CONTENT_REJECTED for a link behind which later changes would escape a rule of its path, unless the rule allows
-   * links. `destination` is undefined if the text of the link does not tell a place in the volume.
+   * Throws CONTENT_REJECTED if a symlink at `path` would let later writes to its destination bypass a rule for `path`,
+   * unless the rule allows links. `destination` is undefined if the link's target cannot be resolved lexically within
+   * the volume.
    */
   checkLink(path: string, destination: string | undefined, leadsToFile: boolean): void {
     const there = destination === undefined ? [undefined] : namesOf(destination);
     const shown = shownOf(destination ?? "");
     const escapes = ({ globs }: Rule, name: string): boolean => {
-      // A release has the rules of its deployed path.
+      // A deployment's link to its release directory is safe: the release is checked by the rules of the deployed path.
       if (shown?.from === "release" && shown.path === name) return false;
       if (globs.select(name) || globs.leadsThrough(name)) return true;
       return !leadsToFile && globs.reachBelow(name) && !there.some((other) => globs.holdAlsoIn(name, other));
@@ -73,5 +75,5 @@ export class ContentRules {
   }
 }
 
-/** A path, and the deployed path that shows it. */
+/** The path itself and, for a path in a release directory, the path under which it is deployed. */
 const namesOf = (path: string): string[] => [path, shownOf(path)?.path ?? []].flat();

@@ -4,7 +4,10 @@ import { comparable } from "../../model/spelling.js";
 /** Wildcards in the last component of a glob. Braces do not count: they only choose between plain names. */
 const WILD = /[*?[]|[!+@]\(/;
 
-/** What a glob matches below a directory: everything, or what lies on these of its ways. */
+/**
+ * What a glob can match below a directory: everything, or the matcher states that remain after consuming the
+ * directory's path.
+ */
 type Below = "all" | ReadonlySet<object>;
 
 const isPart = (part: Below, whole: Below): boolean =>
@@ -14,7 +17,7 @@ const isPart = (part: Below, whole: Below): boolean =>
 class Matcher {
   private readonly glob: Glob;
   private readonly isPlain: boolean;
-  /** The directories of a glob that ends with two stars. */
+  /** For a glob that ends in a `**` component: the glob without it, which matches the roots of the selected trees. */
   private readonly trees: Glob | undefined;
 
   constructor(readonly text: string) {
@@ -34,7 +37,7 @@ class Matcher {
   }
 }
 
-/** Selects the paths of a content rule, in all their normal forms. */
+/** Selects the paths of a content rule, in any Unicode normalization form. */
 export class Globs {
   private readonly included: readonly Matcher[];
   private readonly excluded: readonly Matcher[];
@@ -49,7 +52,7 @@ export class Globs {
     return this.included.some((each) => each.matches(path)) && !this.excluded.some((each) => each.matches(path));
   }
 
-  /** Whether a glob names `directory`, without a wildcard, on its way to the files. */
+  /** Whether `directory` is a literal prefix of an include glob. */
   leadsThrough(directory: string): boolean {
     return this.included.some(({ text }) => text.startsWith(`${comparable(directory)}/`));
   }
@@ -61,8 +64,8 @@ export class Globs {
   }
 
   /**
-   * True only if each name that is selected below `directory` is also selected below `other`. Without `other`, only if the
-   * globs do not depend on where `directory` lies.
+   * True only if each name that is selected below `directory` is also selected below `other`. Without `other`, only if
+   * the globs do not depend on where `directory` lies.
    */
   holdAlsoIn(directory: string, other?: string): boolean {
     return (

@@ -11,7 +11,7 @@ export interface ParserLimits {
 /** How much longer than `parseMsMax` a process may stay silent: it has to start and to compile a schema, too. */
 const START_MS_MAX = 60_000;
 
-/** A content needs more time or memory than a parser has. That may differ the next time. */
+/** Parsing exceeded the time or memory limit. A retry may succeed, so the result is not cached. */
 export class ParserLimitError extends Error {
   constructor(readonly violation: Violation) {
     super(violation.problem);

@@ -10,10 +10,13 @@ export interface Asker {
   readonly signal: AbortSignal;
 }
 
-/** Lends out parser processes. Nobody is refused: identities take turns, and the limits on calls bound how many wait. */
+/**
+ * A pool of parser processes. Waiters are served round-robin by identity and never rejected; the limits on concurrent
+ * calls bound the queue.
+ */
 export class Parsers {
   private readonly idle: ParserProcess[] = [];
-  /** By identity. The one that was served last comes last. */
+  /** A queue per identity, in round-robin order. */
   private readonly waiting = new Map<string, Set<() => void>>();
   private inUse = 0;
 

@@ -19,7 +19,7 @@ export interface ContentToCheck {
 /** What the checks of all paths share. */
 export interface Checkers {
   readonly parsers: Parsers;
-  /** Results by the digest of a content and what was asked of it. So they stay true when the rules change. */
+  /** Cached results, keyed by content digest and check parameters, so they stay valid when the rules change. */
   readonly results: LRUCache<string, Violation | "passed">;
   readonly parseBytesMax: number;
 }
@@ -53,7 +53,7 @@ export class PathRules {
     if (rule) this.reject(rule, { check: "digestRequired", problem: "the request must state its SHA-256, in sha256" });
   }
 
-  /** False when the size of a content decides alone. */
+  /** False if the rules need only the size of a content. */
   get needsBytes(): boolean {
     return this.rules.some(({ format, mediaTypes, sha256 }) => format || mediaTypes || sha256);
   }

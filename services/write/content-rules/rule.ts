@@ -34,7 +34,7 @@ export interface Rule {
 export const syntaxOf = ({ format }: Pick<Rule, "format">): Syntax | undefined =>
   format === "utf-8" ? undefined : format;
 
-/** The media type of a content whose first bytes tell none. */
+/** The media type of a content without a known signature. */
 export const UNKNOWN_TYPE = "application/octet-stream";
 
 /** Whether `type` is the one that `wanted` names, such as `image/png` or `image/*`. Parameters do not count. */

@@ -22,7 +22,7 @@ const oneOrMore = <T extends z.ZodType>(item: T) =>
 
 const withoutEndSlashes = (glob: string): string => glob.replace(/^\/|\/$/g, "");
 
-/** In a rule these stand for themselves, as in "reports (old)". */
+/** Escapes parentheses, `|`, `"` and `+`, which are literal in a rule's glob, as in "reports (old)". */
 const withPlainGroups = (glob: string): string => withoutEndSlashes(glob).replace(/(?<!\\)[()|"+]/g, "\\$&");
 
 /** What is left of a glob without its braces and brackets, in which commas have a meaning. */
@@ -31,7 +31,10 @@ function outsideGroups(glob: string): string {
   return rest === glob ? glob : outsideGroups(rest);
 }
 
-/** A glob that matches less than its author thinks leaves files unchecked, and nothing would show that. */
+/**
+ * Detects likely mistakes in a glob. One that matches less than its author intends would silently leave files
+ * unchecked.
+ */
 function problemOfGlob(glob: string): string | undefined {
   if (glob.startsWith("!")) return "must not begin with !: list exceptions under except";
   if (/(?<!\\)[,;]/.test(outsideGroups(glob)))

@@ -4,15 +4,18 @@ import type { Asker, Parsers } from "./parsers.js";
 import { isOfType, type Rule, UNKNOWN_TYPE } from "./rule.js";
 import { TextCheck } from "./text-check.js";
 
-/** How many bytes tell the media type of most contents. */
+/** The length of the prefix that suffices to detect most media types. */
 const HEAD_BYTES = 256 * 1024;
-/** The others need pieces from further on: this much before and behind each place that is asked for, at so many places. */
+/**
+ * Other types need more: this many bytes on both sides of each offset that the detector requests, in up to `PIECES_MAX`
+ * pieces.
+ */
 const AROUND_BYTES = 1024 * 1024;
 const PIECES_MAX = 8;
 /** Stands for the size of a content whose end has not been seen. */
 const LARGE_BYTES = 2 ** 50;
 
-/** The checks that go along with the bytes of a content: its media type, and that it is text. */
+/** The streaming checks of a content: its media type, and that it is UTF-8 text. */
 export class Scan {
   private readonly text = new TextCheck();
   private readonly textRule: Rule | undefined;

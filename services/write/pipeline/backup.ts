@@ -39,7 +39,7 @@ import { checkType, directionOf, dryRunOptionsOf } from "./validate.js";
 export interface BackupLimits {
   readonly inlineBytesMax: number;
   readonly recordBytesMax: number;
-  /** On a network volume, how long a cache may show an older file than the baton names. */
+  /** On a network volume, how long to wait for a stale client cache to show the newest committed revision. */
   readonly baseSettleMs: number;
   /** How many of a path's newest changes the index may lack. With more, changes of the path fail until it has them. */
   readonly notIndexedMax: number;
@@ -91,7 +91,7 @@ export class Backup {
     const { intents, checks } = plan.operation;
     const notIndexed = new Map<string, OperationRecord>();
     const heads = new Map<FilePath, Head | undefined>();
-    // All paths are searched for the request id before any file is looked at. A repeated request must get its first
+    // All paths are searched for the request id before any file is looked at. A retried request must get its original
     // outcome (I5), and not fail because of what its first run left.
     await eachOf([...intents, ...checks], PARALLEL, async ({ path }) => {
       const head = await this.heads.lastOf(path, locked.attempt.batonOf(path).last, true);
@@ -109,7 +109,10 @@ export class Backup {
     return { paths, notIndexed: [...notIndexed.values()].sort(byTime) };
   }
 
-  /** A repeated request leaves its group, and gets its first outcome alone (I5). */
+  /**
+   * Whether the request id of a group commit's follower is unused. A retried request leaves the group, and gets its
+   * original outcome separately (I5).
+   */
   private async isNew(follower: GroupFollower, path: FilePath, head: Head | undefined): Promise<boolean> {
     const known = await follower.known;
     try {
@@ -149,7 +152,7 @@ export class Backup {
         if (earlier !== "expired") throw new EarlierOutcome(earlier ?? at.record);
       }
       if (chain.push(withoutBytes(at.record)) > this.limits.notIndexedMax) {
-        // The index is ahead, with an operation whose record is lost. No chain leads to that.
+        // The indexed operation's record is lost, so this walk can never reach it. The index is ahead, not behind.
         if (indexed !== NO_OPERATION && !(await this.journals.find(indexed, path).catch(ignoreDamage))) return [];
         throw new IndexUnavailableError();
       }
@@ -200,7 +203,10 @@ export class Backup {
     }
   }
 
-  /** A new entry is not refused for a name that only this host's cache still has. */
+  /**
+   * Before a create, evicts a name that exists only in this host's stale cache, so that the create is not refused. True
+   * if there was one.
+   */
   private async dropsOldName(intent: Intent, probe: PreparedPath["probe"]): Promise<boolean> {
     const { volume } = this;
     if (!volume.keepsOldNames || !isCreateOnly(intent)) return false;
@@ -208,15 +214,18 @@ export class Backup {
     return stat !== undefined && (await new OldNames(volume).drop(intent.path));
   }
 
-  /** What a look proves by itself while no rival has published. Undefined when the file has to be located and compared. */
+  /**
+   * Decides from the stat alone whether the live file is the head, provided that no competitor has published. Undefined
+   * if the file has to be compared.
+   */
   private provenBy(found: Stat | undefined, head: Head | undefined): Found | undefined {
     if (!found) return { stat: found, isHead: !head || leavesNothing(head.change) };
     return head && found.type === "file" && this.heads.hasSeen(head, found) ? { stat: found, isHead: true } : undefined;
   }
 
   /**
-   * What is at `path`; undefined when its directory is not there. On a network volume, a file that the head did not leave
-   * may come from a cache, so it is looked up again behind that.
+   * What is at `path`; undefined if its directory is missing. On a network volume, a result that differs from the head
+   * may be stale, so the lookup is repeated past the client cache.
    */
   private async find(path: FilePath, head: Head | undefined, known?: Located): Promise<Located | undefined> {
     const found = known ?? (await unless(["ENOENT"], this.volume.find(path)));
@@ -242,21 +251,22 @@ export class Backup {
   ): Promise<PathBase> {
     const { path } = intent;
     if (seen.stat?.type === "symlink" || seen.stat?.type === "other") checkType(intent, seen.stat);
-    // Before a change from outside is kept, so that a refused request leaves nothing in the store.
+    // Before an external change is kept, so that a refused request leaves nothing in the store.
     checkPreconditions(intent, foundOf({ ...seen, head }));
     if (seen.stat) checkType(intent, seen.stat);
     // A single file commits when it gets its live name. All other operations commit first and change live names later,
-    // which must not fail then, so it is tried here.
+    // which must not fail then, so a dry run checks that here.
     const commitsFirst = !intent.source || stagesLink(intent) || locked.plan.operation.intents.length > 1;
     if (commitsFirst && !intent.keepsDirectory && !prepared.paths[part]?.probe?.isChangeable)
       await this.volume.dryRun(path, directionOf(intent), dryRunOptionsOf(intent, locked.plan.operation));
     let external: ExternalChange | undefined;
     let content: Content | undefined = head?.change.content;
-    // Where the store has lost the bytes of the head, those of the live file are kept like a change from outside (I18).
+    // Where the store has lost the bytes of the head, those of the live file are kept like an external change (I18).
     const isStored = seen.isHead && (!content || (await this.store.holds(content).catch(ignoreDamage)) === true);
     const revision = (head?.change.revision ?? 0) + (isStored ? 0 : 1);
     if (!isStored) {
-      // The record that has a change from outside must be that of the operation whose name its object has (H10).
+      // A group commit cannot store an external change: its object would be named after the leader, but belong to the
+      // first follower's record (H10).
       if (locked.group) throw new NotGroupedError();
       const { id, intents } = locked.plan.operation;
       const options = {
@@ -270,7 +280,7 @@ export class Backup {
         : undefined;
       content = kept?.content;
       if (content && "object" in content.body) locked.attempt.objects.push(content.body.object);
-      // Another program may have made a link of the file since the look.
+      // Another program may have replaced the file with a symlink since the stat.
       if (content?.link) checkType(intent, { type: typeOfContent(content) });
       if (content?.link && !this.journals.packed.allows("links")) throw new LinkMetError(path, "upgrade");
       external = kept
@@ -302,8 +312,8 @@ export class Backup {
 
   /**
    * Compares the live file with what the path's head left there. If it differs and this operation is still staged
-   * afterwards, no rival has published there, so another program changed the file. While a network volume still shows
-   * what was there before the head, the comparison is repeated for `baseSettleMs`.
+   * afterwards, no competitor has published there, so another program changed the file. While a network volume still
+   * shows what was there before the head, the comparison is repeated for `baseSettleMs`.
    */
   private async probeUntilStable(
     live: LiveName | undefined,

@@ -17,7 +17,8 @@ export async function capture(
 ): Promise<Outside | undefined> {
   const { operation, part, paths, inlineBytesMax } = options;
   const stat = await volume.stat(live);
-  // Only deletes may use the reserve. Through a second name, another program could change the revision.
+  // A delete on a full volume (only deletes use the reserved space) links the file into the store instead of copying
+  // it. It must have no other hard link, through which a program could alter the backup.
   if (mayUseReserve() && stat?.type === "file" && stat.sizeBytes > inlineBytesMax && stat.links === 1) {
     const adopted = await adopt(volume, store, live, stat, options);
     if (adopted) return adopted;
@@ -42,9 +43,9 @@ export async function capture(
 }
 
 /**
- * Keeps a file that a delete on a full volume removes: it becomes the object itself, since no copy fits (I4, I20).
- * Undefined when the kernel refuses the link, as it does for another user's file that the service may not write,
- * and with a history root.
+ * Backs up a file that is being deleted on a full volume by hard-linking it into the store, since no copy fits (I4,
+ * I20). Undefined if the kernel refuses the link: for another user's file that the service may not write, or if the
+ * history is in a separate root.
  */
 async function adopt(
   volume: Volume,
@@ -61,12 +62,13 @@ async function adopt(
     await using kept = await store.open(object);
     const sha256 = await digestOf(kept, sizeBytes);
     const after = await kept.stat();
-    // The link has changed its change time.
+    // Ignore the ctime, which creating the hard link has changed.
     if (!isUnchanged({ ...before, ctimeNs: after.ctimeNs }, after)) {
       const what = "The volume has no free space for a copy of this file, and another program is writing to it.";
       throw new VolumeFullError(undefined, what, {}, "stop that program or free some space, then try again");
     }
-    // A write that keeps size and time still clears the privileges of a file.
+    // A concurrent write may preserve size and mtime, but still clears setuid bits and capabilities. Do not record them
+    // then.
     const isSame = sameMetadata(metadata, metadataOf(after, await volume.extended(live)));
     const attributes = isSame ? metadata : withoutPrivileges(metadata);
     return { content: { sha256, sizeBytes, ...attributes, body: { object } }, mtimeNs };

@@ -22,8 +22,8 @@ import type { StagedFile } from "./staged.js";
 import type { Verified } from "./verify.js";
 
 /**
- * Journals the record, passes the commit point, then publishes what is left and passes the batons on. The
- * record is durable before the change can be seen (I1).
+ * Journals the record, passes the commit point, then publishes what is left and releases the batons. The record is
+ * durable before the change can be seen (I1).
  */
 export class Commit {
   /** How many operations wait for the journal. */
@@ -49,7 +49,7 @@ export class Commit {
 
     const announcement = this.announcer.begin([...base.notIndexed, ...followers, record]);
     locked.announcement = announcement;
-    // BreakLock would report the owner of a kept baton.
+    // Under a client lock, release the baton at once: BreakLock would report its owner as an unfinished operation.
     const keepsBaton = operation.underLock === undefined && this.keepsBaton(locked, base, record);
     this.journaling += 1;
     try {
@@ -79,15 +79,19 @@ export class Commit {
   }
 
   /**
-   * On a local volume the lane passes a baton on in the trip that publishes, and a kept one may need a trip of its own. So
-   * it is kept only while changes queue, and only for a path that changes often.
+   * Whether to hold the baton (the path's ownership record) for the next change. On a local volume, releasing it is
+   * part of the publishing job, while a deferred release may cost an extra round trip. So there it is held only under
+   * load, for a path that changes often.
    */
   private keepsBaton({ attempt }: LockedOperation, { paths }: Base, { timeMs }: OperationRecord): boolean {
     if (this.kind === "network") return attempt.mayKeepBaton();
     return this.journaling > 0 && attempt.mayKeepBaton(timeMs - (paths[0]?.head?.record.timeMs ?? 0));
   }
 
-  /** Remembers how the published file looks, unless another program has changed it, which must be noticed. */
+  /**
+   * Caches the stat of the published file, unless another program has already changed it: that change must still be
+   * detected.
+   */
   private remember({ base, content, mtimeNs }: StagedFile, operation: OperationId, published?: Stat): void {
     if (published?.mtimeNs === mtimeNs && published.sizeBytes === content.sizeBytes)
       this.heads.remember(base.intent.path, operation, published);
@@ -163,7 +167,7 @@ export class Commit {
   }
 }
 
-/** The fields of a receipt that tell what has become of attributes. Most receipts have none. */
+/** The receipt's warnings about lost owners, dropped attributes and widened modes. Usually empty. */
 function caveatsOf({ paths }: Base, { files, directories }: Verified): Partial<Receipt> {
   const pathsThat = (flag: "isUnowned" | "isStripped") =>
     paths.flatMap(({ intent }, part) => ((files[part] ?? directories[part])?.[flag] ? intent.path : []));

@@ -15,8 +15,8 @@ import { edited } from "./resolved-source.js";
 import type { StagedFile } from "./staged.js";
 
 /**
- * Applies the content rules to changes. `checkStaged` decides, because every new content becomes a staged file. The
- * other checks give the same answer sooner, or without a change. All throw CONTENT_REJECTED.
+ * Applies the content rules to changes. `checkStaged` is authoritative, because every new content becomes a staged
+ * file. The other checks reject early, or serve dry runs. All throw CONTENT_REJECTED.
  */
 export class Contents {
   constructor(
@@ -32,7 +32,7 @@ export class Contents {
     return isNew(intent) ? this.rules.at(intent.path) : undefined;
   }
 
-  /** Checks a new link, and the files that it shows. */
+  /** Checks a new symlink, and the files that are reachable through it. */
   async checkLink(intent: Intent, target: Uint8Array, maker: LinkMaker): Promise<void> {
     if (!isNew(intent)) return;
     const checkFile = async (rules: PathRules, path: FilePath): Promise<void> => {
@@ -58,7 +58,10 @@ export class Contents {
     }
   }
 
-  /** Whether `error` rejects a request that was committed before its rule came. It must get its first outcome (I5). */
+  /**
+   * Whether `error` rejects the retry of a request that committed before the rule was added. The retry must get the
+   * original outcome (I5).
+   */
   async isExcused(error: unknown, request: RequestName, path: FilePath): Promise<boolean> {
     return error instanceof ContentRejectedError && (await this.outcomes.find(request, path)) !== undefined;
   }
@@ -88,13 +91,13 @@ export class Contents {
     }
   }
 
-  /** Checks a content that no file has. `isStable` says that `read` gives the same bytes each time. */
+  /** Checks a content that is not in a staged file. `isStable` says that `read` gives the same bytes each time. */
   async checkMade(intent: Intent, read: ContentToCheck["read"], isStable: boolean, asker: Asker): Promise<void> {
     const rules = this.admitted(intent);
     if (rules) await checkRead(rules, read, isStable, asker);
   }
 
-  /** The rules for a change, once it is certain that its request has the digest that they ask for. */
+  /** The rules for a change. Throws if they require a digest that the request lacks. */
   private admitted(intent: Intent): PathRules | undefined {
     const rules = this.rulesOf(intent);
     const bringsBytes = intent.kind === "WRITE" || intent.kind === "APPEND" || intent.kind === "PATCH";
@@ -138,7 +141,10 @@ export class Contents {
   }
 }
 
-/** No rule applies to what a path has held before: none may stand in the way of recovery. */
+/**
+ * Whether the content is new to its path. A path's own revisions are exempt from the rules, so that no rule blocks a
+ * restore.
+ */
 const isNew = ({ path, source }: Intent): boolean =>
   source !== undefined && source.from !== "base" && (source.from !== "revision" || source.path !== path);
 

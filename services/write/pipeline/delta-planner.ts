@@ -6,24 +6,33 @@ import { ownerOf, type Store } from "../../storage/objects/store.js";
 import type { PathBase } from "./base.js";
 import type { ResolvedSource } from "./resolved-source.js";
 
-/** To follow one record of a chain costs a busy replica about as much as to read so many bytes of the file. */
+/**
+ * Following one record of a delta chain costs a busy replica about as much as reading this many bytes. This bounds the
+ * chain's length.
+ */
 const LINK_BYTES = 1024;
 const LINKS_MIN = 64;
 const LINKS_MAX = 4096;
-/** What a loan takes in a record at most, besides the lender's path and the own bytes; and what each run adds. */
+/**
+ * The maximum overhead of a delta in a record, excluding the base's path and the literal bytes; and the overhead per
+ * run.
+ */
 const DELTA_BYTES = 128;
 const RUN_BYTES = 12;
 
-/** How a new content borrows. */
+/** How a new content is stored as a delta. */
 export interface DeltaPlan {
   readonly delta: Delta;
-  /** Undefined if the content needs an object until it is packed. Only the pack then borrows. */
+  /**
+   * The literal bytes for the journal record. Undefined if the content is stored as a full object, and becomes a delta
+   * only when packed.
+   */
   readonly own: Uint8Array | undefined;
 }
 
 /**
- * Decides what a new content borrows. A record may lean only on the revision that it replaces or moves: retention keeps
- * that until the record is packed (H11), and it is durable, as the base of every change is (I4).
+ * Decides whether a new content is stored as a delta. A delta in the journal may reference only the revision that it
+ * replaces or moves: retention keeps that revision until the record is packed (H11), and it is already durable (I4).
  */
 export class DeltaPlanner {
   constructor(
@@ -31,7 +40,7 @@ export class DeltaPlanner {
     private readonly limits: { readonly inlineBytesMax: number; readonly recordBytesMax: number },
   ) {}
 
-  /** Call this once the lender has read back right. Undefined for a content that is stored whole. */
+  /** Call this after the delta base has been read and verified. Undefined for a content that is stored in full. */
   async of(
     operation: OperationId,
     source: Source,

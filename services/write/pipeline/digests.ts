@@ -1,13 +1,13 @@
 import { createHash } from "node:crypto";
 
-/** The SHA-256 of a stream, and of several of its beginnings, in one pass. */
+/** The SHA-256 of a stream, and of several of its prefixes, in one pass. */
 export class Digests {
-  /** One for each of `ends` that the stream has reached. */
+  /** The digest of each prefix in `ends` that the stream has completed. */
   readonly prefixes: Uint8Array[] = [];
   private readonly hash = createHash("sha256");
   private sizeBytes = 0;
 
-  /** `ends` are the lengths of those beginnings, in rising order. */
+  /** `ends` are the lengths of the prefixes, in ascending order. */
   constructor(private readonly ends: readonly number[] = []) {
     this.update(new Uint8Array());
   }

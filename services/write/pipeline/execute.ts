@@ -40,11 +40,16 @@ interface Written {
   /** A small content, whole. It is not in the file yet: one call writes it together with the attributes. */
   readonly held: Uint8Array | undefined;
   readonly prefixes?: StagedFile["prefixes"];
-  /** Set when the bytes were made of a revision, which has just read back right from the store. */
+  /**
+   * Set if the bytes derive from a stored revision, which has just been read and verified, and so can be a delta base.
+   */
   readonly from?: Pick<ResolvedSource, "known">;
 }
 
-/** Fills the staged files, unless their prefills are right already. Never touches a live one. */
+/**
+ * Writes the staged files, unless their prefills (contents that `prepare` wrote speculatively) are already correct.
+ * Never touches a live file.
+ */
 export class Execute {
   private readonly rights: FilePermissions;
   private readonly deltaPlanner: DeltaPlanner;
@@ -83,7 +88,10 @@ export class Execute {
     return { files, directories };
   }
 
-  /** Applies the content rules to each revision that a rider would make. Returns `base` with the intent of those that pass. */
+  /**
+   * Applies the content rules to each follower of a group commit, and drops those that fail. Returns `base` with the
+   * combined intent of the rest.
+   */
   private async admit(group: Group, base: PathBase): Promise<PathBase> {
     const { contents, store } = this;
     await group.keep(async ({ operation }, before) => {
@@ -93,7 +101,7 @@ export class Execute {
       const read = async function* () {
         yield* (await resolveSource(source as FillSource, base, [base], store)).chunks;
       };
-      // Alone, the change meets the same failure and reports it.
+      // A dropped follower is retried alone, and reports the failure then.
       return await contents.checkMade(intent, read, true, operation).then(
         () => true,
         () => false,
@@ -116,13 +124,13 @@ export class Execute {
     const { mode, rights } = await this.rights.ofDirectory({ ...intent, ...kept });
     const name = this.volume.control(`${attempt.stagedAt}/${directoryLeaf(part)}`);
     const owner = intent.owner ?? rights.owner;
-    // A directory that stays keeps its group, also one that the service could not give.
+    // An existing directory keeps its group, even one that the service could not assign.
     const hasGroup = before?.rights.owner.gid === owner.gid;
     const isGroupBound = !hasGroup && (intent.rights ?? intent.like) !== undefined;
     const got = await this.rights.setOnStaged(name, mode, { ...rights, owner }, isGroupBound);
     const given = hasGroup ? { ...got.rights, owner: { ...got.rights.owner, gid: owner.gid } } : got.rights;
     const made = { mode: got.mode, before, isUnowned: isUnowned(owner, given.owner) };
-    // A directory that stays keeps the system attributes that the service may not set.
+    // An existing directory keeps the system attributes that the service may not set.
     if (before) return { ...made, rights: { ...given, systemXattrs: rights.systemXattrs } };
     return { ...made, rights: given, isStripped: lacksAttributes(given, rights) };
   }
@@ -160,7 +168,7 @@ export class Execute {
     } else if (written.body && "object" in written.body) {
       const object = await this.store.share(id, String(part), written.body);
       if (object) locked.attempt.objects.push(object);
-      // A record has room for the checksums of one large content, not for those of many.
+      // A record has space for the checksums of one large content, not for those of many.
       const sums = bases.length <= 2 && written.body.sums;
       const body = object && {
         object,
@@ -175,7 +183,8 @@ export class Execute {
     const { mode } = rights;
     const wanted = { ...rights, mtimeNs, isNow: intent.mtimeNs === undefined };
     const filled = held && (await prefill.fill(held, wanted));
-    // The store copies the staged file by its name, so a mode that shuts out its owner has to wait for that.
+    // The store opens the staged file by name to copy it, so a mode without read permission for the owner is applied
+    // afterwards.
     const isShut = !written.body && !(mode & OWNER_READS);
     if (!held) await handle.setAttributes(isShut ? { ...wanted, mode: mode | OWNER_READS } : wanted);
     // Only on a local volume, and only for contents in the journal, does the record make the change durable. All other
@@ -285,7 +294,7 @@ export class Execute {
     });
   }
 
-  /** Writes the chunks into the staged file. A small content is only gathered, for the record and `Handle.fill`. */
+  /** Writes the chunks into the staged file. A small content is only buffered, for the record and `Handle.fill`. */
   private async writeChunks(
     { chunks, ends, known, attributes }: ResolvedSource,
     prefill: Prefilled,
@@ -309,7 +318,8 @@ export class Execute {
       throw new RevisionCorruptError({ path: of, revision, where: error.where }, error);
     });
     const inline = held && { inline: held };
-    // A repeated content that is in another record is used again only if it also fits into this one.
+    // The body of a reused revision is inline only if it fits into this record. Otherwise its object is shared, if it
+    // has one.
     const body = inline ?? (known && "object" in known.content.body ? known.content.body : undefined);
     const sha256 = known?.content.sha256 ?? digest.digest();
     return { sha256, prefixes: digest.prefixes, sizeBytes, body, attributes, held };

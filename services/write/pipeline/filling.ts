@@ -1,4 +1,4 @@
-/** What both commit protocols use to fill a staged file. */
+/** Helpers that fill a staged file, shared by the pipeline and large transactions. */
 import { LimitExceededError } from "../../errors/index.js";
 import type { FilePath } from "../../model/path.js";
 import { readHandle } from "../../storage/objects/store.js";
@@ -13,18 +13,20 @@ export async function* readLive(volume: Volume, path: FilePath, sizeBytes: numbe
 }
 
 interface ChunkWriteOptions {
-  /** A content up to this size is only gathered, since one call writes it together with the attributes. */
+  /**
+   * A content up to this size is buffered instead of written, since one call writes it together with the attributes.
+   */
   readonly heldBytesMax: number;
   readonly uploadBytesMax: number;
   /** The field of the request that an error names. */
   readonly field: string;
-  /** Sees each chunk first, with the size that the content has with it. */
+  /** Called before each chunk is written, with the total size including that chunk. */
   onChunk(chunk: Uint8Array, sizeBytes: number): void;
-  /** Comes before the first write. */
+  /** Called once before the first write, when the content exceeds `heldBytesMax`. */
   onLarge?(): Promise<void>;
 }
 
-/** Writes `chunks` into an empty file, with holes for zeros. `held` is a small content, whole and not written. */
+/** Writes `chunks` into an empty file, with holes for zeros. A small content is not written, but returned as `held`. */
 export async function writeChunks(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   handle: Handle,

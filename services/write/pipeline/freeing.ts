@@ -12,8 +12,8 @@ export const isFreeing = ({ intents, large }: Pick<Submission, "intents" | "larg
     : intents.length > 0 && intents.every(isRemoval);
 
 /**
- * Lets deletes use the reserve of a full volume, and keeps all other changes out of its room (I20). `compact` frees what
- * earlier deletes have taken for their batons and records.
+ * Lets deletes use the reserved space of a full volume, and keeps other changes from consuming it (I20). `compact`
+ * reclaims the space that the batons and journal records of earlier deletes occupy.
  */
 export function withReserve(reserve: Reserve, submit: Submit, compact: () => Promise<void>): Submit {
   const compacting = new SingleFlight();
@@ -23,7 +23,8 @@ export function withReserve(reserve: Reserve, submit: Submit, compact: () => Pro
       return await attempt();
     } catch (error) {
       if (!isFull(error) || !reserve.isShort) throw error;
-      // The caller learns of a lack of room from the second attempt, and the background run reports any other failure.
+      // Errors are ignored: the second attempt reports a full volume, and background compaction reports any other
+      // failure.
       await compacting.run(compact).catch(() => undefined);
       return await attempt();
     }

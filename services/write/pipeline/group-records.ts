@@ -5,15 +5,16 @@ import type { OperationRecord, PathChange } from "../../model/record.js";
 import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
 import { type Group, intentOf, payloadOf } from "./group.js";
 
-/** The revision before a change of a group, as far as a loan needs it. */
+/** Identifies the previous revision, against which a change of the group is stored as a delta. */
 type DeltaBase = Pick<Delta, "deltaBase" | "baseSha256">;
 
 /**
- * Makes a record for each change of a group, in the order of their revisions. `whole` is the record that the carrier would
- * have if it alone had made the staged file. `prefixes` are the digests of that file up to the end of each rider's append.
+ * Makes a record for each change of a group commit, in the order of their revisions. `whole` is the record that the
+ * leader would have if it alone had made the staged file. `prefixes` are the digests of that file up to the end of each
+ * follower's append.
  *
- * Each record has the whole content of its revision, or borrows from the one before. So the first records of a group are
- * a valid history, also if a power cut has torn the rest.
+ * Each record has the whole content of its revision, or is a delta against the one before. So the first records of a
+ * group are a valid history, also if a power cut has torn the rest.
  */
 export function recordsOf(group: Group, whole: OperationRecord, prefixes: readonly Uint8Array[]): OperationRecord[] {
   const final = whole.changes[0] as PathChange;
@@ -38,7 +39,7 @@ export function recordsOf(group: Group, whole: OperationRecord, prefixes: readon
     }
     base = { baseOperation: id, baseRevision: of.revision, backupRevision: of.revision };
     deltaBase &&= { deltaBase: of, baseSha256: content.sha256 };
-    // A rider's revision never is a live file.
+    // Only the leader's revision becomes a live file, so followers have no inode.
     const inode = isLeader ? final.inode : 0n;
     const change = { ...final, baseOperation, baseRevision, backupRevision, revision: of.revision, content, inode };
     const own = { operation: id, requestId, identity, requestSha256, labels, traceId };
@@ -57,7 +58,7 @@ function appended(
 ): Content["body"] {
   const own = payloadOf(member);
   if ("inline" in body) return { inline: body.inline.subarray(0, baseBytes + own.length) };
-  // The file outgrows the journal, or its base cannot lend. Each revision would need a copy of its own.
+  // The file has outgrown inline storage, or its base cannot be a delta base. Each revision would need a full copy.
   if (!deltaBase) throw new NotGroupedError();
   const runs: Run<"own">[] = baseRange(0, baseBytes);
   addRun(runs, { source: "own", offset: 0, length: own.length });

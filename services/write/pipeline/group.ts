@@ -18,7 +18,7 @@ export function payloadOf(operation: Operation): Uint8Array {
   return source.bytes;
 }
 
-/** Result of `lock` for a change that a later one of its group carries through the other stages. */
+/** Result of `lock` for a follower in a group commit. The leader runs the remaining stages on its behalf. */
 export class GroupFollower {
   private readonly outcome = Promise.withResolvers<Receipt>();
 
@@ -28,7 +28,7 @@ export class GroupFollower {
     readonly known: Promise<LookUpResult>,
     readonly wait: LeaseWait,
   ) {
-    // The outcome may come before the rider waits for it.
+    // The outcome may come before the follower waits for it.
     this.outcome.promise.catch(() => undefined);
   }
 
@@ -47,10 +47,13 @@ export class GroupFollower {
 }
 
 /**
- * Changes of one path that share a lease, a staged file, a flush and a commit point (docs/internals/groups.md). The last
- * one is the carrier: it goes through the stages, and its staged name decides for all.
+ * A group commit: changes of one path that share a lease, a staged file, an fsync and a commit point. The last change
+ * is the leader. Only it runs the stages and takes the path's baton (ownership record). Its staged file is the last
+ * write, or the base with all appends, so appends to a large file share one copy and one hashing pass.
  *
- * A group refuses nothing. A change that it cannot make runs alone afterwards, and gets its own answer there.
+ * Invariant: the rename of the leader's staged file commits all members, and fencing it stops all. No member is
+ * acknowledged before the publication. A group never rejects a change: one that cannot take part is retried alone, and
+ * gets its own result there. docs/internals/groups.md covers torn records.
  */
 export class Group {
   constructor(
@@ -59,7 +62,7 @@ export class Group {
     readonly leader: Operation,
   ) {}
 
-  /** The carrier's intent, which appends the riders' bytes before its own. */
+  /** The leader's intent, which appends the followers' bytes before its own. */
   get intent(): Intent {
     return this.intentAfter(this.followers, this.leader);
   }
@@ -73,7 +76,9 @@ export class Group {
     return { ...intent, source: { from: "append", bytes, parts: parts.map(({ length }) => length) } };
   }
 
-  /** Asks about each rider in turn, with those before it that stay. The others leave. */
+  /**
+   * Filters the followers in order. `stays` gets each follower and those kept before it. The others are retried alone.
+   */
   async keep(stays: (follower: GroupFollower, before: readonly GroupFollower[]) => Promise<boolean>): Promise<void> {
     const kept: GroupFollower[] = [];
     for (const follower of this.followers)
@@ -82,19 +87,19 @@ export class Group {
     this.followers = kept;
   }
 
-  /** No change is made whose caller has gone or is out of time. */
+  /** Dissolves the group if a follower's call was cancelled or timed out, since that change must not commit. */
   throwIfAborted(): void {
     if (this.followers.some(({ operation }) => operation.signal.aborted)) throw new NotGroupedError();
   }
 
-  /** Waits for the carrier's stages, and tells the riders their outcomes. */
+  /** Waits for the leader's stages, and tells the followers their outcomes. */
   async carriedBy(stages: Promise<Receipt>, { attempt }: { readonly attempt: Attempt }): Promise<Receipt> {
     const receipt = await stages.catch((error: unknown) => Promise.reject(this.failed(error)));
     for (const [at, follower] of this.followers.entries()) follower.committed(attempt.followers[at] as OperationRecord);
     return receipt;
   }
 
-  /** Tells the riders that the carrier's stages have failed. Returns the error for the carrier. */
+  /** Tells the followers that the leader's stages have failed. Returns the error for the leader. */
   failed(error: unknown): unknown {
     const failure = error instanceof SafeOperationError ? error : undefined;
     const isUnknown = failure?.outcome === "UNKNOWN";
@@ -105,7 +110,8 @@ export class Group {
         isUnknown ? new OutcomeUnknownError({ path, operationId, requestId }, error) : new NotGroupedError(),
       );
     }
-    // Any other refusal may be about the riders' bytes. A fault of the service must not be hidden.
+    // Any other error may be caused by the followers' bytes, so the leader is retried alone. Internal errors must not
+    // be hidden that way.
     const isOwn = isUnknown || failure?.reason === "INTERNAL" || error instanceof EarlierOutcome;
     return isOwn ? error : new NotGroupedError();
   }

@@ -11,7 +11,7 @@ export interface GroupLimits {
   readonly inlineBytesMax: number;
 }
 
-/** It is a change's turn: it has the lease, for itself or as the carrier of a group. */
+/** The lease that a change has acquired, for itself or as the leader of a group commit. */
 export interface Turn {
   readonly lease: OperationLease;
   readonly group?: Group;
@@ -28,8 +28,9 @@ interface Candidate {
 const JOINED = new Error("the change has joined a group");
 
 /**
- * Forms groups. Each change waits for the lease as any other does, with its own rank and deadline. The one that gets it
- * takes along those that wait right behind it at this replica.
+ * Forms group commits. Each change queues for the path's lease with its own priority and deadline. The one that gets
+ * the lease forms a group with those queued directly behind it at this replica. The group ends before the first
+ * incompatible change, which preserves the queue's order. Nothing waits for a group to fill.
  */
 export class Grouping {
   private readonly waiting = new Map<OperationId | string, Candidate>();
@@ -40,7 +41,7 @@ export class Grouping {
     private readonly limits: GroupLimits,
   ) {}
 
-  /** `acquiring` is the change's request for its lease. `lookUp` asks the index about a rider. */
+  /** `acquiring` is the change's request for its lease. `lookUp` asks the index about a follower. */
   async turnOf(
     operation: Operation,
     acquiring: Promise<OperationLease>,
@@ -73,8 +74,8 @@ export class Grouping {
   }
 
   /**
-   * A change with a precondition is none: of those that queue for one revision, only the first can succeed. Nor is one
-   * under a client's lock, whose holder has its own queue.
+   * Whether a change may join a group. One with a precondition may not: of those that expect the same revision, only
+   * the first can succeed. Nor may one under a client lock, whose holder has its own queue.
    */
   private mayShare({ intents, checks, isAlone, under, underLock, fencingLocks, standing }: Operation): boolean {
     const [intent] = intents;
@@ -103,10 +104,13 @@ export class Grouping {
   }
 }
 
-/** The bytes of a group fit into the room that the smallest `recordBytesMax` leaves for a loan. */
+/** The maximum payload of a group. It fits into the space that the smallest `recordBytesMax` leaves for a delta. */
 const GROUP_BYTES_MAX = 480 * 1024;
 
-/** All changes of a group give the file the same attributes. A request that comes twice must find its first run (I5). */
+/**
+ * Whether `operation` may join `members`. All must give the file the same attributes. A duplicate request stays out, so
+ * that it later finds the original's outcome (I5).
+ */
 function fits(operation: Operation, members: readonly Candidate[]): boolean {
   const first = (members[0] as Candidate).operation;
   const one = intentOf(first);

@@ -1,7 +1,7 @@
 import { LockFencedError } from "../../errors/index.js";
 
 /**
- * A cache of the network volume had hidden the file that a new one met at its path. Nothing was changed, and the
- * operation can begin again.
+ * Publishing a new file failed because the path has a file that a stale cache of the network volume had hidden. Nothing
+ * was changed, and the operation can be retried.
  */
 export class HiddenFileError extends LockFencedError {}

@@ -2,7 +2,8 @@ import { PathNotPlainError } from "../../errors/index.js";
 import type { Submit } from "./submit.js";
 
 /**
- * An operation has met a symbolic link for which it was not ready. Nothing was changed, and it can begin again:
+ * An operation has run into a symbolic link, and lacks a prerequisite. Nothing was changed, and it can be retried.
+ * `needs` is:
  *
  *     upgrade     the format of the volume allows no links yet, or no new rights of a directory
  *     directory   its source turned out to be a link, and a link is staged in a directory
@@ -16,7 +17,10 @@ export class LinkMetError extends PathNotPlainError {
   }
 }
 
-/** Begins such an operation again with what it needs. `upgrade` throws while an older version runs. */
+/**
+ * Retries an operation after a LinkMetError, with the prerequisite met. `upgrade` throws while a replica of an older
+ * version runs.
+ */
 export const withLinks =
   (submit: Submit, upgrade: (signal: AbortSignal) => Promise<void>): Submit =>
   async (first, onBegin) => {

@@ -1,7 +1,7 @@
 /**
- * The rule for new symbolic links. The service follows none (I12), but other programs do, and with their own rights. So
- * a link may lead only to where its maker may read, and stand only where its maker may change everything.
- * docs/security.md has the rule for users.
+ * Authorization of new symbolic links. The service never follows a link (I12), but other programs do, with their own
+ * permissions. So the caller must be allowed to read everything at the link's destination, and to change everything at
+ * and below the link's path. See docs/security.md.
  */
 import { LinkDeniedError } from "../../errors/index.js";
 import type { Intent, LinkRights, Source } from "../../model/operation-request.js";
@@ -18,8 +18,8 @@ const CLIMB = /^(\.{0,2}(\/|$))*/;
 const HOPS_MAX = 40;
 
 /**
- * Where a link at `path` leads, by its text alone. The directories above a link are real ones, so `..` at the beginning
- * is certain. After a name it is not: that name may be a link, now or later.
+ * Resolves the target of a link at `path` lexically. A leading `..` is safe, because the link's ancestors are real
+ * directories. A `..` after a name is not: that name may be a symlink, now or later.
  */
 export function destinationOf(path: string, target: Uint8Array): Destination {
   if (target[0] === SLASH) return { problem: "is absolute" };
@@ -52,7 +52,7 @@ function leadsAsBefore(
   const ups = Buffer.from(target).toString("latin1").match(CLIMB)?.[0].match(/\.\./g)?.length ?? 0;
   if (locationAbove(origin, ups + 1) === locationAbove(path, ups + 1)) return true;
   const depth = movedFrom?.depth ?? 0;
-  // Every way out of a renamed directory ends where it did.
+  // If a directory is renamed within its parent, relative links that lead out of it keep their destinations.
   const isRenamed = locationAbove(origin, depth + 1) === locationAbove(path, depth + 1);
   if (isRenamed && rights?.mayReadAll(locationAbove(path, depth))) return true;
   const before = destinationOf(origin, target);
@@ -61,26 +61,29 @@ function leadsAsBefore(
   return before.path === after.path || (after.ups < depth && rights?.mayReadAll(after.path) === true);
 }
 
-/** What lies so many names above `path`. Above the root of the volume that is a row of `..`. */
+/** The ancestor `count` levels above `path`. Above the volume's root, the result is a sequence of `../`. */
 function locationAbove(path: string, count: number): string {
   const names = path.split("/");
   return count <= names.length ? names.slice(0, names.length - count).join("/") : "../".repeat(count - names.length);
 }
 
 /**
- * A link can stand for a directory, whatever it leads to now. So a change that makes, replaces or removes one needs its
- * right on all below the link's path. Throws PERMISSION_DENIED.
+ * A link may come to point to a directory. So creating, replacing or removing one requires the permission on the whole
+ * subtree at its path. Throws PERMISSION_DENIED.
  */
 export function demandLinkTree({ path, source }: Intent, rights: LinkRights | undefined): void {
   const isOwnRevision = source?.from === "revision" && source.path === path;
   rights?.demandTree(isOwnRevision ? "restore" : source ? "write" : "delete", path);
 }
 
-/** Where the link was that a change moves. */
+/** The source path of a link that is being moved. */
 const originOf = (source: Source | undefined): FilePath | undefined =>
   source?.from === "path" ? source.path : source?.from === "link" ? source.origin : undefined;
 
-/** Throws PERMISSION_DENIED unless the caller may make this link. What a path has held before may always come back. */
+/**
+ * Throws PERMISSION_DENIED unless the caller may make this link. The destination is not checked when a path's own
+ * revision is restored.
+ */
 export async function checkLink(
   volume: Volume,
   intent: Intent,
@@ -100,13 +103,16 @@ export async function checkLink(
   if ("problem" in end) throw new LinkDeniedError({ path, problem: end.problem });
 }
 
-/** Where the link at `path` ends, whose text leads to `destination`. Undefined if the links on the way do not tell. */
+/**
+ * The final destination of the link at `path`, following further links from `destination`. Undefined if one of them
+ * cannot be resolved within the volume.
+ */
 export async function linkEndOf(volume: Volume, path: FilePath, destination: FilePath): Promise<FilePath | undefined> {
   const end = await follow(volume, path, destination, destinationOf);
   return "path" in end ? end.path : undefined;
 }
 
-/** Goes to `destination` as a program would, by the texts of the links that it meets. */
+/** Resolves `destination` through the symlinks on its way. `judge` resolves or rejects each of them. */
 async function follow(
   volume: Volume,
   path: FilePath,
@@ -115,7 +121,7 @@ async function follow(
 ): Promise<{ readonly path: FilePath } | { readonly problem: string }> {
   const passed = new Set<FilePath>();
   let location = destination;
-  // A circle leads nowhere.
+  // Stop at a cycle of links, which exposes nothing.
   while (!passed.has(location)) {
     if (passed.add(location).size > HOPS_MAX) return { problem: `leads through more than ${HOPS_MAX} links` };
     const met = await firstLinkIn(volume, location, path);
@@ -128,7 +134,10 @@ async function follow(
   return { path: location };
 }
 
-/** Undefined also when the way comes to `own` first, the link that is being made. */
+/**
+ * The first symlink among the components of `location`. Undefined if there is none before `own`, the link being
+ * created.
+ */
 async function firstLinkIn(volume: Volume, location: FilePath, own: FilePath) {
   for (const name of [...ancestorsOf(location).reverse(), location]) {
     if (name === own) break;

@@ -17,9 +17,12 @@ export interface LinkMaker extends Asker {
   readonly linkRights?: LinkRights | undefined;
 }
 
-/** Applies the content rules of a link's path to all that the link shows there now. One object checks one new link. */
+/**
+ * Applies the content rules of a symlink's path to all files that are currently reachable through it. Use one instance
+ * per new link.
+ */
 export class LinkedContents {
-  /** The directories that were entered through a link, each with the rules that reached it. Links may form a circle. */
+  /** Directories already visited, each with the rules that applied. Guards against cycles of links. */
   private readonly entered = new Set<string>();
 
   constructor(
@@ -29,7 +32,10 @@ export class LinkedContents {
     private readonly checkFile: (rules: PathRules, path: FilePath) => Promise<void>,
   ) {}
 
-  /** Throws CONTENT_REJECTED. The link lies at `path`, and programs meet it at `shown`. */
+  /**
+   * Throws CONTENT_REJECTED. The link is stored at `path`. `shown` is its path as seen through the new link, and
+   * selects the rules.
+   */
   async check(path: FilePath, target: Uint8Array, shown: string = path): Promise<void> {
     const { rules, volume, maker } = this;
     const names = rules.namesIn(shown);
@@ -41,7 +47,7 @@ export class LinkedContents {
     try {
       rules.checkLink(shown, first, type === "file");
       const key = JSON.stringify([end, names]);
-      // It ends at a link only in a circle.
+      // Resolution ends at a symlink only in a cycle.
       if (!end || !type || type === "symlink" || (type === "directory" && this.entered.has(key))) return;
       this.entered.add(key);
       await this.checkEntry(end, type, shown);
@@ -69,7 +75,7 @@ export class LinkedContents {
     const entries = (await unless(["ENOENT", "ENOTDIR"], this.volume.listLive(directory))) ?? [];
     const check = async ({ name, type }: (typeof entries)[number]) => {
       const path = `${directory}/${name}` as FilePath;
-      // No change through the service can have put an entry there that has no path.
+      // Skip entries whose paths are invalid: they cannot have been written through the service.
       if (!problemOfPath(path)) await this.checkEntry(path, type, `${shown}/${name}`);
     };
     await eachOf(entries, PARALLEL, async (entry) => (entry.type === "file" ? await check(entry) : undefined));

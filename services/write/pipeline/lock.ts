@@ -33,15 +33,18 @@ export class Lock {
     return this.runOrJoin({ ...plan, operation: { ...plan.operation, isAlone: true } }) as Promise<LockedOperation>;
   }
 
-  /** A change that waits may join a group instead, as a rider or as its carrier. */
+  /** Acquires the lease. A change that has to wait may join a group commit, as a follower or as its leader. */
   runOrJoin(plan: Plan): Promise<LockedOperation | GroupFollower> {
-    // The wait for the index holds no lease, which could not be renewed meanwhile.
+    // While the index moves to another Redis server, wait without a lease, which could not be renewed meanwhile.
     const { operation } = plan;
     const locking = acrossMove(operation.lockWaitMs, operation.signal, (waitMs) => this.attempt(plan, waitMs));
     return namesLocks(operation) ? locking.catch((error: unknown) => this.replayWithoutLock(plan, error)) : locking;
   }
 
-  /** A request that committed before its client lock ended still gets that outcome (I5). The replay needs no lease. */
+  /**
+   * The retry of a request that committed before its client lock ended still gets the original outcome (I5). That needs
+   * no lease.
+   */
   private async replayWithoutLock(plan: Plan, error: unknown): Promise<LockedOperation> {
     const { operation } = plan;
     const path = operation.intents[0]?.path;
@@ -68,8 +71,8 @@ export class Lock {
       // The early answer lacks operations that committed before the lease was granted. The stage `backup` finds those
       // by the batons, with their request ids. After a wait there may be too many of them, so the index is asked again.
       const lookingUp = early && !lease.hasWaited && !lease.isKept ? early : this.lookUp(operation, lease);
-      // A missing index refuses the change before it touches the volume. Only with a kept lease, which takes no round
-      // trip, the change goes on while Redis answers, unless the last look-up failed.
+      // Await the lookup, so that an unavailable index fails the change before it touches the volume. With a lease
+      // cached from an earlier change, the lookup runs concurrently instead, unless the last one failed.
       const known = lease.isKept && !this.index.isInDoubt ? undefined : await lookingUp;
       return new LockedOperation(plan, lease, this.begin(operation), lookingUp, known?.earlier !== undefined, group);
     } catch (error) {
@@ -84,7 +87,7 @@ export class Lock {
     const { underLock } = operation;
     const lock = namesLocks(operation) ? await this.clientLocks.using(operation, path) : undefined;
     const owner = {
-      // The client lock stays held while the operation waits. As one party, both can be found in a deadlock cycle.
+      // The client lock stays held while the operation waits, so deadlock detection must treat both as one party.
       party: lock?.owner.party ?? "",
       name: lock?.owner.name ?? "",
       operation: operation.id,
@@ -118,7 +121,7 @@ export class Lock {
   private ask(operation: Operation): Promise<LookUpResult> {
     const { identity, requestId, intents, checks, isRepeatable, lockWaitMs, signal } = operation;
     const paths = [...intents, ...checks].map(({ path }) => path);
-    // Redis learns of a commit after its caller, which may have used the same request id for other paths since.
+    // A commit is acknowledged before Redis has it, so also search this replica's pending commits for the request id.
     const earlier = isRepeatable ? this.announcer.operationOf(operation) : undefined;
     const asked = this.index.lookUp(ownedId(identity, requestId), paths, { msMax: lockWaitMs, signal });
     const lookingUp = earlier ? asked.then((known) => ({ ...known, earlier })) : asked;

@@ -8,7 +8,7 @@ import type { Attempt } from "../../storage/protocol/attempt.js";
 import type { Group } from "./group.js";
 import type { Plan } from "./plan.js";
 
-/** The lease of one operation: acquired for it, or lent by its caller. */
+/** The lease of one operation: acquired for it, or supplied by its caller. */
 export type OperationLease = Lease & Omit<HeldLease, "id" | "entry" | "leave">;
 
 /** Result of `lock`: the operation holds the lease of all its paths. Its attempt has not begun. */
@@ -20,7 +20,7 @@ export class LockedOperation implements AsyncDisposable {
   /** When the operation got its lease: the modification time of its files. */
   readonly timeMs = Date.now();
 
-  /** The lease is released. */
+  /** Emitted when the lease is released. */
   readonly released = new Emitter<[heldMs: number]>();
   private readonly sinceMs = performance.now();
 
@@ -32,7 +32,7 @@ export class LockedOperation implements AsyncDisposable {
     readonly known: Promise<LookUpResult>,
     /** Whether that answer has come, and names an earlier operation. */
     readonly isRepeated: boolean,
-    /** Set when the operation carries other changes of its path. */
+    /** Set if the operation is the leader of a group commit. */
     readonly group?: Group,
   ) {}
 
@@ -42,7 +42,10 @@ export class LockedOperation implements AsyncDisposable {
     this.throwIfAborted();
   }
 
-  /** As `assertHeld`, for `Attempt`. Called only before the record is journaled: from then on the volume decides. */
+  /**
+   * As `assertHeld`, for `Attempt`. Called only before the record is journaled: from then on only the commit rename
+   * decides the outcome.
+   */
   throwIfAborted(): void {
     this.lease.lost.throwIfAborted();
     this.plan.operation.signal.throwIfAborted();

@@ -30,7 +30,8 @@ export class Moving {
   ): Promise<StagedFile> {
     const base = bases[part] as PathBase;
     const { intent, content, inode, mtimeNs } = replacedBy(source, base, bases) as PathBase;
-    // With the same inode, another host would go on finding the file at its source. The result warns of the copy.
+    // Symlinks are recreated. Files are copied, with a warning, if other hosts' caches would still find the same inode
+    // at the source path.
     if (!content || content.link || this.volume.keepsOldNames) return await copy();
     const body = await this.bodyOf(locked, source, base, bases, content);
     const copied = body ? undefined : await copy();
@@ -44,7 +45,7 @@ export class Moving {
     return { ...file, content: { ...content, body: made.body }, handle, inspected, copyInode };
   }
 
-  /** Puts a second name of `file` in the place of a part's staged file. False if the kernel refuses one. */
+  /** Replaces a part's staged file with a hard link to `file`. False if the kernel refuses the link. */
   private async link({ attempt }: LockedOperation, part: number, file: Identified): Promise<boolean> {
     const { volume } = this;
     const trial = volume.control(`${attempt.stagedAt}/${linkLeaf(part)}`);
@@ -52,15 +53,18 @@ export class Moving {
     const name = await attempt.vacate(part);
     assert(name, "a move has no staged directory");
     await volume.rename(trial, name).catch(async (error: unknown) => {
-      // If its reply was lost, the name is there all the same.
+      // A retransmitted rename on a network volume reports ENOENT although it has succeeded.
       if (codeOf(error) !== "ENOENT" || !(await volume.isThere(name))) throw error;
     });
-    // Only on a local volume does the record make the change durable (I1).
+    // A network volume has no journal replay after a power cut, so the link itself must be durable (I1).
     if (volume.kind === "network") await volume.syncDirectory(volume.control(attempt.stagedAt));
     return true;
   }
 
-  /** What the record can have of a content without a staged copy: its bytes, or a loan. Undefined if neither will do. */
+  /**
+   * The record's body for a content that is moved without a copy: inline bytes or a delta. Undefined if neither is
+   * possible.
+   */
   private async bodyOf(
     { plan: { operation } }: LockedOperation,
     source: Source,
@@ -72,7 +76,7 @@ export class Moving {
     if (!isSmall && (content.sizeBytes <= this.limits.inlineBytesMax || !this.store.allows("loans"))) return undefined;
     const chunks: Uint8Array[] = [];
     try {
-      // A large content is read, too: a change never borrows from damage.
+      // A large content is read, too, to verify it: a delta must never reference a corrupt base.
       for await (const chunk of this.store.read(content)) if (isSmall) chunks.push(chunk);
     } catch (error) {
       if (error instanceof ContentCorruptError) return undefined;

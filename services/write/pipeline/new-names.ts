@@ -7,15 +7,15 @@ interface Feature {
 }
 
 /**
- * Comes before any of `paths` is stored. An older replica would take the spelling of a name for its bytes, so such a path
- * begins the feature that shuts it out. Throws OlderReplicaError while one runs.
+ * Call this before storing any of `paths`. Version 0.3.0 would misread the escaped form of an unusual name, so such a
+ * path enables the format feature `exact-trees`, which locks that version out. Throws OlderReplicaError while it runs.
  */
 export async function admitNames(
   feature: Feature,
   paths: Iterable<string | undefined | { readonly path: string }>,
   signal?: AbortSignal,
 ): Promise<void> {
-  // The sentence names no path: in a tree, the caller may have no right to see it.
+  // The error message omits the path, which the caller may not be allowed to see.
   for await (const each of inSlices(paths))
     if (each && needsExactTrees(typeof each === "string" ? each : each.path))
       return await feature.requireExactTrees("A name that version 0.3.0 does not take", signal);

@@ -35,7 +35,7 @@ async function run(operation: Operation, on: Stages, stage: Stage): Promise<Rece
   if (operation.validateOnly)
     return { operation: operation.id, requestId: operation.requestId, record: undefined, replayed: false };
   const turn = await stage("lock", () => on.lock(plan).catch(untouched));
-  // To a rider, all stages of its carrier are its stage `commit`.
+  // A follower of a group commit only waits for its leader. The wait is reported as its stage `commit`.
   if (turn instanceof GroupFollower) return await stage("commit", () => turn.receipt);
   await using locked = turn;
   const changing = change(plan, locked, on, stage);
@@ -91,9 +91,9 @@ export class Pipeline {
   }
 
   async run(operation: Operation): Promise<Finished> {
-    // A large operation counts as half of the limit at most. So others can run beside it, and it can start beside them.
+    // Each path takes one slot, capped at half of the limit, so that a large operation and others can run concurrently.
     const paths = Math.min(operation.intents.length + operation.checks.length, this.paths.share);
-    // All restores together keep to a quarter of the limit, so they leave their callers' shares alone.
+    // Restores are not charged to their callers' quotas: together they already keep to a quarter of the limit.
     using _slot = this.paths.take(operation.isRestore ? OWN_WORK : permitOf(operation), paths);
     this.operations += 1;
     const timings: StageTiming[] = [];
@@ -125,8 +125,8 @@ export function observedStages(observer: Observer, operation: Operation, timings
 }
 
 /**
- * Answers a repeated request with the receipt of the operation that carried it out first (I5). Throws
- * REQUEST_ID_REUSED when that operation did something else, and any other `error` as it is.
+ * Answers a retried request with the receipt of the operation that carried it out first (I5). Throws REQUEST_ID_REUSED
+ * when that operation did something else, and any other `error` as it is.
  */
 function earlier(operation: Operation, error: unknown): Receipt {
   if (!(error instanceof EarlierOutcome)) throw error;

@@ -4,7 +4,7 @@ import { type Check, type Intent, isCreateOnly } from "../../model/operation-req
 import { etagOf, type Head, outsideEtagOf } from "../../storage/protocol/heads.js";
 import type { Stat } from "../../volume/volume.js";
 
-/** What a path holds, for preconditions. `revision` is 0 for what is no revision, such as a change from outside. */
+/** What a path holds, for preconditions. `revision` is 0 for what is no revision, such as an external change. */
 export interface FoundFile {
   readonly type?: string;
   readonly etag: string;

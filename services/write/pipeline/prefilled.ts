@@ -14,7 +14,10 @@ const isRight = (prefill: Prefill, { stat }: Inspected, bytes: Uint8Array, wante
   hasOnlyModeAndOwner(wanted) &&
   (prefill.bytes === bytes || sameBytes(prefill.bytes, bytes));
 
-/** A staged file into which the stage `prepare` may have written a prefill, or a part of one. */
+/**
+ * A staged file into which the stage `prepare` may have written all or part of a prefill: the predicted content and
+ * attributes.
+ */
 export class Prefilled {
   constructor(
     readonly handle: Handle,
@@ -42,7 +45,10 @@ export class Prefilled {
     await (this.prefill ? this.discard() : this.handle.truncate(0));
   }
 
-  /** Makes the file empty and the service's own again. To set extended attributes needs the right to write. */
+  /**
+   * Discards a wrong prefill: truncates the file, and resets owner and mode, since setting xattrs requires write
+   * permission.
+   */
   async discard(): Promise<void> {
     if (!this.prefill) return;
     fastPathCounts.wrongPrefills += 1;

@@ -14,9 +14,10 @@ const bytesOf = (content: Content | undefined): Uint8Array | undefined =>
   content ? ("inline" in content.body ? content.body.inline : undefined) : NOTHING;
 
 /**
- * Guesses the new files of an operation from what this replica last saw of their paths, or from the head tables, so that
- * `prepare` can write them in the trip that takes the batons. Nothing relies on a guess: the stage `execute` replaces a
- * wrong prefill.
+ * Predicts the new files of an operation (prefills) from the last known revisions of their paths. `prepare` writes them
+ * speculatively, in the same job of the I/O thread that takes the batons, which saves a round trip. Correctness never
+ * depends on a prediction: the stage `execute` computes the real content and attributes, and rewrites the file if they
+ * differ.
  */
 export class Prefills {
   constructor(
@@ -27,7 +28,7 @@ export class Prefills {
   ) {}
 
   async of(intents: readonly Intent[], timeMs: number): Promise<(Prefill | undefined)[]> {
-    // On a network volume each call is a trip anyway.
+    // On a network volume each call is a round trip, so a prefill saves nothing.
     if (this.volume.kind === "network" || intents.length > FAST_PATH_PATHS_MAX) return [];
     const prefills: (Prefill | undefined)[] = [];
     const nowNs = BigInt(timeMs) * 1_000_000n;

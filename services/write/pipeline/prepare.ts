@@ -13,7 +13,7 @@ import type { Prefills } from "./prefills.js";
 export interface PreparedPath {
   /** The staged file, which may hold a prefill; undefined where no file is made. */
   readonly file: Prefilled | undefined;
-  /** The live path as it was once all batons were taken; undefined where the lane did not get that far. */
+  /** The live path as it was once all batons were taken; undefined where the fast path did not get that far. */
   readonly probe: Omit<PathProbe, "filled"> | undefined;
 }
 
@@ -21,14 +21,14 @@ export interface PreparedPath {
 export interface Prepared {
   /** By index of the intent. */
   readonly paths: readonly PreparedPath[];
-  /** True if the operation was still staged after the looks. Then no rival had published at their paths. */
+  /** True if the operation was still staged after the probes. Then no competitor had published at their paths. */
   readonly areProbesProven: boolean;
 }
 
 /**
- * The step between `lock` and `backup`: creates the staged name and takes the batons. For a small change the same trip
- * to the volume also looks at the live file, writes a prefill of the new one and reads it back. The later stages decide
- * from those results, and go to the volume again only where a result is missing or the prefill was wrong.
+ * The stage between `lock` and `backup`: creates the operation's staged (temporary) name and takes the batons (per-path
+ * ownership records). For a small change, the same job also stats the live file, writes the predicted new content (the
+ * prefill) and reads it back. Later stages repeat this I/O only if a result is missing or the prediction was wrong.
  */
 export class Prepare {
   constructor(
@@ -37,7 +37,7 @@ export class Prepare {
   ) {}
 
   async run({ operation }: Plan, locked: LockedOperation): Promise<Prepared> {
-    // The stage `backup` answers a repeated request with its first outcome, which needs nothing on the volume.
+    // The stage `backup` answers a retried request with its original outcome, which needs nothing on the volume.
     if (locked.isRepeated) return { paths: [], areProbesProven: false };
     const { intents, checks } = operation;
     const prefills = await this.prefills.of(locked.group ? [locked.group.intent] : intents, locked.timeMs);
@@ -50,12 +50,12 @@ export class Prepare {
     const { files, probes, isStillStaged } = await locked.attempt
       .enter(locked, prefills, indexed)
       .catch((error: unknown) => {
-        // The operation that cannot be finished may be the first run of this request (I5).
+        // The unpublished operation that blocks the path may be an earlier attempt of this same request (I5).
         const isOwn = error instanceof UnpublishedError && isSameRequest(error.record, operation);
         throw isOwn ? new EarlierOutcome(error.record) : error;
       });
     for (const { live } of probes) locked.held.use(live);
-    // The lease lasted until the batons were taken. From here on a rival must take them, and so resolve this
+    // The lease lasted until the batons were taken. From here on a competitor must take them, and so resolve this
     // operation, before it can publish (I3).
     locked.assertHeld();
     if (namesLocks(operation))

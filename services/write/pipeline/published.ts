@@ -16,8 +16,8 @@ export const notPublished = (error: UnpublishedError): NotPublishedError =>
   );
 
 /**
- * Success means that the files show the change. The pipeline returns a receipt for every commit, so that the audit trail
- * and the metrics count it; the code that answers a caller passes it through here.
+ * Throws if the change is committed but not visible in the live files. The pipeline returns a receipt for every commit,
+ * so that the audit trail and metrics count it; handlers call this before they report success.
  */
 export function assertPublished(finished: Finished): Finished {
   if (finished.receipt.unpublished) throw finished.receipt.unpublished;

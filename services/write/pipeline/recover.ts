@@ -46,7 +46,8 @@ export class Recover {
         this.resolveLater(locked, reason, error);
         throw new OutcomeUnknownError(names, new AggregateError([failure, error]));
       }
-      // Without a record it has not tried to commit and never will. The replica that meets its staged name next stops it.
+      // Without a record it has not tried to commit and never will. The replica that meets its staged name next stops
+      // it.
       this.onError(error);
       outcome = "NOT_COMMITTED";
     }
@@ -64,13 +65,13 @@ export class Recover {
     locked.announcement?.stopped();
     await this.cleanUp(locked).catch(this.onError);
     if (failure instanceof EarlierOutcome) throw failure;
-    // Often the lease ran out first. That a rival stopped the operation tells the caller more.
+    // Prefer the fencing error: it is more informative than the original failure, which is often an expired lease.
     throw outcome === "FENCED" ? attempt.fencedError() : toClientError(failure);
   }
 
   /**
-   * Asks the volume again until it tells. An operation in doubt holds back the checkpoints of its journal, and with them
-   * every barrier. After a failed flush the process ends instead.
+   * Retries in the background until the outcome is known, because an in-doubt operation blocks the checkpoints of its
+   * journal, and so compaction. After a failed fsync the process exits instead.
    */
   private resolveLater(locked: LockedOperation, reason: string, cause: unknown, waitMs = RESOLVE_RETRY_MS): void {
     if (cause instanceof DurabilityError) return;
@@ -108,7 +109,10 @@ export class Recover {
     }
   }
 
-  /** Most obstacles are gone at once. The upkeep of every replica goes on with the others. */
+  /**
+   * Retries the publication for a few seconds, since most failures are transient. After that, the periodic work of
+   * every replica takes over.
+   */
   private publishLater(operation: OperationId, waitMs = FINISH_RETRY_MS): void {
     const retry = async (): Promise<void> => {
       if (!(await this.waiting.retry(operation).catch(Boolean))) this.onPublished(operation);

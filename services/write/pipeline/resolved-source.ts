@@ -8,11 +8,11 @@ import type { PathBase } from "./base.js";
 /** The bytes for a new file, and the attributes that it takes over from its source. */
 export interface ResolvedSource {
   readonly chunks: AsyncIterable<Uint8Array>;
-  /** For the appends of a group: how long the content is after each rider's. */
+  /** For a group commit of appends: the content's length after each follower's append. */
   readonly ends?: readonly number[];
   /** Set when the bytes are exactly those of a revision that the store has. */
   readonly known: { readonly content: Content; readonly path: FilePath; readonly revision: number } | undefined;
-  /** What the request does not set comes from here; undefined when the file has no source to take it from. */
+  /** Defaults for the attributes that the request does not set; undefined if the file has no source. */
   readonly attributes: Copied["attributes"];
 }
 
@@ -82,7 +82,7 @@ export function checkEdits(edits: readonly Edit[], sizeBytes: number): void {
 export async function* edited(chunks: AsyncIterable<Uint8Array>, edits: readonly Edit[]): AsyncGenerator<Uint8Array> {
   let next = 0;
   let start = 0;
-  /** The offset behind the last edit, where the old content goes on. */
+  /** The offset after the last edit, where the old content goes on. */
   let from = 0;
   for await (const chunk of chunks) {
     const end = start + chunk.length;

@@ -32,15 +32,16 @@ import {
 export interface FileRights extends Omit<FileMetadata, "owner">, Pick<Attributes, "demandsXattrs" | "isGroupBound"> {
   /** Undefined for the user and the group that the service runs as. */
   readonly owner: FileOwner | undefined;
-  /** Its source has privileges that it must not get. */
+  /** The source has privileges, such as setuid bits or capabilities, that the new file must not get. */
   readonly isStripped: boolean;
 }
 
 type Placed = Pick<Intent, "path" | "kind" | "source" | "owner" | "xattrs">;
 
 /**
- * Whether the new file is one that its path has held, or is moved here. Only such a file keeps its special bits and
- * capabilities: no caller gets them on bytes or for an owner of its choice. A copy loses them, as with cp(1).
+ * Whether the new file is a revision of the same path, or is moved here, with no new owner. Only such a file keeps its
+ * special bits and capabilities, so that no caller can attach them to bytes or an owner of its choice. A copy loses
+ * them, as with cp(1).
  */
 const isSameFile = ({ path, kind, source, owner }: Placed): boolean =>
   owner === undefined &&
@@ -60,7 +61,7 @@ export interface NewDirectory {
   readonly rights: DirectoryRights;
   readonly isUnowned?: boolean;
   readonly isStripped?: boolean;
-  /** Those that the directory has now, if it exists and is changed in place. */
+  /** The current mode and rights, if the directory exists and is changed in place. */
   readonly before?: Omit<NewDirectory, "before"> | undefined;
 }
 
@@ -83,7 +84,7 @@ export class FilePermissions {
   ): Promise<FileRights> {
     const bits = mode ?? source?.mode;
     const known = source && (await this.completed(intent, source));
-    // Other permission bits could let everybody run the program, or write into it.
+    // Drop privileges if the mode changes: it could let anyone run or overwrite a setuid program.
     const kept = known && (bits === known.mode && isSameFile(intent) ? known : withoutPrivileges(known));
     const placed =
       kept?.acl && bits !== undefined
@@ -102,15 +103,15 @@ export class FilePermissions {
       xattrs,
       acl: placed.acl,
       systemXattrs: kept?.systemXattrs ?? NO_XATTRS,
-      // The entry of an archive is written also where its attributes do not fit.
+      // A write with xattrs comes from an archive, and succeeds even if the file system refuses them.
       demandsXattrs: intent.xattrs !== undefined && intent.kind !== "WRITE",
       isStripped: !!known && !!kept && !hasOnlyModeAndOwner(known) && lacksAttributes(kept, known),
     };
   }
 
   /**
-   * Makes a staged symbolic link, and returns what it has got. `source` is the link that it repeats or replaces.
-   * System attributes that this does not tell are read from the live link.
+   * Creates a staged symlink, and returns its actual attributes. `source` is the link that it copies or replaces.
+   * System xattrs that `source` lacks are read from the live link.
    */
   async makeLink(intent: Placed, name: Name, target: Uint8Array, source: PartialMetadata | undefined, mtimeNs: bigint) {
     const { volume } = this;
@@ -131,7 +132,7 @@ export class FilePermissions {
   /** `source` with what its record lacks, which is read from the file itself. */
   private async completed({ path, source: from }: Placed, source: FileMetadata): Promise<FileMetadata> {
     const isOfLive = from?.from !== "revision" && from?.from !== "copy";
-    // A file is still its revision when only the level of its label has changed. The new level must stay.
+    // A change of only the SELinux level makes no new revision, so take the label from the live file to preserve it.
     const mayBeRelabelled = isOfLive && Object.keys(source.systemXattrs ?? NO_XATTRS).some(isLabel);
     if (isWhollyRecorded(source) && !mayBeRelabelled) return source;
     const live = await this.extendedAt(from && "path" in from ? from.path : path);
@@ -167,8 +168,8 @@ export class FilePermissions {
   }
 
   /**
-   * `Volume.setRights` for a staged directory. Returns what it has got. `isGroupBound` is as in `Attributes`: the
-   * rights are those of another directory, or of a revision.
+   * `Volume.setRights` for a staged directory. Returns the rights that were actually set. With `isGroupBound`, the
+   * group permissions are reduced if the intended group cannot be assigned.
    */
   async setOnStaged(name: Name, mode: number, rights: DirectoryRights, isGroupBound: boolean): Promise<NewDirectory> {
     const given = await this.volume.setRights(name, mode, rights);
@@ -181,7 +182,10 @@ export class FilePermissions {
     return await this.setOnStaged(name, narrow.mode, { ...given, acl: narrow.acl, systemXattrs }, false);
   }
 
-  /** What an existing directory has. Throws if the service may not change that: after the commit it would be too late. */
+  /**
+   * The mode and rights of an existing directory. Reapplies them as a test, so that missing permission fails before the
+   * commit.
+   */
   async ofExisting(path: FilePath): Promise<NewDirectory> {
     const stat = await this.volume.peek(path);
     const rights = await this.volume.rights(path);
@@ -196,7 +200,7 @@ export class FilePermissions {
     return (await this.volume.rights(parent)) ?? this.inheritedAt(parent);
   }
 
-  /** Those of the live file; undefined when there is none, or the service may not read it. */
+  /** The xattrs and ACL of the live file; undefined when there is none, or the service may not read it. */
   private async extendedAt(path: FilePath, type = "file"): Promise<LiveAttributes | undefined> {
     const found = await unless(["ENOENT", "ENOTDIR", "EACCES"], this.volume.find(path)).catch(ignoreNotPlain);
     await using live = found?.live;

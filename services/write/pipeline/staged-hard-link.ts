@@ -7,12 +7,15 @@ import type { LockedOperation } from "./locked-operation.js";
 import { type FileRights, isUnowned } from "./rights.js";
 import type { StagedFile } from "./staged.js";
 
-/** The other name is gone or out of reach, the file is another user's or has too many names, or a quota lies between. */
+/**
+ * Errors after which the copy is used: the link source is missing or inaccessible, belongs to another user, has too
+ * many links, or lies across a quota boundary.
+ */
 const NO_LINK = ["ENOENT", "ENOTDIR", "ESTALE", "EACCES", "EPERM", "EMLINK", "EXDEV", "ENOTSUP", "EOPNOTSUPP"];
 
 /**
- * Puts a further name of the live file `of` in the place of the staged `copy`. Returns `copy` if that file differs from it,
- * or cannot get another name. `owner` is the one that the copy was to get.
+ * Replaces the staged `copy` with a hard link to the live file `of`. Returns `copy` if that file differs from it or
+ * cannot be linked. `wanted` are the attributes requested for the copy.
  */
 export async function stageHardLink(
   volume: Volume,
@@ -31,9 +34,9 @@ export async function stageHardLink(
     await succeeded(volume.unlink(trial), ["ENOENT"]);
     return copy;
   }
-  // If its reply was lost, the name is there all the same.
+  // A retransmitted rename on a network volume reports ENOENT although it has succeeded.
   await succeeded(volume.rename(trial, name), ["ENOENT"]);
-  // Only on a local volume does the record make the change durable (I1).
+  // A network volume has no journal replay after a power cut, so the link itself must be durable (I1).
   if (volume.kind === "network") await volume.syncDirectory(volume.control(attempt.stagedAt));
   const handle = locked.held.use(await volume.openRead(name));
   const { inode, mtimeNs, owner: given } = inspected.stat;
@@ -41,16 +44,19 @@ export async function stageHardLink(
   return { ...copy, handle, inspected, content, inode, mtimeNs, isUnowned: isUnowned(wanted.owner, given) };
 }
 
-/** The other name may still have the group that the copy could not get, and so the rights of that group. */
+/**
+ * The content that the linked file should have. It may have the group that the copy could not be given, and then has
+ * the unreduced mode and ACL.
+ */
 const contentFor = ({ gid }: FileOwner, { content }: StagedFile, { isGroupBound, mode, acl }: FileRights) =>
   isGroupBound && gid !== content.owner.gid ? { ...content, mode, acl } : content;
 
-/** Gives `of` the name `trial`. Returns what reads back there, if that is like `copy`. */
+/** Hard-links `of` to `trial`. Returns its stat and digest if content and attributes match `copy`. */
 async function linkAlike(volume: Volume, of: FilePath, trial: Name, copy: StagedFile, wanted: FileRights) {
   const { content } = copy;
   await volume.refresh(of);
   await using live = await volume.locate(of);
-  // EEXIST answers the repetition of a call whose reply was lost.
+  // EEXIST means that a network file system retransmitted a call that had already succeeded.
   await succeeded(volume.link(live, trial), ["EEXIST"]);
   await using handle = await volume.openRead(trial);
   const inspected = await handle.inspect(content.sizeBytes);

@@ -10,8 +10,8 @@ import type { StagedFile } from "./staged.js";
 export type FoundLink = { readonly target: Uint8Array; readonly source: PartialMetadata | undefined };
 
 /**
- * Puts a symbolic link in the place of the staged file of one part. Only an operation with a staged directory can do that:
- * to replace the staged name itself could bring it back after a rival has fenced it (I3).
+ * Replaces the staged file of one part with a symlink. This works only inside a staged directory. A competitor fences
+ * an operation by renaming its top-level staged name, and recreating that name would undo the fence (I3).
  */
 export async function stageLink(
   volume: Volume,
@@ -25,7 +25,7 @@ export async function stageLink(
   const name = await attempt.vacate(part);
   if (!name) throw new LinkMetError(intent.path, "directory");
   const made = await new FilePermissions(volume).makeLink(intent, name, target, source, mtimeNs);
-  // Only on a local volume does the record make the change durable (I1).
+  // A network volume has no journal replay after a power cut, so the link itself must be durable (I1).
   if (volume.kind === "network") await volume.syncDirectory(volume.control(attempt.stagedAt));
   const readBack = await volume.readLink(name);
   return { base, live: undefined, handle: undefined, inspected: undefined, readBack, ...made };

@@ -25,7 +25,8 @@ export async function stagedMetadataOf(
   const isRead = volume.assignsXattrs || hasExtendedAttributes(wanted);
   // The mode may keep the service from reading `user.` attributes.
   const found = (isRead && (await unless(["EACCES"], volume.extended(name)))) || wanted;
-  // The caller checks the mode. A file that a rival has taken away reads as one without attributes.
+  // Adjust the expected mode, which the caller verifies, if the ACL was refused. A missing ACL alone does not show
+  // that: the file of a fenced operation also reads as having none.
   const hasLostAcl = found.acl && !hasEntries(found.acl) && stat.mode !== wanted.mode;
   const mode = hasLostAcl ? modeUnder(wanted.mode, wanted.acl, undefined) : wanted.mode;
   const metadata = metadataOf({ mode, owner: stat.owner, specialBits: stat.specialBits }, found);

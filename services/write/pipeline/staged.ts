@@ -8,20 +8,23 @@ export interface StagedFile {
   readonly base: PathBase;
   /** Set only for an operation on one path. Files of a transaction are located again when they are published. */
   readonly live: LiveName | undefined;
-  /** Undefined for a symbolic link, and for the second name of a file that moves. */
+  /** Undefined for a symbolic link, and for a move that is staged as a hard link. */
   readonly handle: Handle | undefined;
-  /** For such a second name: its bytes, as the store can read them before the commit. */
+  /** For a move that is staged as a hard link: its content in a form that the store can read before the commit. */
   readonly readable?: Content;
-  /** For a file that moves and can get no second name: the inode of `handle`, a copy whose place it will take. */
+  /**
+   * For a move whose source cannot be hard-linked: the inode of the staged copy, which the source replaces after the
+   * commit.
+   */
   readonly copyInode?: bigint;
   /** The target of a symbolic link, as it read back. */
   readonly readBack?: Uint8Array | undefined;
   readonly content: Content;
-  /** For the appends of a group: the digests of the file up to the end of each rider's. */
+  /** For a group commit of appends: the digest of the file after each follower's append. */
   readonly prefixes?: readonly Uint8Array[] | undefined;
-  /** It could not get the owner or the group that it should have. */
+  /** The file could not be given the intended owner or group. */
   readonly isUnowned: boolean;
-  /** It lacks another attribute of its source. */
+  /** The file lacks some other attribute of its source. */
   readonly isStripped?: boolean;
   readonly inode: bigint;
   readonly mtimeNs: bigint;

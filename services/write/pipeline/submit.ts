@@ -15,12 +15,17 @@ import { requestSha256 } from "./request-digest.js";
 /** A change as a handler or a restore requests it. */
 export interface Submission
   extends Omit<Operation, "id" | "isRepeatable" | "requestSha256" | "checks" | "under" | "isAlone"> {
-  /** In any order, as the checks are. */
+  /** Intents and checks may be in any order. */
   readonly intents: readonly Intent[];
   readonly checks?: readonly Check[];
-  /** In the place of both: a large transaction, which does not go through the pipeline. It needs `asked`. */
+  /**
+   * Instead of `intents` and `checks`: a large transaction, which does not go through the pipeline. It needs `asked`.
+   */
   readonly large?: LargeChange | undefined;
-  /** JSON that identifies the request where its intents may differ when it is repeated; otherwise they identify it. */
+  /**
+   * JSON that identifies the request for idempotency, if a retry may produce different intents. By default the intents
+   * identify it.
+   */
   readonly asked?: unknown;
   /** Empty when the caller gave none. The operation gets one then, and a repeated call is a new operation. */
   readonly requestId: string;
@@ -29,10 +34,16 @@ export interface Submission
 /** Runs a change through the pipeline. `onBegin` receives the operation, with its ids, before anything is changed. */
 export type Submit = (wanted: Submission, onBegin?: (operation: Operation) => void) => Promise<Finished>;
 
-/** How often a change begins that meets a file which a cache had hidden, or an index that is moving. */
+/**
+ * The maximum attempts of a change that fails on a stale network cache, or because the index is moving to another Redis
+ * server.
+ */
 const ATTEMPTS_MAX = 3;
 
-/** The only way into the pipeline: all handlers and restores submit their changes here. */
+/**
+ * The entry point for handlers and restores: assigns ids, runs the pipeline, and retries where that is safe. Captures
+ * call the stages directly.
+ */
 export const submitTo =
   (pipeline: Pipeline, incarnation: Incarnation, resolver: Resolver): Submit =>
   async (wanted, onBegin) => {
@@ -50,25 +61,28 @@ export const submitTo =
           isAlone = true;
           continue;
         }
-        // The bytes of an upload were moved into the operation that has ended.
+        // An upload cannot be retried here: the failed operation has consumed its file.
         const isOver = attempt++ === ATTEMPTS_MAX || wanted.intents.some(({ source }) => source?.from === "upload");
         if (isOver || !(error instanceof HiddenFileError || hasMetMove(error))) throw error;
       }
     }
   };
 
-/** With a kept lease, a change learns only in a later stage that the index is moving. The next one waits for it. */
+/**
+ * Whether a stage after `lock` failed because the index is moving, which happens with a cached lease. The retry waits
+ * for the move.
+ */
 const hasMetMove = (error: unknown): boolean =>
   error instanceof IndexUnavailableError && error.stage !== "lock" && isRefusedByMove(error);
 
-/** Looks whether the first run of a repeated request is published by now. */
+/** For a retried request: tries to finish publishing the original operation, and notes in the receipt if that fails. */
 async function withPublication({ receipt, timings }: Finished, resolver: Resolver): Promise<Finished> {
   // Its outcome is certain, so a volume that does not answer here must not turn it into an error (I5).
   const left = await resolver.publishAll(receipt.operation).catch(() => undefined);
   return { receipt: left ? { ...receipt, unpublished: notPublished(left) } : receipt, timings };
 }
 
-/** Adds ids, sorts the paths, and computes the digest that tells a repeated request from a reused request id (I5). */
+/** Adds ids, sorts the paths, and computes the digest that tells a retried request from a reused request id (I5). */
 export function toOperation({ asked, ...wanted }: Submission, id: OperationId, isAlone = false): Operation {
   const intents = wanted.intents.toSorted(byPath);
   const checks = (wanted.checks ?? []).toSorted(byPath);

@@ -33,7 +33,8 @@ export class Validate {
     await eachOf(operation.intents, PARALLEL, (intent) => this.checkLive(intent, operation));
     const { contents } = this;
     if (contents) await eachOf(operation.intents, PARALLEL, (intent) => contents.checkSent(intent, operation));
-    // Otherwise the stage `verify` decides, when a repeated request has got its first outcome (I5).
+    // For a real change, links are checked in the stage `verify`, after a retried request has been given its original
+    // outcome (I5).
     if (operation.validateOnly)
       await eachOf(operation.intents, PARALLEL, (intent) =>
         checkExpectedLink(this.volume, intent, operation.linkRights),
@@ -42,12 +43,12 @@ export class Validate {
   }
 
   /**
-   * Refuses a path that leads through a symlink, mount or special file, or is one that the change cannot work on. None is
-   * ever followed or opened (I12).
+   * Refuses a path that leads through a symlink, mount or special file, or is one that the change cannot work on. None
+   * is ever followed or opened (I12).
    *
    * An obstacle may also be the result of an earlier call with the same request id, which must be answered with its
-   * first outcome (I5). So a path that was changed before is left to the stage `backup`, which looks up the id first.
-   * Only `validate_only` reports all obstacles here, and missing files, because it ends here.
+   * original outcome (I5). So a path that was changed before is left to the stage `backup`, which looks up the id
+   * first. Only `validate_only` reports all obstacles here, and missing files, because it ends here.
    */
   private async checkLive(intent: Intent, operation: Operation): Promise<void> {
     const { path } = intent;
@@ -84,7 +85,7 @@ export function dryRunOptionsOf(intent: Intent, operation: Operation): DryRunOpt
   return { isGuarded: isGuarded(intent, operation), restoredEntry };
 }
 
-/** These kinds treat a path as a whole. All others would be expected to change the file that a link leads to. */
+/** The kinds that act on a symlink itself. Callers would expect all others to change the file that it points to. */
 const FOR_LINKS: ReadonlySet<Intent["kind"]> = new Set(["DELETE", "MOVE", "COPY", "ROLLBACK", "RESTORE"]);
 
 /** Throws PATH_INVALID unless the change fits what is there. */
@@ -92,7 +93,7 @@ export function checkType(intent: Intent, { type }: Pick<Stat, "type">): void {
   const { path, kind, source, keepsDirectory, replacesLink } = intent;
   if (type === "symlink" && (FOR_LINKS.has(kind) || source?.from === "link" || (replacesLink && kind === "WRITE")))
     return;
-  // The preconditions refuse these, with ALREADY_EXISTS.
+  // Creating a directory at an occupied path is left to the preconditions, which report ALREADY_EXISTS.
   const isFree = kind === "MAKE_DIRECTORY" && !keepsDirectory && (type === "directory" || type === "file");
   const wanted = kind === "REMOVE_DIRECTORY" || keepsDirectory ? "directory" : "file";
   if (type !== wanted && !isFree) throw new PathNotPlainError({ path, what: type });

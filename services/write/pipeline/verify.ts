@@ -19,7 +19,10 @@ export interface Verified extends Staged {
   readonly [verified]: true;
 }
 
-/** Compares what reads back from the staged files with what was received, the rule for links and the content rules. */
+/**
+ * Reads the staged files back and compares them with what was received. Also authorizes new symlinks, and applies the
+ * content rules.
+ */
 export class Verify {
   constructor(
     private readonly volume: Volume,
@@ -43,7 +46,7 @@ export class Verify {
   private async check({ handle, content, inspected, readBack }: StagedFile, signal: AbortSignal): Promise<void> {
     if (content.link) return assert(sameTarget(readBack, content.link), "the staged link reads back another target");
     const read = inspected ?? (await cancellable(signal, () => handle?.inspect(content.sizeBytes)));
-    // Nothing was written for a file that moves by a second name.
+    // Nothing was written for a move that is staged as a hard link.
     if (!read) return;
     const { stat, sha256 } = read;
     assert.equal(stat.sizeBytes, content.sizeBytes, "the staged file has another size than what was received");

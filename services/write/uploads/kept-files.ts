@@ -8,7 +8,7 @@ import { type KeptName, keptLeaf, outranks, parseKept, parseState, stateDraftLea
 
 /** The content of an upload's `.state` file, which says which bytes a later stream can trust. */
 const State = z.strictObject({
-  /** Identifies the start of the host on which the file was written. */
+  /** Identifies the boot of the host on which the file was written. */
   bootId: z.string(),
   /** How many bytes, from the start, were flushed to the disk. */
   syncedBytes: z.number().int().nonnegative(),
@@ -30,7 +30,7 @@ export interface TrustedUpload {
  */
 export class KeptFiles {
   private readonly shares: Shares<"uploads">;
-  /** Who began the uploads that this replica has seen, by their keys. The files do not tell. */
+  /** The identity that began each upload that this replica has seen, by key. The files do not record it. */
   private readonly owners = new Map<string, string>();
 
   constructor(
@@ -49,7 +49,10 @@ export class KeptFiles {
     return { key, generation: Math.max(0, ...own.map(({ generation }) => generation)) + 1, operation };
   }
 
-  /** How many of `all` are by `identity`. Those that only other replicas have seen are divided like the known ones. */
+  /**
+   * Estimates how many of `all` belong to `identity`, by extrapolating from the uploads whose owners this replica
+   * knows.
+   */
   private partOf(identity: string, all: readonly KeptName[]): number {
     const { owners } = this;
     if (owners.size > 2 * this.shares.limit) {

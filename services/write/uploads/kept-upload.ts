@@ -151,7 +151,8 @@ export class KeptUpload implements AsyncDisposable {
     if (!this.file && end > this.limits.inlineBytesMax)
       await this.claim((handle) => handle.write(Buffer.concat(this.small.splice(0)), 0));
     if (!this.file) this.small.push(bytes);
-    // Another thread writes the bytes while this one digests them. A failed write ends the stream, and with it the digest.
+    // Another thread writes the bytes while this one digests them. A failed write ends the stream, and with it the
+    // digest.
     const written = this.file && appendWithHoles(this.file.handle, bytes, this.received);
     this.digest?.update(bytes);
     await written?.catch((error: unknown) => {
@@ -177,7 +178,7 @@ export class KeptUpload implements AsyncDisposable {
     const { received } = this;
     if (!(await this.files.exists(this.file.name))) throw this.takenOver();
     await this.file.handle.sync().catch((error: unknown) => {
-      // The bytes may be lost, and another flush could succeed all the same (I10). So they are not kept for resuming.
+      // The bytes may be lost, and another flush could succeed anyway (I10). So they are not kept for resuming.
       this.worthKeeping = false;
       throw error;
     });

@@ -67,8 +67,8 @@ export class Upload implements AsyncDisposable {
   }
 
   /**
-   * Keeps the disk busy while more bytes arrive, so that the flush under the lease has little left to do. Not on a network
-   * volume: a full one may tell only at a flush, and a failed flush ends the replica.
+   * Keeps the disk busy while more bytes arrive, so that the flush under the lease has little left to do. Not on a
+   * network volume: a full one may tell only at a flush, and a failed flush ends the replica.
    */
   private async flush(): Promise<void> {
     if (this.volume.kind !== "local") return;

@@ -1,5 +1,5 @@
 /**
- * How many operations of this process the lane has finished, how many on the volume's thread, and with a kept baton; and
- * how many of its prefills were wrong.
+ * Counters for tests: operations that the fast path has finished, those that ran on the volume's I/O thread, those that
+ * deferred the release of their baton, and speculatively written files (prefills) that had to be rewritten.
  */
 export const fastPathCounts = { finished: 0, onThread: 0, kept: 0, wrongPrefills: 0 };

@@ -10,14 +10,17 @@ import { type Entered, type EnterJob, type PathProbe, takesPrefill, type Unseen 
 /** The mode of most files, which then need no call to set it. Only the service may enter a staging directory. */
 export const LIKELY_MODE = 0o644;
 
-/** Stages, takes the batons, looks at the live paths and writes the prefills. It ends at a baton whose owner is at work. */
+/**
+ * The first job of the fast path: creates the staged files, takes the batons, stats the live paths and writes the
+ * prefills (predicted contents). Stops early at a baton whose owner has not finished.
+ */
 export async function enter<File extends DiskFile, Live extends DiskLive>(
   disk: Disk<File, Live>,
   job: EnterJob,
 ): Promise<Entered<File, Live>> {
   const entered: Entered<File, Live> = { files: [], batons: [], probes: [] };
   try {
-    // Staged before a baton is taken: a rival stops the operation by renaming that name (I3).
+    // Staged before a baton is taken: a competitor stops the operation by renaming that name (I3).
     if (job.directory !== undefined) await disk.makeDirectory(disk.control(job.directory));
     for (const [name, , isFile] of job.parts) {
       if (!isFile) await disk.makeDirectory(disk.control(name));
@@ -41,7 +44,7 @@ async function probeAndFill(
   entered: Entered<DiskFile, DiskLive>,
 ): Promise<void> {
   const { files, probes } = entered;
-  // On a network volume a look may come from a cache, so the stage `backup` needs the name to look again.
+  // On a network volume a stat may be stale, so the stage `backup` needs the open name to repeat it.
   const holdsNames = directory === undefined || disk.kind === "network";
   try {
     for (const [, path, , prefill] of parts) {
@@ -60,16 +63,17 @@ async function probeAndFill(
     }
     if (!holdsNames) entered.isStillStaged = (await disk.stat(disk.control(directory))) !== undefined;
   } catch {
-    // A repeated request must still get its first outcome (I5). The stage that needs the call makes it again.
+    // Ignored, because a retried request must still get its original outcome (I5). A stage that needs the failed call
+    // repeats it.
   }
 }
 
-/** Undefined where a rival is at work, which the operation has to resolve. */
+/** Takes one baton. Undefined if the slow path has to do so, as when another operation owns it. */
 async function take(disk: Disk, owner: OperationId, known: Baton | Unseen): Promise<Baton | undefined> {
   const batons = new BatonFiles(disk);
   const guessed = "owner" in known && (await batons.takeSeen(known, { owner, last: known.owner }));
   if (guessed) return guessed;
-  // On a network volume the owner has most often kept the baton, so a listing here would be a trip for nothing.
+  // On a network volume the previous owner usually still holds the baton, so a listing would be a wasted round trip.
   if (disk.kind === "network") return undefined;
   const claim = (seen: Baton) => (isFinished(seen) ? { owner, last: seen.last } : undefined);
   if (known.isFormat2) return await new Format2Batons(disk).take(known.hash, () => owner, claim);

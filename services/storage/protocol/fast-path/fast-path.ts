@@ -13,9 +13,12 @@ const callByCall = (volume: Volume): FastPath => ({
   publish: (publication) => publish(volume, publication),
 });
 
-/** The lane of a volume: on the volume's thread where it has one, and otherwise call by call. */
+/**
+ * The fast path of a volume, which batches the file calls of a small change (see `FastPath`). It runs on the volume's
+ * I/O thread if there is one, and otherwise call by call.
+ */
 export function fastPathOf(volume: Volume): FastPath {
-  // The thread knows nothing of the reserve.
+  // The I/O thread cannot use the space that is reserved for a full volume.
   if (mayUseReserve()) return callByCall(volume);
   let fastPath = fastPaths.get(volume);
   if (fastPath) return fastPath;
@@ -25,7 +28,7 @@ export function fastPathOf(volume: Volume): FastPath {
   return fastPath;
 }
 
-/** Loads the lane's code at the start. At the first write, the process may have no descriptor left to read it. */
+/** Loads the fast path's code at the start. At the first write, the process may have no descriptor left to read it. */
 export async function openFastPath(volume: Volume): Promise<void> {
   const fastPath = fastPathOf(volume);
   if (fastPath instanceof ThreadFastPath) await fastPath.loaded;

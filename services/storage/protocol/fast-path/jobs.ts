@@ -1,4 +1,7 @@
-/** What the lane is asked to do, and what it reports. `File` and `Live` are handles, or descriptors between threads. */
+/**
+ * What the fast path is asked to do, and what it reports. `File` and `Live` are handles, or descriptors between
+ * threads.
+ */
 
 import type { OperationId } from "../../../model/operation.js";
 import type { FilePath } from "../../../model/path.js";
@@ -8,16 +11,21 @@ import type { Handle, Inspected, LiveName, Stat } from "../../../volume/volume.j
 import type { Baton, BatonLocation } from "../baton.js";
 import type { ColdGuess } from "../cold-paths.js";
 
-/** The most paths of an operation, and the most bytes of a content, on the lane: other calls wait meanwhile. */
+/**
+ * Limits on the paths per operation and the bytes per content, because a job blocks all other calls to the I/O thread.
+ */
 export const FAST_PATH_PATHS_MAX = 16;
 export const FAST_PATH_BYTES_MAX = SLOT_BYTES;
 
-/** What a staged file will most likely hold. */
+/** The predicted content and attributes of a staged file, which are written speculatively. */
 export interface Prefill extends DiskAttributes {
   readonly bytes: Uint8Array;
 }
 
-/** A baton that has to be looked for. With `cold`, the lane makes one if there is none. */
+/**
+ * A baton whose current name is unknown. With `cold`, the path's packed state, the job creates the baton if there is
+ * none.
+ */
 export interface Unseen extends BatonLocation {
   readonly cold?: ColdGuess | undefined;
 }
@@ -28,7 +36,7 @@ export interface EnterJob<Content = Prefill> {
   /** The staged name, if that is a directory with the names of the parts in it. */
   readonly directory: string | undefined;
   readonly parts: readonly (readonly [name: string, path: FilePath, isFile: boolean, prefill: Content | undefined])[];
-  /** Sorted by path: each baton as it was last seen with a committed owner, or only where it lies. */
+  /** Sorted by path: each baton (ownership record) as last seen with a committed owner, or only its location. */
   readonly batons: readonly (Baton | Unseen)[];
 }
 
@@ -37,7 +45,7 @@ export interface PathProbe<Live = LiveName> {
   /** Undefined for a staged directory on a local volume, whose paths are located again when they are published. */
   readonly live: Live | undefined;
   readonly stat: Stat | undefined;
-  /** True if `Volume.dryRun` has found nothing. It is tried where `live` is undefined. */
+  /** True if `Volume.dryRun` found that the path can be changed. Checked only if `live` is undefined. */
   isChangeable: boolean;
   /** True if nothing is there, and a new file would inherit neither a group nor an ACL. */
   inheritsNothing: boolean;
@@ -45,16 +53,16 @@ export interface PathProbe<Live = LiveName> {
   filled: Inspected | undefined;
 }
 
-/** Whether the lane begins to write a prefill after this look. */
+/** Whether the fast path attempts to write a prefill, given this probe. */
 export const takesPrefill = ({ stat, inheritsNothing }: Omit<PathProbe, "live">): boolean =>
   stat !== undefined || inheritsNothing;
 
-/** How far the job `enter` came. The lists follow those of the job, and may end early. */
+/** The progress of the job `enter`. The arrays parallel those of the job, and are shorter if it stopped early. */
 export interface Entered<File = Handle, Live = LiveName> {
   readonly files: (File | undefined)[];
   readonly batons: Baton[];
   readonly probes: PathProbe<Live>[];
-  /** True if the staged directory was still there after all looks. Then no rival has published at their paths. */
+  /** True if the staged directory was still there after all probes. Then no competitor has published at their paths. */
   isStillStaged?: boolean;
   /** Why a name could not be staged or a baton taken. */
   error?: unknown;
@@ -87,7 +95,14 @@ export interface Published {
   error?: unknown;
 }
 
-/** Carries out the usual course of a change by two jobs. Neither rejects: each reports how far it came. */
+/**
+ * Runs the file calls of a typical small change as two batched jobs, before and after the journal write, to save round
+ * trips to the volume's I/O thread. The steps and their order are those of the commit protocol.
+ *
+ * A job stops at the first unusual condition: a baton in use, a missing directory, any error. It never rejects, but
+ * reports its progress, and `Attempt` continues from there call by call. So the fast path needs no error handling of
+ * its own.
+ */
 export interface FastPath {
   enter(job: EnterJob): Promise<Entered>;
   /** May close the files and the live name of a publication that it has finished. */

@@ -1,4 +1,4 @@
-/** The lane's end on the volume's thread. `thread-fast-path.ts` is the other one. */
+/** The part of the fast path that runs on the volume's I/O thread. `thread-fast-path.ts` sends it the jobs. */
 import { workerData } from "node:worker_threads";
 import { packInspected, packStat } from "../../../volume/stat.js";
 import { releaseSync } from "../../../volume/sync-calls.js";

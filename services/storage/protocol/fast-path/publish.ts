@@ -4,7 +4,7 @@ import { passCommitPoint } from "../commit-point.js";
 import type { CommitTarget, Published, PublishJob } from "./jobs.js";
 
 /**
- * Passes the commit point, changes the live paths and passes the batons on. It ends at the first call that fails. What
+ * Passes the commit point, changes the live paths and releases the batons. It ends at the first call that fails. What
  * it leaves then is what a killed replica would leave, so any replica can go on from there.
  */
 export async function publish(disk: Disk, publication: PublishJob<DiskFile, DiskLive>): Promise<Published> {
@@ -27,7 +27,10 @@ export async function publish(disk: Disk, publication: PublishJob<DiskFile, Disk
   return published;
 }
 
-/** `Resolver.publishAll` where nothing is in the way. Deletions come last, so that a moved file is always at a path. */
+/**
+ * Moves the entries of the committed directory to their live paths, like `Resolver.publishAll` without error handling.
+ * Deletions come last, so that a moved file always exists at one of its paths.
+ */
 async function empty(
   disk: Disk,
   { committed, writes, deletes }: CommitTarget<DiskLive> & { by: "directory" },

@@ -17,9 +17,9 @@ const sentPrefill = ({ bytes, mode, mtimeNs, owner }: Prefill): SentPrefill => [
   owner?.gid,
 ];
 
-/** The lane of a local volume. The jobs of one turn of the event loop go to the volume's thread together. */
+/** The fast path of a local volume. The jobs of one turn of the event loop go to the volume's thread together. */
 export class ThreadFastPath implements FastPath {
-  /** Resolves when the thread has its jobs. Without them a replica cannot go on. */
+  /** Resolves when the thread has loaded the code of the jobs, without which the replica cannot work. */
   readonly loaded = loadJobs(new URL("./on-thread.js", import.meta.url));
 
   constructor(private readonly volume: ThreadVolume) {}

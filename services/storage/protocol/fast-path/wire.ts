@@ -1,4 +1,4 @@
-/** Jobs and reports as they travel between threads: in arrays, because names take longer to copy than values. */
+/** Jobs and results as they are sent between threads. They are tuples, because property names are slow to clone. */
 import type { OperationId } from "../../../model/operation.js";
 import type { PackedInspected, PackedStat } from "../../../volume/stat.js";
 import type { Published } from "./jobs.js";

@@ -4,7 +4,7 @@ import { type JsonNode, value } from "@hyperjump/json-schema/instance/experiment
 
 export interface Failure {
   readonly pointer: string;
-  /** What the value there must be, in words that follow its pointer. */
+  /** The violated requirement, as a phrase to print after the JSON pointer, such as "must be string". */
   readonly demand: string;
 }
 

@@ -27,7 +27,7 @@ export type ParseJob =
       readonly files?: readonly SchemaFile[] | undefined;
     };
 
-/** The answer to a job; empty when there is nothing to object to. */
+/** The result of a job; empty if the check passed. */
 export interface ParseResult extends Detected {
   /** Why the schema does not compile. */
   readonly problem?: string;

@@ -18,7 +18,9 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   InvalidCharacter: "a control character in a text must be escaped",
 };
 
-/** Parses JSON as RFC 8259 has it. `JSON.parse` alone often names no place, and takes a key twice. */
+/**
+ * Parses JSON according to RFC 8259. `JSON.parse` alone often reports no error position, and accepts duplicate keys.
+ */
 export function parseJson(text: string): Parsed[] {
   const refuse = (problem: string, offset: number): never => {
     throw new MalformedError(problem, positionAt(text, offset));
@@ -29,7 +31,7 @@ export function parseJson(text: string): Parsed[] {
     onObjectBegin: () => void objects.push(new Set()),
     onObjectEnd: () => void objects.pop(),
     onObjectProperty: (key, offset) => {
-      // Readers differ in which of the two they take, and a schema sees only one.
+      // Parsers disagree on which duplicate wins, and the schema would validate only one.
       if (objects.at(-1)?.has(key)) refuse(`the key ${JSON.stringify(key)} is there twice`, offset);
       objects.at(-1)?.add(key);
     },

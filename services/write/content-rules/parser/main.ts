@@ -13,7 +13,8 @@ const SCHEMAS_MAX = 256;
 const SHOWN_CHARS_MAX = 300;
 
 const validators = new LRUCache<string, Validator>({ max: SCHEMAS_MAX });
-// Only the timeout of a script stops a pattern that backtracks for ever, also after the replica was killed.
+// Only a `vm` script timeout can interrupt a regular expression that backtracks without end. It works even if the
+// replica was killed.
 const timed = new Script("work()");
 const context = createContext();
 
@@ -53,7 +54,10 @@ function violationOf(text: string, syntax: Syntax, validator: Validator | undefi
   }
 }
 
-/** Keys come from the content. They must not fill an error, or steer the terminal that shows it. */
+/**
+ * Truncates `text` and escapes control characters. It may quote untrusted keys, which must not bloat an error or inject
+ * terminal escapes.
+ */
 function shown(text: string): string {
   const half = SHOWN_CHARS_MAX / 2;
   const short = text.length > SHOWN_CHARS_MAX ? `${text.slice(0, half)}...${text.slice(-half)}` : text;

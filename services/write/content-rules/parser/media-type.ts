@@ -1,7 +1,10 @@
 import { fileTypeFromBlob, fileTypeFromBuffer } from "file-type";
 import type { ContentView, Detected } from "./job.js";
 
-/** The types that text can have. The library takes other text for a picture or a program by its first letters. */
+/**
+ * The detected types that are accepted for text. `file-type` can mistake other text for an image or executable by its
+ * first letters.
+ */
 const TEXT_TYPES =
   /^(text\/.*|application\/(xml|rtf|pdf|postscript|eps|pgp-encrypted|x-ms-regedit|x-unix-archive)|model\/stl)$/;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters that text does not have
@@ -31,7 +34,10 @@ function textIn(head: Uint8Array): string | undefined {
   }
 }
 
-/** TIFF and the formats within ZIP may have their directory anywhere. The library reads them through this part of a Blob. */
+/**
+ * Detects the type through a fake Blob that records the first missing offset. TIFF and ZIP-based formats need random
+ * access, since their directory may be anywhere.
+ */
 async function detectIn({ sizeBytes, pieces }: ContentView): Promise<Detected> {
   let needs: number | undefined;
   const slice = (start: number, end: number): Blob => {

@@ -1,4 +1,4 @@
-/** Rewrites a schema as people publish it into one with the same meaning that the validator takes. */
+/** Normalizes a real-world JSON Schema into an equivalent one that the validator library accepts. */
 
 /** The drafts by their names in `$schema`, with the dialect for each. */
 const DIALECTS: Readonly<Record<string, string>> = {
@@ -10,7 +10,9 @@ const DIALECTS: Readonly<Record<string, string>> = {
   "draft/2020-12": "https://json-schema.org/draft/2020-12/schema",
 };
 export const DEFAULT_DIALECT = DIALECTS["draft/2020-12"] as string;
-/** Once the name of the latest draft. Generators still write it, as for many Helm charts. */
+/**
+ * The unversioned `$schema` URI, which once meant the latest draft. Generators still write it, as for many Helm charts.
+ */
 const ANY_DRAFT = /^https?:\/\/json-schema\.org\/(draft\/)?schema#?$/;
 
 const words = (text: string): ReadonlySet<string> => new Set(text.split(" "));
@@ -19,7 +21,7 @@ const SUBSCHEMAS = words(
   "additionalItems additionalProperties allOf anyOf contains else if items not oneOf prefixItems propertyNames then unevaluatedItems unevaluatedProperties",
 );
 const VALUES = words("const dependentRequired enum required type");
-/** They assert nothing, and the validator would take an `id` or `$ref` in their values for its own. */
+/** Keywords to drop. They assert nothing, and the validator would interpret an `id` or `$ref` inside their values. */
 const DROPPED = words("$vocabulary default examples");
 
 type Fields = Record<string, unknown>;
@@ -37,7 +39,10 @@ export function dialectOf(schema: unknown, inherited: string): string {
   throw new Error(`$schema is ${schema.$schema}, but only the drafts 4, 6, 7, 2019-09 and 2020-12 are known`);
 }
 
-/** Every place that a `$ref` may point to stays where it is. `position` is "unknown" below a keyword that no draft has. */
+/**
+ * Normalizes `schema` recursively, leaving the targets of `$ref` where they are. `position` is "unknown" below a
+ * keyword that no draft defines.
+ */
 export function portable(schema: unknown, inherited: string, position: "root" | "known" | "unknown" = "root"): unknown {
   const below = position === "root" ? "known" : position;
   if (Array.isArray(schema)) return schema.map((each) => portable(each, inherited, below));
@@ -80,7 +85,10 @@ function withDependencies(fields: Fields): Fields {
   return { dependentRequired: those(true), dependentSchemas: those(false), ...fields };
 }
 
-/** Such a schema may also have a list of `items`, as up to draft 2019-09. */
+/**
+ * Converts an array of `items`, valid up to draft 2019-09, to `prefixItems`. A schema without `$schema` may still have
+ * one.
+ */
 function withTuple(fields: Fields): Fields {
   if (!Array.isArray(fields.items) || "prefixItems" in fields) return fields;
   const { items, additionalItems, ...others } = fields;
@@ -101,7 +109,10 @@ function withBounds(fields: Fields): Fields {
 const TOKEN = /\[(?:\\.|[^\]\\])*\]|\\k<\w+>|\\(?:c[A-Za-z]|x[\da-fA-F]{2}|u[\da-fA-F]{4}|.)|\{\d+(?:,\d*)?\}|[{}\]]/gs;
 const ESCAPE = /\\(?:c[A-Za-z]|x[\da-fA-F]{2}|u[\da-fA-F]{4}|.)/gs;
 
-/** Many published patterns, such as `\_` or `[\w-.]`, are valid only without the flag for Unicode, which the validator sets. */
+/**
+ * Many published patterns, such as `\_` or `[\w-.]`, are valid only without the flag for Unicode, which the validator
+ * sets.
+ */
 function unicodePattern(pattern: string): string {
   try {
     return new RegExp(pattern, "u") && pattern;

@@ -1,4 +1,6 @@
-/** Sets the validator up: all drafts, formats that are checked, exact multiples, and no way to the network or the disk. */
+/**
+ * Sets the validator up: all drafts, formats that are checked, exact multiples, and no way to the network or the disk.
+ */
 import { addUriSchemePlugin, RetrievalError } from "@hyperjump/browser";
 import "@hyperjump/json-schema/draft-04";
 import "@hyperjump/json-schema/draft-06";
@@ -67,7 +69,7 @@ function isMultiple(number: number, divisor: number): boolean {
 }
 
 function decimalOf(number: number): [digits: bigint, exponent: number] {
-  // Above 2^53 the shortest digits are rounded, and those of the whole number are not.
+  // Convert integers exactly: above 2^53, `toExponential` returns rounded digits.
   if (Number.isInteger(number) && Math.abs(number) < 2 ** 64) return [BigInt(number), 0];
   const [, whole = "", fraction = "", exponent] = /(\d)\.?(\d*)e(.+)/.exec(number.toExponential()) ?? [];
   return [BigInt(whole + fraction), Number(exponent) - fraction.length];

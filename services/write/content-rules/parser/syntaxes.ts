@@ -4,7 +4,7 @@ import type { Parsed } from "./parsed.js";
 import { parseToml } from "./toml.js";
 import { parseYaml } from "./yaml.js";
 
-/** Each returns at least one document, or throws MalformedError. */
+/** The parser for each syntax. Each returns at least one document, or throws MalformedError. */
 export const SYNTAXES: Readonly<Record<Syntax, (text: string) => Parsed[]>> = {
   json: parseJson,
   yaml: parseYaml,

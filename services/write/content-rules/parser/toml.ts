@@ -14,12 +14,12 @@ export function parseToml(source: string): Parsed[] {
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     const { message, line, column } = error;
-    // The lines behind the first quote the content.
+    // Keep only the first line of the message. The others quote the content.
     throw new MalformedError(message.replace(/^Invalid TOML document: |\n.*/gs, ""), { line, column });
   }
 }
 
-/** A schema knows dates only as text, and one kind of number. */
+/** Converts TOML values to JSON types for schema validation: dates to strings, and bigints to numbers. */
 function asJson(value: unknown): unknown {
   if (typeof value === "bigint") return Number(value);
   if (value instanceof Date) return value.toISOString();
@@ -28,7 +28,10 @@ function asJson(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, asJson(each)]));
 }
 
-/** The library keeps no places. So this searches for the longest beginning of the text that lacks the value. */
+/**
+ * Finds the line of a value. The parser keeps no positions, so this binary-searches for the longest prefix of the text
+ * that lacks the value.
+ */
 function positionOf(text: string, keys: readonly string[]): TextPosition | undefined {
   const lines = text.split(/(?<=\n)/);
   let leftChars = SEARCH_CHARS_MAX;
@@ -37,7 +40,7 @@ function positionOf(text: string, keys: readonly string[]): TextPosition | undef
     const middle = (low + high) >> 1;
     let count = middle;
     let isThere: boolean | undefined;
-    // A beginning that ends within a value of several lines does not parse.
+    // A prefix that ends inside a multi-line value does not parse, so shorten it until it does.
     for (; count > low; count--) {
       const beginning = lines.slice(0, count).join("");
       leftChars -= beginning.length;

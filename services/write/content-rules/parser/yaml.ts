@@ -1,7 +1,10 @@
 import { type Document, isAlias, isMap, isNode, isScalar, isSeq, parseAllDocuments, visit } from "yaml";
 import { MalformedError, type Parsed, positionAt } from "./parsed.js";
 
-/** The library's default of 100 refuses long files of CI jobs. This still stops aliases that multiply each other. */
+/**
+ * The library's default of 100 aliases rejects long CI configurations. This limit still stops exponential expansion
+ * ("billion laughs").
+ */
 const ALIASES_MAX = 10_000;
 /** YAML allows none of these anywhere, but the library takes them. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what it refuses
@@ -11,7 +14,7 @@ type Refuse = (problem: string, offset: number) => never;
 
 const offsetOfNode = (node: unknown): number => (isNode(node) ? (node.range?.[0] ?? 0) : 0);
 
-/** Parses all documents of a YAML 1.2 stream. Empty ones, as behind a last `---`, count only when all are empty. */
+/** Parses all documents of a YAML 1.2 stream. Empty ones, as after a last `---`, count only when all are empty. */
 export function parseYaml(source: string): Parsed[] {
   // The library does not take a lone carriage return for the line break that it is.
   const text = source.replace(/^\ufeff/, "").replace(/\r(?!\n)/g, "\n");
