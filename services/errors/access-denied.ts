@@ -30,7 +30,10 @@ export class AccessDeniedError extends SafeOperationError {
   }
 }
 
-/** Stands for an error at a path that the caller has not named and may not read, such as one in a tree to be deleted. */
+/**
+ * Replaces an error about a path that the caller has not named and may not read, such as one inside a tree to be
+ * deleted, so that the path does not leak.
+ */
 export class HiddenPathError extends SafeOperationError {
   constructor(details: Pick<SafeOperationError, "reason" | "status" | "outcome"> & Pick<Facts, "retryAfterMs">) {
     const { reason, status, outcome, retryAfterMs } = details;

@@ -1,12 +1,12 @@
 import { SafeOperationError } from "./safe-operation-error.js";
 
-/** One caller asks for more than its part. The replica may have room for others. */
+/** One caller has exceeded its rate limit or its share of a quota. The replica may still have capacity for others. */
 export class CallerLimitError extends SafeOperationError {
   /** `setting` is the one from which the limit follows; empty when the limit is fixed. */
   constructor(details: { what: string; limit: number; setting: string; identity?: string }, retryAfterMs = 200) {
     const { what, limit, setting, identity } = details;
     const raise = setting && `, or ask an administrator to raise ${setting}`;
-    // A flood makes one for each call, and nobody reads its stack, which is a sixth of the work of refusing.
+    // Skip the stack trace: a flood creates one error per call, and capturing it is a sixth of the cost of refusing.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
     super(

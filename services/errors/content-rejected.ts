@@ -25,7 +25,7 @@ export class ContentRejectedError extends ValidationError {
     );
   }
 
-  /** The error for a caller that may not read the content: lines, keys and types would tell parts of it. */
+  /** The error for a caller that may not read the content: lines, keys and types would reveal parts of it. */
   withoutDetails(): ContentRejectedError {
     const { path, rule, check } = this.details;
     const problem = `it fails the check ${check}; details need the right to read the file`;

@@ -80,7 +80,7 @@ const ERRNOS = {
   links: { EMLINK: 31 },
   /** The extended attributes are larger than the file system allows. */
   attributes: { E2BIG: 7, ERANGE: 34 },
-  /** The path changed during the call: another program works on it past the service. */
+  /** The path changed during the call: another program modifies it directly, bypassing the service. */
   changed: { ENOENT: 2, ESRCH: 3, EEXIST: 17, ENOTDIR: 20, EISDIR: 21, ENOTEMPTY: 39, ELOOP: 40, ENODATA: 61 },
   /** The file system does not support the call, or the errno has nothing to do with files. */
   unsupported: {

@@ -5,7 +5,7 @@ import { SafeOperationError } from "./safe-operation-error.js";
 export class LockError extends SafeOperationError {}
 
 export class LockTimeoutError extends LockError {
-  /** Whether the holder is a call at work, which ends by itself: no client's lock, no job, and none that waits. */
+  /** True if the holder is a running call, which ends by itself. False for a client lock, a job or a waiting call. */
   isHeldByCall = false;
 
   constructor(details: { path: string; waitedMs: number; holder?: string | undefined }) {
@@ -83,9 +83,9 @@ interface Step {
 
 const HIDDEN_PATH = "a path that you may not read";
 
-/** The caller waited in a deadlock cycle and has to give way. `circle` begins with it; each step waits for the next. */
+/** The caller was chosen as the victim of a deadlock. `circle` is the wait-for cycle, starting at the caller. */
 export class LockDeadlockError extends LockError {
-  /** The parties of the cycle, each waiting for the next. The first one gives way. */
+  /** The parties of the cycle, each waiting for the next. The first one is the victim. */
   readonly parties: readonly string[];
   private readonly circle: readonly Step[];
 
@@ -115,8 +115,8 @@ export class LockDeadlockError extends LockError {
   }
 
   /**
-   * The same for a caller that may not read everything. The first step is its own. The names of the others are left out,
-   * because they may come from locks on other paths.
+   * Returns a redacted copy for a caller that may not read every path. The caller's own step is kept. The names of the
+   * other parties are removed, because they may come from locks on other paths.
    */
   without(isHidden: (path: string) => boolean): LockDeadlockError {
     const [own, ...others] = this.circle;

@@ -1,6 +1,6 @@
 import { RecoveryError } from "./recovery.js";
 
-/** `none` and `refused` last until an operator acts, and so does `damaged`. `failing` may pass. */
+/** `none`, `refused` and `damaged` last until an operator acts. `failing` may be transient. */
 export type MirrorCause = "none" | "refused" | "damaged" | "failing";
 
 /** A call about the mirror cannot be carried out. No file is affected. */

@@ -29,7 +29,7 @@ export class CutOffError extends RecoveryError {
 }
 
 export class OverloadedError extends RecoveryError {
-  /** `whose` is a sentence about who holds the place, and `setting` raises the limit. */
+  /** `whose` is a sentence about who is using the quota. `setting` names the setting that raises the limit. */
   constructor(details: {
     what: string;
     limit: number;
@@ -65,8 +65,8 @@ export class DrainingError extends RecoveryError {
 /** The change may have committed: the volume did not answer, or another replica declared this incarnation dead (I5). */
 export class OutcomeUnknownError extends RecoveryError {
   /**
-   * `isRepeatable` says that each change of the call has its own request_id, so that repeating the call is safe. The
-   * status is then UNAVAILABLE, which generic retry layers repeat.
+   * `isRepeatable` says that each change of the call has its own request_id, so that the call is idempotent. The status
+   * is then UNAVAILABLE, which generic retry layers retry.
    */
   constructor(
     details: { path: string; operationId: string; requestId?: string },
@@ -112,7 +112,7 @@ export class InternalError extends RecoveryError {
 
 /** The caller cancelled the call or its deadline passed. It ends the work under way; the caller rarely sees it. */
 export class CallEndedError extends RecoveryError {
-  /** A watch is meant to end so. Its status is CANCELLED, which a trace does not show as a fault. */
+  /** Cancellation is the normal end of a watch, so it gets CANCELLED, which a trace does not show as an error. */
   constructor(isWatch = false) {
     super(
       "LOCK_TIMEOUT",

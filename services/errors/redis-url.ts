@@ -96,7 +96,7 @@ const credentials = (user = "", password = ""): RedisCredentials => ({
   password: decodeURIComponent(password) || undefined,
 });
 
-/** Joins the hosts of one URL again, which the commas of a list have cut apart. */
+/** Rejoins the hosts of a multi-host URL after a comma-separated list of URLs was split at every comma. */
 export function withHostsJoined(pieces: readonly string[]): string[] {
   const urls: string[] = [];
   for (const piece of pieces) {

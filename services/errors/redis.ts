@@ -43,8 +43,8 @@ const REPLIES: Readonly<Record<string, string>> = {
 export type RedisServer = string & { readonly hostAndPort: true };
 
 /**
- * Hosts and ports of a Redis URL and the name of the primary, or the path of a socket. The rest may hold a password, and
- * is not shown (I15). Like ioredis, it also takes a port alone, and a URL without its scheme.
+ * Hosts and ports of a Redis URL and the name of the primary, or the path of a socket. The rest may hold a password,
+ * and is not shown (I15). Like ioredis, it also takes a port alone, and a URL without its scheme.
  */
 export function redisServer(url: string): RedisServer {
   try {
@@ -81,12 +81,12 @@ export class RedisFailure extends Error {
     this.sentence = `Redis ${what}.`;
   }
 
-  /** Whether the server answered at all. It will then refuse the same for a while. */
+  /** Whether the server replied at all. If so, an immediate retry will probably get the same refusal. */
   get isReply(): boolean {
     return this.code !== "TIMEOUT" && this.code !== "CLOSED" && !isNetworkCode(this.code);
   }
 
-  /** Whether the keys are moving to another server, or have just moved. That passes by itself. */
+  /** Whether the keys are moving to another server, or have just moved. Such a failure is transient. */
   get isMove(): boolean {
     return /^(ASK|TRYAGAIN|MOVED|NEW_PRIMARY)$/.test(this.code);
   }

@@ -1,6 +1,6 @@
 import { ValidationError } from "./validation.js";
 
-/** A large transaction has more than one transaction can take. */
+/** A large transaction exceeds a size limit, such as the number of paths. */
 export class TreeLimitError extends ValidationError {
   constructor(details: { field: string; limit: string }) {
     const { field, limit } = details;

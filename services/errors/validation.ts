@@ -8,7 +8,7 @@ export class ValidationError extends SafeOperationError {}
 export class PathInvalidError extends ValidationError {
   constructor(details: { field: string; problem: string; spelling?: string | undefined }) {
     const { field, problem, spelling } = details;
-    // A long one would not fit into the trailers of a call.
+    // A long spelling (the escaped form of the path) would not fit into the gRPC trailers.
     const isShown = spelling !== undefined && spelling.length <= SPELLING_SHOWN_MAX;
     super(
       "PATH_INVALID",
@@ -169,7 +169,7 @@ export class UploadDiffersError extends ValidationError {
   }
 }
 
-/** What a path holds, as a precondition names it. Revision 0 is a directory, or a file changed past the service. */
+/** The version found at a path. Revision 0 means a directory, or a file that another program has changed. */
 interface FoundVersion {
   readonly etag: string;
   readonly revision: number;
@@ -201,7 +201,7 @@ export class PreconditionFailedError extends ValidationError {
 }
 
 export class AlreadyExistsError extends ValidationError {
-  /** `found` is undefined where the commit itself met the file: a link that fails does not say what is there. */
+  /** `found` is undefined if the commit's link(2) failed with EEXIST, which does not say what is at the path. */
   constructor(
     details: { path: string; found?: FoundVersion | undefined },
     advice = "choose another path, or state in the request what may be replaced",

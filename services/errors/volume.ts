@@ -18,7 +18,7 @@ export class VolumeUnavailableError extends RecoveryError {
   }
 }
 
-/** A replica of an older version keeps the volume from the format that a call needs. Only an operator can end that. */
+/** A running replica of an older version blocks the format upgrade that a call needs, until an operator acts. */
 export class OlderReplicaError extends VolumeUnavailableError {
   constructor(what: string) {
     super(undefined, what, {}, "upgrade or stop that replica, then try again");
@@ -65,7 +65,10 @@ export class VolumeRefusalError extends RecoveryError {
 export const restoreAdvice = (operationId: string): string =>
   `Finish it with \`safefile restore DIRECTORY --delete-extra --as-of-operation ${operationId}\`, after you have checked what \`--dry-run\` lists.`;
 
-/** The only error with the outcome COMMITTED. With `isGivenUp`, the service no longer tries to publish the change. */
+/**
+ * The change is committed, but could not be applied to the live files. With `isGivenUp`, the service no longer tries to
+ * publish the change.
+ */
 export class NotPublishedError extends RecoveryError {
   constructor(
     details: { paths: readonly string[]; operationId: string; obstacle: string; errno?: string; isGivenUp?: boolean },

@@ -1,19 +1,19 @@
 import { PROCESS, WORK } from "./consumers.js";
 
 export const MEMORY_BYTES_DEFAULT = 512 * 1024 * 1024;
-/** The part of the budget that is planned. The rest is for garbage that V8 has not collected yet. */
+/** The fraction of the budget for live data. The rest is headroom for garbage that V8 has not collected yet. */
 export const PLANNED = 0.9;
 const PROCESS_BYTES = PROCESS.reduce((sum, { bytes }) => sum + bytes, 0);
-/** In a budget that hardly holds the process, work and caches still get this part. */
+/** The minimum fraction of the budget for work and caches, even if the fixed overhead leaves less. */
 const AVAILABLE_SHARE_MIN = 1 / 4;
 const FOR_CALLS = 7 / 8;
 /**
- * A smaller cache is not counted. Many live only as long as one read, and the governor's looks keep a counted one from
- * being collected: V8 holds on to the target of a WeakRef that was asked for while it marks.
+ * Smaller caches are not tracked. Many live only as long as one read, and the governor's polling would delay their
+ * collection: V8 keeps the target of a WeakRef alive if it is dereferenced during the marking phase.
  */
 const COUNTED_BYTES_MIN = 256 * 1024;
 
-/** Memory that some work holds, until it is disposed of. */
+/** A reservation of memory from the budget. Disposing of it releases the memory. */
 export interface Drawn extends Disposable {
   resize(units: number): void;
 }
@@ -27,13 +27,13 @@ export interface Shrinking {
 
 /** Counts the memory of work, and leaves the rest to the caches. consumers.ts lists both. */
 export class Budget {
-  /** Set by the governor: whether the process is near its limit, and the time of the last look. */
+  /** Set by the governor (governor.ts): whether the process is near its limit, and the time of the last poll. */
   isTight = false;
   nowMs = 0;
-  /** V8 ends the process at this size. It is below the budget only where Node was started without `heapLimitFor`. */
+  /** V8's heap limit. It is below the budget only if Node was started without the flag from `heapLimitFor`. */
   heapBytesMax = Number.POSITIVE_INFINITY;
   private workBytes = 0;
-  /** Weak, for a budget that no governor looks at. */
+  /** Weak references, so that unused caches are collected even if no governor polls this budget. */
   private readonly caches = new Set<WeakRef<Shrinking>>();
   private readonly counted = new WeakMap<Shrinking, WeakRef<Shrinking>>();
   private readonly collected = new FinalizationRegistry<WeakRef<Shrinking>>((cache) => this.caches.delete(cache));
@@ -46,7 +46,7 @@ export class Budget {
     return Math.min(availableBytes, PLANNED * this.heapBytesMax);
   }
 
-  /** What calls may take of that. Background work always finds the rest. */
+  /** The part of `availableBytes` that calls may reserve. The rest is always left for background work. */
   get callBytesMax(): number {
     return FOR_CALLS * this.availableBytes;
   }
@@ -60,7 +60,7 @@ export class Budget {
     return !this.isTight && WORK[name].unitBytes <= this.freeBytes;
   }
 
-  /** Never refuses. Calls draw through `drawFor` (access/shares.ts), which does. */
+  /** Reserves memory unconditionally. Calls go through `drawFor` (access/shares.ts), which enforces the limit. */
   draw(name: keyof typeof WORK, units = 1): Drawn {
     let heldBytes = 0;
     const resize = (wanted: number): void => {
@@ -72,7 +72,7 @@ export class Budget {
     return { resize, [Symbol.dispose]: () => resize(0) };
   }
 
-  /** For a cache that has grown. It counts until a look finds it small again. */
+  /** Called when a cache has grown. The cache is tracked until `fitCaches` finds it below COUNTED_BYTES_MIN. */
   addCache(cache: Shrinking): void {
     if (cache.sizeBytes < COUNTED_BYTES_MIN) return;
     let weak = this.counted.get(cache);
@@ -84,7 +84,10 @@ export class Budget {
     this.caches.add(weak);
   }
 
-  /** Shrinks the caches to `part` of their size, and to half of what is free: what they drop is garbage for a while. */
+  /**
+   * Shrinks the caches to at most `part` of their size, and to half of the free memory. The other half is headroom:
+   * evicted entries occupy memory until the next garbage collection.
+   */
   fitCaches(part = 1): void {
     const caches = [...this.caches].flatMap((cache) => cache.deref() ?? []);
     const sizeBytes = caches.reduce((sum, cache) => sum + cache.sizeBytes, 0);
@@ -97,5 +100,5 @@ export class Budget {
   }
 }
 
-/** The budget of this process. It has no limit until a replica governs it. */
+/** The budget of this process. It has no limit until `governorOf` sets one. */
 export const memory = new Budget(Number.POSITIVE_INFINITY);

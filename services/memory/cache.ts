@@ -8,16 +8,16 @@ interface Entry<Value> {
 }
 
 export interface CacheOptions<Value> {
-  /** In the units of its kind. Needed where a setting holds it. */
+  /** The capacity, in the units of the cache's row in CACHES. Required if that row names a setting as its limit. */
   readonly limit?: number;
-  /** One for each entry by default. */
+  /** The size of a value in those units. The default is 1. */
   readonly unitsOf?: (value: Value) => number;
   /** Called for each value that leaves the cache. */
   readonly onDrop?: (value: Value, key: string) => void;
   readonly budget?: Budget;
 }
 
-/** Keeps the values that were used last: up to its own limit, and fewer when the budget needs the memory. */
+/** An LRU cache that has its own limit, and also shrinks when the memory budget is short. */
 export class Cache<Key extends string, Value extends {}> implements Shrinking {
   private readonly entries: LRUCache<Key, Entry<Value>>;
   // Not LRUCache.fetch: that fails a load whose key is evicted meanwhile.
@@ -59,7 +59,7 @@ export class Cache<Key extends string, Value extends {}> implements Shrinking {
     this.budget.addCache(this);
   }
 
-  /** The kept value, or else what `read` gives. Callers that ask at once share one read. */
+  /** Returns the cached value, or loads it with `read`. Concurrent callers share one load. */
   async load(key: Key, read: () => Promise<Value>): Promise<Value> {
     const known = this.get(key) ?? this.loading.get(key);
     if (known) return known;
@@ -91,7 +91,7 @@ export class Cache<Key extends string, Value extends {}> implements Shrinking {
     const unitsMax = part * entries.calculatedSize;
     const idleSinceMs = this.budget.nowMs - this.kind.idleMs;
     while (entries.size > 0 && entries.rvalues().next().value!.usedMs < idleSinceMs) entries.pop();
-    // The newest entry is in use, and may be as dear as a directory of a million names.
+    // Keep the newest entry: it is in use, and may be expensive to reload, such as a listing of a million names.
     while (entries.size > 1 && entries.calculatedSize > unitsMax) entries.pop();
   }
 }

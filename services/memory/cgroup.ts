@@ -18,12 +18,12 @@ export function cgroupLimitBytes(root = ""): number {
   for (const [, controllers = "", own = ""] of textAt(`${root}/proc/self/cgroup`).matchAll(/^\d+:([^:]*):(.*)$/gm)) {
     const isVersion1 = controllers.split(",").includes("memory");
     if (controllers !== "" && !isVersion1) continue;
-    // The top counts, too: a container has its own cgroup there.
+    // Start at the root of the hierarchy: inside a container, that is the container's own cgroup.
     let directory = `${root}/sys/fs/cgroup${isVersion1 ? "/memory" : ""}`;
     for (const name of own.split("/")) {
       directory += `/${name}`;
       const read = (file: string): string => textAt(`${directory}/memory.${file}`);
-      // This line also covers the parents that a container cannot see.
+      // `hierarchical_memory_limit` also covers the parents that a container cannot see.
       if (isVersion1) limits.push(read("limit_in_bytes"), /^hierarchical_memory_limit (\d+)/m.exec(read("stat"))?.[1]);
       // Above memory.high the kernel throttles a process until it hardly runs.
       else limits.push(read("max"), read("high"));

@@ -3,15 +3,16 @@
  *
  *     | the process | calls and background work -->      <-- caches | garbage |
  *
- * Work draws its bytes from the budget (budget.ts). Caches get half of what work leaves (cache.ts), and garbage gets the
- * rest. The figures below are estimates, so the governor also measures the process, and corrects them (governor.ts).
+ * Work draws its bytes from the budget (budget.ts). Caches get half of what work leaves (cache.ts), and garbage gets
+ * the rest. The figures below are estimates, so the governor also measures the process, and corrects them
+ * (governor.ts).
  */
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const MINUTE_MS = 60_000;
 
-/** What the process takes whatever its callers do. */
+/** The fixed overhead of the process, independent of its load. */
 export const PROCESS = [
   { what: "Node's code and libraries", bytes: 70 * MIB },
   { what: "the service's code, its small tables of fixed size, and V8's young generation", bytes: 70 * MIB },
@@ -20,7 +21,7 @@ export const PROCESS = [
 
 interface Consumer {
   readonly what: string;
-  /** What it counts, and about how much memory one of those takes. */
+  /** The unit in which this consumer is measured. `unitBytes` is the estimated memory per unit. */
   readonly unit: string;
   readonly unitBytes: number;
 }
@@ -28,20 +29,20 @@ interface Consumer {
 export interface CacheKind extends Consumer {
   /** Its own limit in units, or the setting that holds it. */
   readonly limit: number | string;
-  /** An entry goes when it was not used for so long. Most keys die with a pack or a revision, and would only pile up. */
+  /** Entries unused for this long are evicted. Most keys become obsolete with their pack or revision. */
   readonly idleMs: number;
 }
 
 const inBytes = { unit: "byte", unitBytes: 1, idleMs: 5 * MINUTE_MS };
 const per = (unit: string, unitBytes: number, idleMs = 5 * MINUTE_MS) => ({ unit, unitBytes, idleMs });
 
-/** At the limit, all caches shrink by the same part. */
+/** Under memory pressure, all caches shrink by the same fraction. */
 export const CACHES = {
   records: { what: "decoded journal records", ...inBytes, limit: "recordsCachedBytesMax" },
-  // Those that stay longer reach V8's old generation.
+  // Kept small, so that records are evicted before V8 promotes them to its old generation.
   passingRecords: { what: "the records that a pass over a tree has read last", ...inBytes, limit: 6 * MIB },
   scannedRecords: { what: "the journals, while the index is rebuilt", ...per("change", 600), limit: 200_000 },
-  // Without its entry, a file may have to be read whole.
+  // Entries never expire: after a miss, the whole file may have to be read.
   seenFiles: { what: "attributes of live files", ...per("path", 300, Infinity), limit: "headsCachedMax" },
   batons: { what: "where batons were seen last", ...per("path", 300, Infinity), limit: "headsCachedMax" },
   chains: { what: "chains of revisions that borrow, in journals", ...per("run", 512), limit: 40_000 },
@@ -55,7 +56,7 @@ export const CACHES = {
   headLeaves: { what: "leaves of head tables", ...inBytes, limit: 2 * MIB },
   receiptTimes: { what: "times of receipts, for the log", ...per("block", 200, 60 * MINUTE_MS), limit: 100_000 },
   provenChanges: { what: "changes that watches have checked", ...per("change", 250), limit: 100_000 },
-  // The names wait for the call for the next page.
+  // Holds a sorted listing between the requests for its pages.
   listings: { what: "sorted names of large directories", ...per("entry", 100, 30_000), limit: "listEntriesMax" },
   reportPages: { what: "sums of the pages of reports", ...inBytes, limit: 16 * MIB },
 } as const satisfies Record<string, CacheKind>;
@@ -67,9 +68,9 @@ export interface WorkKind extends Consumer {
 const refused = { atLimit: "is refused" } as const;
 const waits = { atLimit: "waits up to 30 s, and is then refused" } as const;
 
-/** The buffers and tables of calls and jobs. They are a scarce place, of which each identity has a share (access/shares.ts). */
+/** The memory of calls and jobs. It is a quota, of which each identity has a share (access/shares.ts). */
 export const CALLS = {
-  // Smaller ones are bounded by `operationsMax`.
+  // Writes below 32 KiB are not counted: `operationsMax` bounds their memory.
   writes: { what: "a write, append, patch or transaction from 32 KiB on", unit: "byte", unitBytes: 1, ...refused },
   uploads: { what: "an upload, with its read-ahead", unit: "byte of `receiveWindowBytes`", unitBytes: 1.25, ...waits },
   downloads: { what: "a download of more than 64 KiB", unit: "call", unitBytes: 400 * KIB, ...waits },

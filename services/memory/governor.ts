@@ -11,10 +11,10 @@ import { type Budget, MEMORY_BYTES_DEFAULT, PLANNED } from "./budget.js";
 import { cgroupLimitBytes } from "./cgroup.js";
 
 const TIGHT = 3 / 4;
-/** By how many percent the heap may grow between two collections. With half, a write takes a fifth more CPU time. */
+/** Allowed heap growth between two collections, in percent. At half the maximum, a write takes 20 % more CPU. */
 const GROWTH = { min: 20, max: 100, step: 10 };
 const TRIM_MS = { usual: 10_000, tight: 1_000 };
-/** Collections at once stop the event loop. After each, it runs at least so many times as long. */
+/** A forced collection blocks the event loop, so the next one waits at least this multiple of its duration. */
 const REST_FACTOR = 10;
 const REST_MS_MIN = 1_000;
 /** A cgroup also counts the kernel's memory, and the processes that the replica starts. */
@@ -24,7 +24,7 @@ const OF_CGROUP = 0.9;
 export const budgetBytesOf = (memoryBytesMax = MEMORY_BYTES_DEFAULT, cgroupBytes = cgroupLimitBytes()): number =>
   Math.min(memoryBytesMax, Math.floor(OF_CGROUP * cgroupBytes) || memoryBytesMax);
 
-/** What the governor measures and moves. */
+/** The measurements and controls of the runtime that the governor uses. */
 export interface Runtime {
   usage(): Pick<NodeJS.MemoryUsage, "rss" | "heapUsed" | "external">;
   nowMs(): number;
@@ -50,7 +50,7 @@ export class Governor {
     const nowMs = runtime.nowMs();
     budget.nowMs = nowMs;
     budget.isTight = rss > TIGHT * budget.bytesMax;
-    // V8 applies this at its next collection, to what survives. That is no more than the heap and its buffers hold now.
+    // V8 applies the percentage to what survives its next collection, which is at most `heapUsed + external`.
     const steps = Math.floor((100 * (PLANNED * budget.bytesMax - rss)) / (heapUsed + external) / GROWTH.step);
     const percent = Math.min(GROWTH.max, Math.max(GROWTH.min, steps * GROWTH.step));
     if (percent !== this.percent) runtime.letHeapGrow(percent);
@@ -69,7 +69,7 @@ export class Governor {
   }
 }
 
-/** Sets the budget of this process. The scheduler lets the governor look ten times a second. */
+/** Sets the budget of this process. The scheduler calls `Governor.poll` ten times a second. */
 export function governorOf(budget: Budget, memoryBytesMax: number | undefined, trim: Runtime["trim"]): Governor {
   budget.bytesMax = budgetBytesOf(memoryBytesMax);
   budget.heapBytesMax = getHeapStatistics().heap_size_limit;

@@ -20,5 +20,5 @@ export function modeWithoutAcl(mode: number, acl: string): number {
   return mode & (0o700 | (group << 3) | others);
 }
 
-/** The group gets only what all others have. For a copy with another group, or without an ACL that is not known. */
+/** Limits the group bits to the bits for others. For a copy that gets another group, or loses an unreadable ACL. */
 export const modeWithoutGroup = (mode: number): number => mode & ~((~mode & 0o7) << 3);

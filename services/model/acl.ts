@@ -92,11 +92,11 @@ export interface DirectoryRights {
   readonly acl: Uint8Array;
   /** The ACL that new entries inherit. */
   readonly defaultAcl: Uint8Array;
-  /** Whether only its owner may remove an entry. */
+  /** The sticky bit. */
   readonly sticky?: boolean | undefined;
   /** Extended attributes, as those of a file; undefined for none. */
   readonly xattrs?: Xattrs | undefined;
-  /** As those of a file; undefined where they were not recorded. */
+  /** The `security.` and `trusted.` attributes and NFSv4 ACLs; undefined if they were not recorded. */
   readonly systemXattrs: Xattrs | undefined;
 }
 
@@ -113,7 +113,7 @@ export function permissionsIn(
   return mode === undefined ? made : { mode, acl: withMode(made.acl, mode) };
 }
 
-/** By the bit of their tag. A name that ends in a colon is followed by the id. */
+/** Entry types, indexed by the bit position of their tag. A name that ends in a colon is followed by the id. */
 const TAG_NAMES = ["user", "user:", "group", "group:", "mask", "other"];
 
 /** The ACL as `getfacl --numeric` prints it. */

@@ -1,12 +1,12 @@
 import { allOf, batchesOf } from "./each.js";
 import type { Items } from "./sequences.js";
 
-/** Enough paths at once that their calls share trips to the volume and to Redis. */
+/** Paths per batch: enough to amortize the round trips to the volume and to Redis. */
 export const BATCH = 64;
 
 /**
- * Maps batches, and yields the results that are defined, in order. The next batch has begun while one is awaited, so that
- * the event loop and the volume work at the same time.
+ * Maps batches, and yields the results that are defined, in order. The next batch has begun while one is awaited, so
+ * that the event loop and the volume work at the same time.
  */
 export async function* mapBatches<Item, Result>(
   batches: Items<readonly Item[]>,

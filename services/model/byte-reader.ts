@@ -22,7 +22,7 @@ export class ByteReader {
     }
   }
 
-  /** Takes back the bytes that were read last. */
+  /** Pushes bytes back, so that the next read returns them again. */
   unread(bytes: Uint8Array): void {
     this.rest = this.rest.length === 0 ? bytes : Buffer.concat([bytes, this.rest]);
     this.position -= bytes.length;

@@ -3,28 +3,31 @@ import type { OperationId } from "./operation.js";
 
 /** What a capture has left out. */
 export interface Lacking {
-  /** The files and trees that may have been other than their revisions say. Elsewhere, a path without one did not exist. */
+  /**
+   * The files and trees whose live state may have differed from their recorded revisions. Outside them, a path without
+   * a revision did not exist.
+   */
   readonly uncaptured: readonly string[];
-  /** How many entries that were. */
+  /** The number of entries that were left out. */
   readonly leftOut: number;
 }
 
 /**
- * The state of a tree that one complete capture saw, or a run of them. Its times are in this order:
+ * The state of a tree as seen by one complete capture, or by a run of consecutive captures. Its times, in order:
  *
- *     beginMs   its first record
- *     timeMs    its last entry in the log. The state counts from here on
- *     endMs     its end. What was found until then belongs to the state, also if another capture has recorded it
- *     lastMs    the end of the last capture of the run. Between `endMs` and this, a change counts from when it was found
+ *     beginMs   the capture's first record
+ *     timeMs    its last entry in the log. The state is valid from this time on
+ *     endMs     its end. Changes found until then belong to the state, even if another capture recorded them
+ *     lastMs    the end of the run's last capture. A change found after `endMs` is dated by when it was found
  */
 export interface CapturedState extends Lacking {
   readonly beginMs: number;
   readonly timeMs: number;
   readonly endMs: number;
   readonly lastMs: number;
-  /** Its last entry in the log; undefined if it has found no change. */
+  /** The capture's last entry in the log; undefined if it found no change. */
   readonly operation?: OperationId | undefined;
-  /** What it has found. Undefined for old states that were merged: otherwise the rest of the run has found nothing. */
+  /** The changes that the run's first capture found; the later ones found none. Undefined for merged old states. */
   readonly counts?: { readonly added: number; readonly changed: number; readonly deleted: number } | undefined;
 }
 

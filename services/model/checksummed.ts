@@ -1,4 +1,4 @@
-/** Text behind a line with its SHA-256: the form of the manifest, of the files of jobs, and of the pages of a plan. */
+/** Text preceded by a line with its SHA-256: the format of the manifest, of job files and of plan pages. */
 import { hash } from "node:crypto";
 
 const LINE_BYTES = 65;

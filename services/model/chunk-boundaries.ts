@@ -11,7 +11,7 @@ export const GEAR = Int32Array.from({ length: 256 }, (_, byte) =>
 /** Chunks have 2 ** bits bytes on average: 8 KiB, or 64 KiB where their number would cost too much memory. */
 export const chunkBitsOf = (sizeBytes: number): number => (sizeBytes > LARGE_BYTES ? 16 : 13);
 
-/** Yields the chunks at the start of `bytes`. Unless the content ends there, it leaves what later bytes may change. */
+/** Yields the chunks of `bytes`. Unless `isEnd`, it leaves a tail whose boundaries depend on later bytes. */
 export function* chunksIn(bytes: Uint8Array, bits: number, isEnd: boolean): Generator<Uint8Array> {
   for (let start = 0; bytes.length - start >= (isEnd ? 1 : 4 << bits); ) {
     const end = endOfChunk(bytes, start, bits);

@@ -7,7 +7,7 @@ const DIGEST_BYTES = 32;
 /** The chunks of a content. The thread that computes its SHA-256 lists them, from the very same bytes. */
 export interface ChunkList {
   readonly lengths: Uint32Array;
-  /** The SHA-256 of each, joined. */
+  /** The SHA-256 digests of the chunks, concatenated. */
   readonly digests: Uint8Array;
   /** CRC-32C of the content. It shows whether a second read has the same bytes. */
   readonly crc: number;
@@ -21,7 +21,7 @@ export class ChunkLister {
 
   constructor(private readonly sizeBytes: number) {}
 
-  /** Returns the whole chunks at the start of `bytes`. The next call must begin with the rest. */
+  /** Consumes complete chunks from `bytes` and returns that prefix. The next call must start with the remainder. */
   add(bytes: Uint8Array, isEnd: boolean): Uint8Array {
     let takenBytes = 0;
     for (const chunk of chunksIn(bytes, chunkBitsOf(this.sizeBytes), isEnd)) {

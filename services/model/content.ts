@@ -25,9 +25,12 @@ export interface Content extends FileMetadata {
   readonly link?: Uint8Array | undefined;
   /** The file changed while these bytes were read, so it may never have held them. */
   readonly isUnsteady?: true | undefined;
-  /** The inode number of a file that had further names. */
+  /** The inode number, if the file had more than one hard link. */
   readonly hardLink?: bigint | undefined;
-  /** The bytes themselves; or the object that holds them; or those that the revision `of` does not borrow. */
+  /**
+   * The bytes inline; or the object that holds them; or a delta, where `own` has the literal bytes and `of` names this
+   * content's revision.
+   */
   readonly body:
     | { readonly inline: Uint8Array }
     | ObjectBody
@@ -40,7 +43,7 @@ export function bytesInRecord({ body }: Content): number {
   return ("own" in body ? body.own.length : (body.sums?.crcs.length ?? 0)) + 64 * (body.delta?.runs.length ?? 0);
 }
 
-/** A small buffer is mostly a view of Node's shared one of 64 KiB, or of a message, and keeps all of that in memory. */
+/** Copies a small view of a large buffer, such as Node's pool or a message, so that the large one can be freed. */
 const ownBytes = (bytes: Uint8Array): Uint8Array =>
   2 * bytes.length >= bytes.buffer.byteLength ? bytes : Uint8Array.prototype.slice.call(bytes);
 
@@ -54,10 +57,10 @@ export function apart(content: Content): Content {
 export const sameBytes = (left: Uint8Array, right: Uint8Array): boolean =>
   left.length === right.length && Buffer.compare(left, right) === 0;
 
-/** Follows the path of an unsteady revision in a sentence. */
+/** The text that follows the path in a message about a fuzzy read (the file changed while it was read). */
 export const UNSTEADY = "kept changing while it was read, so its content may mix several states";
 
-/** The field `isUnsteady` for a new content that was made from `source`, to be spread. The mark stays with the bytes. */
+/** Returns `isUnsteady` for spreading into a new content, if that has the same bytes as the fuzzy-read `source`. */
 export const unsteadyIn = (
   source: Partial<Content> | undefined,
   sha256: Uint8Array,

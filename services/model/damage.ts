@@ -1,4 +1,7 @@
-/** Tells ruin from work by the first bytes of a file before and after a change (docs/internals/alarms.md). */
+/**
+ * Distinguishes destruction, as by ransomware, from ordinary edits by comparing the first bytes of a file before and
+ * after a change (docs/internals/alarms.md).
+ */
 import { isUtf8 } from "node:buffer";
 import { deflateRawSync } from "node:zlib";
 
@@ -6,7 +9,8 @@ import { deflateRawSync } from "node:zlib";
 export const SAMPLE_BYTES = 4096;
 
 /**
- * How a file has lost its bytes, from the weakest sign of an accident to the surest. The indexes are stored.
+ * How a file has lost its bytes, from the weakest sign of an accident to the surest. The array indexes are stored on
+ * disk: do not reorder.
  *
  *     edited     its new content resembles the old one, or nothing shows that it does not
  *     deleted    no file has taken its place
@@ -17,7 +21,7 @@ export const SAMPLE_BYTES = 4096;
 export const LOSS_KINDS = ["edited", "deleted", "replaced", "emptied", "ruined"] as const;
 export type LossKind = (typeof LOSS_KINDS)[number];
 
-/** The indexes are stored. */
+/** The array indexes are stored on disk: do not reorder. */
 export const EVIDENCE_KINDS = ["TYPE_LOST", "INCOMPRESSIBLE", "NEW_SUFFIX", "EMPTIED"] as const;
 export type EvidenceKind = (typeof EVIDENCE_KINDS)[number];
 
@@ -77,12 +81,12 @@ const wordsOf = (sample: Buffer): Set<string> => new Set(sample.toString().match
 function keepsWords(before: Buffer, after: Buffer): boolean {
   const old = wordsOf(before);
   const now = wordsOf(after);
-  // A table of numbers stays one.
+  // A text without words, such as a table of numbers, is similar only to another text without words.
   if (old.size === 0) return now.size === 0;
   return [...old].filter((word) => now.has(word)).length >= old.size / 4;
 }
 
-/** Takes the first SAMPLE_BYTES of two contents of `path` that differ. */
+/** Classifies a change of `path`. `before` and `after` are the first SAMPLE_BYTES of two different contents. */
 export function damageOf(path: string, before: Buffer, after: Buffer): Damage {
   if (after.length === 0)
     return TRANSIENT.test(path) ? { kind: "replaced", evidence: [] } : { kind: "emptied", evidence: ["EMPTIED"] };

@@ -1,9 +1,9 @@
-/** Contents that borrow bytes from an earlier revision, and the arithmetic of their ranges. */
+/** Deltas: contents that copy byte ranges from an earlier revision (their base), and the arithmetic of ranges. */
 import type { OperationId } from "./operation.js";
 import { type FilePath, isBelow, pathHash } from "./path.js";
 import { firstIndex } from "./search.js";
 
-/** Names a revision for good. `operation` made it, or found it as a change from outside. */
+/** Identifies a revision permanently. `operation` created it, or recorded it as an external change. */
 export interface RevisionId {
   readonly operation: OperationId;
   readonly path: FilePath;
@@ -15,7 +15,10 @@ export const keyOf = ({ path, revision }: Omit<RevisionId, "operation">): string
 /** No file has such a path. */
 const LOST = ".safefile/lost";
 
-/** The lender of a remnant (history/deltas/partial-content.ts). Each has its own, since equal ranges of one lender count as equal bytes. */
+/**
+ * A placeholder delta base for the lost ranges of a partial content (history/deltas/partial-content.ts). It is unique
+ * per revision, because equal ranges of the same base are assumed to hold equal bytes.
+ */
 export const lostPartOf = ({ operation, path, revision }: RevisionId): RevisionId => ({
   operation,
   path: `${LOST}/${operation}/${pathHash(path)}` as FilePath,
@@ -24,26 +27,26 @@ export const lostPartOf = ({ operation, path, revision }: RevisionId): RevisionI
 
 export const isLostPart = ({ path }: RevisionId): boolean => isBelow(path, LOST);
 
-/** Consecutive bytes of `source`, or of the lender if that is undefined. A content is its runs, one after the other. */
+/** A byte range of `source`, or of the delta base if `source` is undefined. A content is its runs, concatenated. */
 export interface Run<Source> {
   readonly source: Source | undefined;
   readonly offset: number;
   readonly length: number;
 }
 
-/** What a content in a journal has from its lender. The offset of an "own" run counts in the own bytes, joined. */
+/** A delta in the journal. An "own" run holds literal bytes, and its offset is into their concatenation. */
 export interface Delta {
   readonly deltaBase: RevisionId;
   readonly baseSha256: Uint8Array;
   readonly runs: readonly Run<"own">[];
 }
 
-/** A loan takes about as much room as a content of this size. */
+/** A delta's metadata takes about this much space, so smaller contents are stored whole. */
 export const DELTA_CONTENT_BYTES_MIN = 256;
 
 /**
- * Whether a content may be a delta base although it is smaller. The first capture after version 0.4.0 adds system
- * attributes to such records, and must store no content again.
+ * Whether a content may be a delta base even below DELTA_CONTENT_BYTES_MIN. True for records of versions up to 0.4.0:
+ * the first capture after an upgrade adds their system attributes, and must not store their bytes again.
  */
 export const isBaseAtAnySize = (content: { readonly sizeBytes: number; readonly systemXattrs: unknown } | undefined) =>
   content !== undefined && content.sizeBytes > 0 && content.systemXattrs === undefined;
@@ -52,7 +55,7 @@ export const isFromBase = ({ source }: Run<unknown>): boolean => source === unde
 export const lengthOf = (runs: readonly { readonly length: number }[]): number =>
   runs.reduce((sum, { length }) => sum + length, 0);
 
-/** Appends a run. One that goes on where the last one ends becomes a part of it. */
+/** Appends a run, and merges it with the last one if they are contiguous. */
 export function addRun<Source>(runs: Run<Source>[], run: Run<Source>): void {
   const last = runs.at(-1);
   if (last && last.source === run.source && last.offset + last.length === run.offset)
@@ -60,7 +63,7 @@ export function addRun<Source>(runs: Run<Source>[], run: Run<Source>): void {
   else if (run.length > 0) runs.push(run);
 }
 
-/** Replaces what `runs` borrow by the runs of their lender. What the result borrows is from the lender's lender. */
+/** Composes two deltas: resolves the base ranges of `runs` through `baseRuns`, giving a delta on the base's base. */
 export function compose<Source>(runs: readonly Run<Source>[], baseRuns: readonly Run<Source>[]): Run<Source>[] {
   const starts = [0];
   for (const { length } of baseRuns) starts.push(starts.at(-1)! + length);
@@ -82,18 +85,18 @@ export function compose<Source>(runs: readonly Run<Source>[], baseRuns: readonly
   return composed;
 }
 
-/** Composes a chain, each of which borrows from the next. By halves, since one by one takes quadratic time. */
+/** Composes a delta chain, newest first. It splits the chain in halves, because a linear fold takes quadratic time. */
 export function composeAll<Source>(chain: readonly (readonly Run<Source>[])[]): readonly Run<Source>[] {
   if (chain.length === 1) return chain[0]!;
   const half = chain.length >> 1;
   return compose(composeAll(chain.slice(0, half)), composeAll(chain.slice(half)));
 }
 
-/** The runs of a content that is the bytes from `from` to `to` of its lender. */
+/** The runs of a content that is the bytes from `from` to `to` of its delta base. */
 export const baseRange = (from: number, to: number): Run<never>[] =>
   from < to ? [{ source: undefined, offset: from, length: to - from }] : [];
 
-/** The same runs, with the place in the content as the offset of each own one. */
+/** Points each literal run at `source`, which holds the full content: its offset becomes its position there. */
 export function inPlace<Source>(runs: readonly Run<unknown>[], source: Source): Run<Source>[] {
   let position = 0;
   return runs.map((run) => {

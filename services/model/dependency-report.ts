@@ -1,6 +1,6 @@
-/** Hears how something fares on which the replica depends, such as an issuer of tokens. `what` names it. */
+/** Receives the health of an external dependency, such as a token issuer. `what` names the dependency. */
 export interface DependencyReport {
-  /** `message` has the cause, and no secret. It may be repeated. */
+  /** `message` gives the cause and holds no secret. The same failure may be reported repeatedly. */
   failed(what: string, message: string): void;
   works(what: string): void;
 }

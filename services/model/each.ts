@@ -21,7 +21,7 @@ export async function eachOf<T>(
       await act(item, index).catch((error: unknown) => failures.push(error));
     }
   };
-  // Without a worker, no item would be done, and the call would succeed.
+  // Start at least one worker: with `parallel` 0, the call would otherwise succeed without doing anything.
   await Promise.all(Array.from({ length: Math.min(Math.max(1, parallel), all.length) }, work));
   if (failures.length > 0) throw failures[0];
 }

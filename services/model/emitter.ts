@@ -1,6 +1,6 @@
 /**
- * Lets a part call one that is built after it, because that one needs the first. The references of the field show who
- * listens. Where no such circle exists, the listener is an argument of the constructor instead.
+ * A typed event that breaks a construction cycle: a component can call another one that is built later and depends on
+ * it. Where there is no such cycle, pass the listener to the constructor instead.
  */
 export class Emitter<Args extends unknown[] = [], Answer = void> {
   private readonly listeners: ((...args: Args) => Answer)[] = [];

@@ -4,12 +4,14 @@ import { sortedInSlices, yieldIfDue } from "./event-loop.js";
 
 let nowMs = 0;
 
-/** Runs `count` loops of steps of 1 ms beside calls that take `callsMs` of each turn. Returns the steps of each turn. */
+/**
+ * Runs `count` loops of steps of 1 ms beside calls that take `callsMs` of each turn. Returns the steps of each turn.
+ */
 async function turnsBeside(t: TestContext, callsMs: number, count = 1): Promise<number[][]> {
   t.mock.method(performance, "now", () => nowMs);
   const turns: number[][] = [[]];
   const calls = (): void => {
-    // A call may ask, too. That must not use up the slice of those who wait.
+    // A call may use `yieldIfDue`, too. That must not consume the time slice of the suspended loops.
     void yieldIfDue();
     nowMs += callsMs;
     turns.push([]);

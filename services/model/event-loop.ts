@@ -1,6 +1,11 @@
 /**
- * The one way in which long work shares the event loop (docs/internals/event-loop.md). Every loop whose length a caller
- * or a tree decides awaits `yieldIfDue` at each step. An `await` of anything that is ready already gives no turn.
+ * Cooperative time slicing for long work on the event loop (docs/internals/event-loop.md).
+ *
+ * One thread answers all calls, so every loop whose length depends on a request or a tree awaits `yieldIfDue` at each
+ * step. Awaiting a settled promise, as after a cache hit, is not enough: that only queues a microtask.
+ *
+ * All suspended loops share one time slice per event-loop turn, and resume in FIFO order. So the delay that they add to
+ * a call does not grow with their number. Shared state may change at each yield.
  */
 import { performance } from "node:perf_hooks";
 
@@ -17,7 +22,7 @@ const RUN_ITEMS = 1_024;
 
 const waiting: (() => void)[] = [];
 let slice = { turn: -1, endsMs: 0 };
-/** The last turn in which those who wait were resumed, and when the first has paused since. */
+/** The last turn in which suspended loops were resumed, and the time of the first suspension since then. */
 let resumed: { readonly turn: number; pausedMs?: number } = { turn: -1 };
 
 const turnNow = (): number => performance.nodeTiming.uvMetricsInfo.loopCount;
@@ -35,7 +40,7 @@ function resumeLater(): void {
   setImmediate(resumeNext);
 }
 
-/** Those who wait get a slice of their own in each turn, and go on in their order until it is used up. */
+/** Resumes the next suspended loop. Each turn opens a fresh slice, and loops resume in order until it is used up. */
 function resumeNext(): void {
   if (resumed.turn !== turnNow()) {
     const nowMs = performance.now();

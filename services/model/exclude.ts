@@ -4,7 +4,7 @@
  *
  *     gitignore://LINES    the lines of a .gitignore
  *     deflated://BASE64    the same, as the service stores a long one: each snapshot has its excludes in the manifest
- *     in:/TREE//ENTRY      a glob or such lines that count from TREE, and not from the path of the request
+ *     in:/TREE//ENTRY      a glob or such lines relative to TREE, and not to the path of the request
  *
  * Answers name a long .gitignore as `sha256://HEX`, which no request may have.
  */
@@ -16,17 +16,17 @@ export const GITIGNORE = "gitignore://";
 const DEFLATED = "deflated://";
 const IN = "in:/";
 const DIGEST = "sha256://";
-/** For all lines of one request: half of a message, since an answer may repeat them. */
+/** The limit for all .gitignore lines of a request: half a message, since the response may repeat them. */
 export const LINES_BYTES_MAX = 2 * 1024 * 1024;
 
 export interface ExcludeEntry {
-  /** Undefined for the path of the request. */
+  /** The directory that the pattern is relative to; undefined for the path of the request. */
   readonly tree: string | undefined;
   readonly isGitignore: boolean;
   readonly text: string;
 }
 
-/** The tree of an entry, and all behind that. It inflates nothing. */
+/** Splits off the `in:/TREE//` prefix. A compressed body is not decompressed. */
 export function splitExclude(entry: string): { tree: string | undefined; body: string } {
   const end = entry.startsWith(IN) ? entry.indexOf("//", IN.length) : -1;
   return end < 0 ? { tree: undefined, body: entry } : { tree: entry.slice(IN.length, end), body: entry.slice(end + 2) };
@@ -51,7 +51,7 @@ export const excludesFor = (to: string, from: string, exclude: readonly string[]
 const within = (tree: string | undefined, entry: string): string =>
   tree === undefined ? entry : `${IN}${tree}//${entry}`;
 
-/** The short form of an entry with lines. */
+/** Compresses a `gitignore://` entry. Other entries are returned unchanged. */
 export function deflatedExclude(entry: string): string {
   const { tree, isGitignore, text } = parseExclude(entry);
   return isGitignore ? within(tree, DEFLATED + deflateRawSync(text).toString("base64url")) : entry;
@@ -69,10 +69,10 @@ export function longListOf(entry: string): string | undefined {
   return body.startsWith(DEFLATED) ? body : undefined;
 }
 
-/** An entry with `body` in the place of its own. */
+/** Replaces the body of an entry, and keeps its `in:` prefix. */
 export const withBody = (entry: string, body: string): string => within(splitExclude(entry).tree, body);
 
-/** An entry for an answer, which may have many of them. */
+/** Replaces a long .gitignore by its digest, because a response may list many entries. */
 export function abridgedExclude(entry: string): string {
   const list = longListOf(entry);
   return list ? withBody(entry, DIGEST + createHash("sha256").update(list).digest("hex")) : entry;

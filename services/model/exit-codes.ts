@@ -1,5 +1,5 @@
 export const EXIT_FAILED = 1;
-/** EX_SOFTWARE of sysexits(3): the replica left because it could not keep a promise; start it again. */
+/** EX_SOFTWARE of sysexits(3): the replica stopped because it could not uphold a guarantee; start it again. */
 export const EXIT_LEFT = 70;
 /** EX_TEMPFAIL: a second signal came, or something did not end in time; another replica resolves what is left. */
 export const EXIT_CUT_OFF = 75;

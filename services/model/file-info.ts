@@ -16,28 +16,28 @@ export interface FileInfo {
   readonly owner?: Content["owner"] | undefined;
   /** In quotation marks, as HTTP has it; "" for anything but a regular file or a link. */
   readonly etag: string;
-  /** The revision that the live file is; 0 when it is none, as after another program changed it past the service. */
+  /** The revision that the live file matches; 0 if none does, as after a change by another program. */
   readonly revision: number;
   readonly operation: OperationId | undefined;
   readonly sha256: Uint8Array | undefined;
   readonly externallyChanged: boolean;
-  /** Its change time has proved that it is that revision. */
+  /** The file's ctime proved that it matches `revision`. */
   readonly isUntouched?: true;
-  /** Given only for a file that is no revision: with `etag` it identifies the file's present state. */
+  /** Set only if the file matches no revision. Together with `etag`, it identifies the file's current state. */
   readonly ctimeNs?: bigint;
   /** The target of a symbolic link. */
   readonly link?: Uint8Array | undefined;
-  /** As in `Content`, of its revision. */
+  /** The revision came from a fuzzy read: the file changed while it was read. */
   readonly isUnsteady?: true | undefined;
   /** The same for all names of one file (hard-link.ts). */
   readonly hardLinkId?: string | undefined;
   /** By name, without the prefix "user."; undefined when the request did not ask for them. */
   readonly xattrs?: Content["xattrs"] | undefined;
-  /** See `plainModeOf`. Given only with `xattrs`. */
+  /** A safe mode for a copy without the ACLs and extended attributes (`plainModeOf`). Set only with `xattrs`. */
   readonly plainMode?: number | undefined;
   /** See `selinuxTypeOf`. Given only with `xattrs`. */
   readonly selinuxType?: string | undefined;
-  /** Given with `xattrs`, for a file that is no revision. */
+  /** Set with `xattrs`, if the file matches no revision. */
   readonly metadata?: FileMetadata;
 }
 
@@ -57,7 +57,7 @@ export interface RevisionInfo {
   readonly sha256: Uint8Array | undefined;
   /** Whether a capture found it. Then another program made it, also if its kind is that of a directory. */
   readonly isCaptured?: boolean;
-  /** As in `Captured`. */
+  /** Only the modification time or the hard links changed. */
   readonly isMinor?: true | undefined;
   /** The record of `operation`. */
   readonly record: OperationRecord;

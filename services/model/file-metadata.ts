@@ -66,7 +66,7 @@ export const sameStatFields = (left: StatFields, right: StatFields): boolean =>
   (left.specialBits ?? 0) === (right.specialBits ?? 0) &&
   sameOwner(left.owner, right.owner);
 
-/** What one side has not recorded agrees with any value. */
+/** One comparison per field. An attribute that one side did not record matches any value. */
 const SAME: { readonly [Key in keyof FileMetadata]: (left: FileMetadata, right: FileMetadata) => boolean } = {
   mode: (left, right) => left.mode === right.mode,
   specialBits: (left, right) => left.specialBits === right.specialBits,
@@ -90,7 +90,7 @@ export const sameDirectoryRights = (left: DirectoryRights, right: DirectoryRight
   sameMetadata(directoryMetadataOf(0, left), directoryMetadataOf(0, right)) &&
   Buffer.compare(left.defaultAcl, right.defaultAcl) === 0;
 
-/** Whether a record has all system attributes of `live`, also those that `sameMetadata` lets pass. */
+/** Whether a record has all system attributes of `live`, also those that `sameMetadata` ignores. */
 export const recordsAllOf = (recorded: PartialMetadata | undefined, live: PartialMetadata): boolean =>
   sameXattrs(recorded?.systemXattrs ?? NO_XATTRS, live.systemXattrs ?? NO_XATTRS);
 
@@ -137,7 +137,10 @@ export const withoutPrivileges = <Of extends PartialMetadata>(metadata: Of): Of 
 
 export const isWhollyRecorded = ({ acl, systemXattrs }: ExtendedAttributes): boolean => !!acl && !!systemXattrs;
 
-/** Takes what an older record never knew from the live file. The privileges of that are for other bytes. */
+/**
+ * Fills in the attributes that an older record lacks from the live file. The live file's privileges, such as
+ * capabilities, are not taken: they were granted for other bytes.
+ */
 export const completedBy = (recorded: FileMetadata, live: LiveAttributes | undefined): FileMetadata =>
   metadataOf(recorded, {
     xattrs: recorded.xattrs,
@@ -146,19 +149,22 @@ export const completedBy = (recorded: FileMetadata, live: LiveAttributes | undef
   });
 
 /**
- * What a file that belongs to `owner` may get of `wanted`. A replica that cannot give a file away must not make a
- * program that runs as its own user or group, nor a privileged one that these may start.
+ * Drops the privileges in `wanted` if the file's actual `owner` is not the intended one. A replica that may not chown
+ * must not create a program that is setuid or setgid to itself, or give it capabilities.
  */
 export function allowedForOwner<Of extends PartialMetadata>(wanted: Of, owner: FileMetadata["owner"]): Of {
   const foreign = (wanted.owner?.uid === owner.uid ? 0 : 0o4000) | (wanted.owner?.gid === owner.gid ? 0 : 0o2000);
   return foreign ? { ...withoutPrivileges(wanted), specialBits: (wanted.specialBits ?? 0) & ~foreign } : wanted;
 }
 
-/** The mode of an entry that was to get the ACL `wanted`, and has got `given`. */
+/** Narrows `mode` if the ACL `wanted` could not be set (`given` has no entries), so that nobody gains a right. */
 export const modeUnder = (mode: number, wanted: Uint8Array | undefined, given: Uint8Array | undefined): number =>
   isAcl(wanted) && !isAcl(given) ? modeWithoutAcl(mode, textOfAcl(wanted)) : mode;
 
-/** `FileInfo.plain_mode` of the API. Labels do not count, since a copy gets those of its own place. */
+/**
+ * `FileInfo.plain_mode` of the API: a safe mode for a copy without the other attributes; undefined if there are none.
+ * Security labels are ignored, since a copy is labelled at its destination.
+ */
 export function plainModeOf(metadata: (Extras & { readonly mode: number }) | undefined): number | undefined {
   if (!metadata || hasOnlyModeAndOwner(metadata)) return undefined;
   const systemXattrs = xattrsWithout(metadata.systemXattrs ?? NO_XATTRS, isLabel);

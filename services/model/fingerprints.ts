@@ -2,11 +2,11 @@ import { hash } from "node:crypto";
 
 /** A table has 2^21 slots at most, and takes 16 bytes for each. */
 export const FINGERPRINTS_MAX = 1_500_000;
-/** One large table would hold the event loop while it grows. */
+/** One large table would block the event loop while it is rehashed. */
 const SHARDS = 16;
 const LOAD_MAX = 0.75;
 
-/** The first 52 bits of a SHA-256, which a double holds exactly. It is never 0. Its values are stored. */
+/** The first 52 bits of a SHA-256, which a double holds exactly. It is never 0. Fingerprints are stored on disk. */
 export const fingerprintOf = (text: string): number => Number.parseInt(hash("sha256", text).slice(0, 13), 16) || 1;
 
 /** Maps fingerprints to numbers by open addressing, outside of the heap. A full table ignores new keys. */
@@ -51,7 +51,8 @@ export class Fingerprints {
 /** The index of `key`, or of the empty slot where it belongs. */
 function slotOf(pairs: Float64Array, key: number): number {
   const slots = pairs.length / 2;
-  // Each size has its own order. Otherwise a copy of a table into a growing one would pile up its keys.
+  // The hash depends on the table's size. Otherwise, copying a table in slot order into a growing one would cluster the
+  // keys.
   let at = 2 * (Math.imul(key >>> 4, Math.imul(slots + 1, 2654435761)) >>> (Math.clz32(slots) + 1));
   while (pairs[at] !== 0 && pairs[at] !== key) at = (at + 2) & (pairs.length - 1);
   return at;

@@ -1,6 +1,7 @@
 /**
- * Excludes in the syntax of other tools, and paths of a host. They are taken for names, so they match nothing. The
- * service warns of them, and deletes nothing that they were meant for. It cannot refuse them: earlier versions did not.
+ * Detects excludes that use another tool's syntax, or a host path. They are read as literal names, so they match
+ * nothing. The service warns, and does not delete the files that they were probably meant to protect. It cannot reject
+ * them, because earlier versions accepted them.
  */
 import { parseExclude } from "./exclude.js";
 
@@ -15,7 +16,7 @@ export interface Pattern {
   readonly isLine: boolean;
 }
 
-/** The tree from which patterns count, and the directory of its volume on the replica's host. */
+/** The tree that patterns are relative to, and the directory of its volume on the replica's host. */
 interface Root {
   readonly path: string;
   readonly hostRoot?: string;
@@ -24,7 +25,7 @@ interface Root {
 interface Form {
   readonly shape: RegExp;
   readonly why: string;
-  /** In a glob, the form means what it seems to. */
+  /** The form is valid glob syntax, so it is foreign only in a .gitignore line. */
   readonly suitsGlobs?: true;
   /** The lines of a .gitignore that were probably meant. Without this function: the text without `shape`. */
   readonly meant?: (text: string) => string | string[];
@@ -84,7 +85,7 @@ const FORMS: readonly Form[] = [
   },
 ];
 
-/** The command converts these before it sends a file. A program may send the file as it is. */
+/** Forms that the CLI converts before it sends an exclude file. Other clients may send them unconverted. */
 const CONVERTED: readonly Form[] = [
   { shape: /^[-P] (?=\S)/, why: "is a rule of rsync, and is read as a name: leave out the prefix" },
   { shape: /^\+ \S.*/, why: "is a rule of rsync, and is read as a name: write an exception with ! in a .gitignore" },
@@ -102,7 +103,7 @@ const formOf = ({ text, isLine }: Pattern, forms = ALL_FORMS): Form | undefined 
 /** For the command: why a line does not match what it seems to; undefined for an ordinary one. */
 export const whyForeign = (text: string): string | undefined => formOf({ text, isLine: true }, FORMS)?.why;
 
-/** The different patterns of a request, without those that count from another tree. */
+/** The distinct patterns of a request, except those that are relative to another tree. */
 export const patternsIn = (exclude: readonly string[]): Pattern[] =>
   exclude.map(parseExclude).flatMap(({ tree, isGitignore: isLine, text }) => {
     const texts = isLine ? [...new Set(text.split("\n"))].filter((line) => line.trim() && line[0] !== "#") : [text];
@@ -122,12 +123,12 @@ export function syntaxWarningOf({ text, isLine }: Pattern): string | undefined {
 export const hostWarningOf = ({ text }: Pattern, meant: string): string =>
   sentenceOf(text, `counts from the top of the tree. If it is a path of the host or the volume, write ${meant}`);
 
-/** Whether a sentence is one of those two. */
+/** Whether a warning was made by `syntaxWarningOf` or `hostWarningOf`. */
 export const isExcludeWarning = (sentence: string): boolean => sentence.startsWith('The exclude "');
 
 /**
- * What a pattern leaves out as other tools read it: its foreign syntax, a glob without a slash at any depth,
- * `DIR/*` with all below, and a path that counts from the root of the volume or of a host.
+ * What a pattern leaves out as other tools read it: its foreign syntax, a glob without a slash at any depth, `DIR/*`
+ * with all below, and a path that is relative to the root of the volume or of a host.
  */
 export function otherReadingsOf(pattern: Pattern, root: Root): Pattern[] {
   const { text, isLine } = pattern;
@@ -151,7 +152,7 @@ export function behindTree({ path: inVolume, hostRoot = "" }: Root, pattern: str
   const path = isAbsolute ? pattern : `/${pattern}`;
   const at = tree === "" ? -1 : path.indexOf(`/${tree}/`);
   const rest = path.slice(at + tree.length + 1);
-  // `site/*` is about a directory of that name in the tree: nobody excludes all that the command is about.
+  // `site/*` is taken to mean a subdirectory `site`: nobody intends to exclude the whole tree.
   const isPath = at === 0 || (at > 0 && inVolume !== "" && isAbsolute && !/[*?[{(]/.test(path.slice(0, at)));
   return isPath && /[^/*]/.test(rest) ? rest : undefined;
 }

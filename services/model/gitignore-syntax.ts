@@ -1,9 +1,12 @@
-/** Parses a pattern of a .gitignore. A pattern may have any length, so the parser takes linear time, and pauses. */
+/**
+ * Parses a pattern of a .gitignore. A pattern may have any length, so the parser takes linear time, and yields
+ * periodically.
+ */
 import { ANY_TEXT, CLASSES, choice, codePointOf, literal, ONE, SLASH, STAR, type Term } from "./glob-syntax.js";
 import { PATH_BYTES_MAX } from "./path-problem.js";
 
 const PAUSE_TOKENS = 10_000;
-/** Each character of a path uses up one term, before which `DIRECTORIES` and a star may stand. */
+/** A pattern with more terms matches no path: each path character takes one term, plus at most two wildcards. */
 const TERMS_MAX = 3 * (PATH_BYTES_MAX + 1);
 const DIRECTORIES = choice([], [ANY_TEXT, literal("/")]);
 
@@ -11,7 +14,7 @@ const DIRECTORIES = choice([], [ANY_TEXT, literal("/")]);
 export function* termsOf(pattern: string, isAnchored: boolean): Generator<undefined, Term[] | undefined> {
   const terms: Term[] = [];
   const tokens = /\*+|\\?(.)/suy;
-  // After one set without an end, no other is searched for: each search would read the rest of the pattern.
+  // After one unclosed `[`, treat the others as literals: scanning for each closing bracket would be quadratic.
   let hasSets = true;
   for (let count = 1, found = tokens.exec(pattern); found; count++, found = tokens.exec(pattern)) {
     if (terms.length > TERMS_MAX) return undefined;
@@ -36,7 +39,7 @@ export function* termsOf(pattern: string, isAnchored: boolean): Generator<undefi
   return terms;
 }
 
-/** A directory such as `[id]` also stands for itself, up to this length. */
+/** A bracket expression up to this length also matches literally, for directories named like `[id]`. */
 const OWN_NAME_MAX = 255;
 
 /** The set that begins at `start`; undefined if it never closes. */
@@ -66,7 +69,7 @@ function* setAt(pattern: string, start: number): Generator<undefined, { term: Te
   return { term: choice([term], [...pattern.slice(start, end)].map(literal)), end };
 }
 
-/** A binary search in ranges, which are given as their last value by their first one. */
+/** Returns a membership test by binary search. `ranges` maps the first value of each range to its last. */
 function searchOf(ranges: ReadonlyMap<number, number>): (code: number) => boolean {
   const firsts = Uint32Array.from(ranges.keys()).sort();
   const reaches: number[] = [];

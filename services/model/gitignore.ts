@@ -3,7 +3,7 @@ import { Glob } from "./glob.js";
 
 /** A walk asks for the same few directories again and again. */
 const DIRECTORIES_MAX = 256;
-/** The globs of so many characters of patterns stay in memory. Further ones are compiled at each use. */
+/** Compiled globs are cached up to this total pattern length. Further patterns are compiled at each use. */
 const COMPILED_LENGTH_MAX = 128 * 1024;
 const PAUSE_LINES = 2_000;
 
@@ -12,10 +12,10 @@ interface Rule {
   readonly line: number;
   readonly excludes: boolean;
   readonly isForDirectories: boolean;
-  /** Whether it is about the whole path. Otherwise it is about the last name, at any depth. */
+  /** Whether the pattern is matched against the whole path. Otherwise it matches the base name, at any depth. */
   readonly isAnchored: boolean;
   readonly pattern: string;
-  /** All that it matches begins and ends with these, which spares most paths the glob. */
+  /** The literal prefix and suffix of the pattern. They reject most paths without running the glob. */
   readonly start: string;
   readonly end: string;
   /** Compiled at the first use: most lines of a long file are never needed. False if it can match nothing. */
@@ -24,7 +24,7 @@ interface Rule {
 
 /**
  * The one matcher for the lines of a .gitignore, in the service and in the command. It uses globs: with regular
- * expressions, a caller's line could hold the event loop of a replica.
+ * expressions, a caller's line could backtrack, and block the event loop of a replica.
  */
 export class Gitignore {
   /** The rules without wildcards, which are most of a long file, by `keyOf`. */
@@ -97,7 +97,7 @@ export class Gitignore {
     const terms = yield* termsOf(rule.pattern, rule.isAnchored);
     const glob = terms !== undefined && Glob.of(terms);
     if (!glob || this.compiledLength < COMPILED_LENGTH_MAX) rule.glob = glob;
-    // The glob of a very long pattern has few terms for its length.
+    // Cap the charge: the parser bounds the number of terms, however long the pattern is.
     if (glob) this.compiledLength += Math.min(rule.pattern.length, COMPILED_LENGTH_MAX / 16);
     return glob;
   }
@@ -114,7 +114,7 @@ function ruleOf(text: string, line: number): Rule {
   const pattern = named.replace(/^\//, "");
   const [start = ""] = pattern.split(/[*?[\\]/, 1);
   const lastSpecial = Math.max(...[..."*?]\\"].map((each) => pattern.lastIndexOf(each)));
-  // Two stars may stand for no name, and then take the slash behind them along.
+  // A double star and its slash may match nothing, so that slash is not part of the literal suffix.
   const end = pattern.slice(lastSpecial + 1).replace(/^\//, "");
   return { line, excludes, isForDirectories, isAnchored: named.includes("/"), pattern, start, end };
 }

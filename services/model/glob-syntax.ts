@@ -8,7 +8,7 @@ export type Term =
   | { readonly is: "character"; readonly fits: (code: number) => boolean; readonly literal?: number }
   | { readonly is: "choice"; readonly among: readonly Sequence[] }
   | { readonly is: "repeat"; readonly body: Sequence; readonly isOptional: boolean }
-  /** Takes no character. The rest of the present name must not match `body`. */
+  /** A negative lookahead: the rest of the current path component must not match `body`. */
   | { readonly is: "unless"; readonly body: Sequence };
 
 export const SLASH = 0x2f;
@@ -65,7 +65,7 @@ class Parser {
 
   constructor(private readonly characters: readonly string[]) {
     const open: number[] = [];
-    // After one set without an end, no other is searched for: each search would read the rest of the glob.
+    // After one unclosed `[`, treat the others as literals: scanning for each closing bracket would be quadratic.
     let hasSets = true;
     for (let at = 0; at < characters.length; at++) {
       const character = characters[at] as string;
@@ -139,7 +139,7 @@ class Parser {
     return at + (isEscape ? 2 : 1);
   }
 
-  /** Two stars cross directories only where they are a whole name. They may stand for no name at all. */
+  /** `**` crosses directories only as a whole path component, and may then match zero components. */
   private stars(start: number, depth: number, terms: Term[]): number {
     const { characters } = this;
     let end = start + 1;
@@ -168,7 +168,7 @@ class Parser {
     const opening = this.characters[start];
     const inside = this.characters.slice(start + 1, end).join("");
     if (opening === '"') return text(inside);
-    // A directory such as `[id]` also stands for itself.
+    // A bracket expression also matches literally, for directories named like `[id]`.
     if (opening === "[") return [choice([this.set(start + 1, end)], text(`[${inside}]`))];
     if (opening === "(" && /^\?[!=<:]/.test(inside))
       throw new GlobError("has (?, which belongs to regular expressions");
@@ -235,8 +235,8 @@ function rangeOf(inside: string): Sequence[] | undefined {
 }
 
 /**
- * Turns `a!(b)c` into "`a*c`, unless `abc`". That is one more pass over each name. Beside another wildcard, the negation
- * could begin and end anywhere, which no single pass decides.
+ * Turns `a!(b)c` into "`a*c`, unless `abc`". That is one more pass over each name. Beside another wildcard, the
+ * negation could begin and end anywhere, which no single pass decides.
  */
 function withNegations(terms: Sequence): Sequence {
   return terms.flatMap((term, at): Sequence => {
@@ -249,6 +249,6 @@ function withNegations(terms: Sequence): Sequence {
   });
 }
 
-/** A slash, or two stars with theirs. */
+/** Whether a term is a component boundary: a slash, or `**` together with its slash. */
 const endsName = (term: Term): boolean =>
   isSlash(term) || (term.is === "choice" && !!term.among[1]?.includes(ANY_TEXT));

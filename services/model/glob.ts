@@ -8,9 +8,9 @@ const STATES_MAX = 4_096;
 const PAUSE_STATES = 20_000;
 
 interface State {
-  /** The characters that lead on. Without it, the state leads on at once. */
+  /** Tests the next character. A state without this has only epsilon transitions. */
   readonly fits?: (code: number) => boolean;
-  /** Leads on only if this does not match the rest of the present name. */
+  /** A negative lookahead: the transition is taken only if this does not match the rest of the path component. */
   readonly unless?: Glob;
   readonly next: State[];
   /** The last step that has reached the state. */
@@ -18,8 +18,8 @@ interface State {
 }
 
 /**
- * The one matcher for globs. It follows all ways through the glob at once (Thompson's construction), so a path takes one
- * step for each character, and a step visits each state at most once. A regular expression would backtrack.
+ * The one matcher for globs. It simulates an NFA (Thompson's construction), so a path takes one step for each
+ * character, and a step visits each state at most once. A regular expression would backtrack.
  */
 export class Glob {
   private readonly end: State = { next: [], step: 0 };
@@ -71,8 +71,8 @@ export class Glob {
   }
 
   /**
-   * The ways on which a match goes on below `directory`; "" is the root. There are none if nothing below it can match. What
-   * matches below one directory also does below another that has all its ways.
+   * The NFA states that are active after `directory/`; "" is the root. If there are none, nothing below it matches. If
+   * another directory has a superset of them, each relative path that matches here also matches there.
    */
   waysBelow(directory: string): ReadonlySet<object> {
     const prefix = directory && `${directory}/`;
@@ -88,7 +88,7 @@ export class Glob {
     return new Set([...seen].filter(({ fits, unless }) => fits || unless));
   }
 
-  /** Begins a step. Returns the states that `open` leads to and that wait for a character. */
+  /** Begins a step. Returns the states in the epsilon closure of `open` that consume a character. */
   private follow(open: State[], path: string, at: number): State[] {
     const waiting: State[] = [];
     this.step += 1;

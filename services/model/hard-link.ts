@@ -1,4 +1,4 @@
-/** Which names are one file. Only the names of one listing, or of one point in time, can be compared. */
+/** Ids that group the hard links of a file. They are comparable only within one listing or point in time. */
 import type { Content } from "./content.js";
 
 interface Live {
@@ -9,11 +9,11 @@ interface Live {
   readonly mtimeNs: bigint;
 }
 
-/** The field of a `Content` for a live entry, to be spread. */
+/** The `hardLink` field of a live entry, for spreading into a `Content`. */
 export const hardLinkOf = ({ type, links, inode }: Live): { hardLink: bigint } | undefined =>
   type === "file" && links > 1 ? { hardLink: inode } : undefined;
 
-/** Undefined for a file with one name. Names between whose looks the file has changed get different ids. */
+/** Undefined for a file with one link. Two links get different ids if the file changed between their stats. */
 export const liveHardLinkId = (live: Live): string | undefined =>
   hardLinkOf(live) && `${live.inode}.${live.mtimeNs}.${live.sizeBytes}`;
 

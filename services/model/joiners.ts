@@ -1,6 +1,7 @@
 /**
  * Finds the places where U+200C (zero width non-joiner) and U+200D (zero width joiner) are part of a word's spelling.
- * Anywhere else they are invisible, so two different names could look alike; a path spells such joiners by their bytes (I13).
+ * Anywhere else they are invisible, so two different names could look alike; a path spells such joiners by their bytes
+ * (I13).
  *
  * The places are those of RFC 5892, appendix A (CONTEXTJ), and of emoji ZWJ sequences (UTS #51). JavaScript's regular
  * expressions know neither joining types nor viramas: the tables below are from Unicode 17, in hexadecimal.

@@ -32,18 +32,18 @@ export interface TreeIntent extends Omit<Intent, "source"> {
     | SentRange
     | PathSource
     | undefined;
-  /** It may replace an entry of another type. */
+  /** The change may replace an entry of another type. */
   readonly replacesType?: boolean | undefined;
-  /** The intent for its new path makes this change, too. */
+  /** The path is the source of a move. The intent for the target carries out this removal, too. */
   readonly isMovedAway?: boolean;
   /** A directory whose entries were all listed for this transaction. */
   readonly isListed?: boolean;
   /**
-   * What another program has left at the path is not kept, and counts as deleted by that program. Only
-   * `restore --make-room` sets this: it is the one exception to I4.
+   * Do not back up what another program has left at the path, and record it as deleted by that program. Only
+   * `restore --make-room` sets this: it is the one exception to the rule that replaced content is kept (I4).
    */
   readonly discards?: boolean | undefined;
-  /** In the place of the operation's labels. */
+  /** Overrides the operation's labels. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }
 
@@ -61,7 +61,9 @@ export type SubtreeIntent = { readonly path: FilePath; readonly precondition: Pr
     }
 );
 
-/** A socket, pipe or device that moves with its directory, or without `target` is deleted with it. It has no history. */
+/**
+ * A socket, pipe or device that moves with its directory, or without `target` is deleted with it. It has no history.
+ */
 export interface SpecialFile {
   readonly path: FilePath;
   readonly target?: FilePath | undefined;
@@ -75,10 +77,10 @@ export interface LargeProgress {
 
 /** Counts the paths of a transaction against its limits, and those of its replica. */
 export interface Load {
-  /** `more` is the length of what else the path brings. Throws LIMIT_EXCEEDED. */
+  /** `more` is the length of any further text that is held for the path. Throws LIMIT_EXCEEDED. */
   add(path: string, more?: number): void;
   remove(path: string): void;
-  /** Its disposal takes back all that was counted since. */
+  /** Sets a savepoint. Disposing of it releases everything that was added since. */
   mark(): Disposable;
 }
 
@@ -87,9 +89,12 @@ export interface LargeChange {
   readonly intents: readonly TreeIntent[];
   readonly wholes?: readonly SubtreeIntent[];
   readonly checks?: readonly Check[];
-  /** Besides those in `wholes`. */
+  /** Special files other than those inside the subtrees of `wholes`. */
   readonly specials?: readonly SpecialFile[];
-  /** What another program makes at a free path until the publication stays there, as if it had come afterwards. */
+  /**
+   * If another program creates an entry at an unused path before the publication, keep that entry, as if it had been
+   * written after the transaction.
+   */
   readonly sparesNew?: boolean;
   /** Leases only the paths of `intents`, and gives way to every other change in their trees. For a few intents. */
   readonly yields?: boolean;

@@ -42,6 +42,6 @@ export function problemOfTarget(target: Uint8Array): string | undefined {
   return target.includes(0) ? "has a zero byte" : undefined;
 }
 
-/** Whether entries of this type have contents: they have etags, are kept before they are replaced, and replace each other. */
+/** Whether entries of this type have content. Those have etags, are backed up, and can replace each other. */
 export const hasContent = (type: string | undefined): type is "file" | "symlink" =>
   type === "file" || type === "symlink";

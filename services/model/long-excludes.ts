@@ -4,9 +4,9 @@
  */
 import { longListOf, splitExclude, withBody } from "./exclude.js";
 
-/** For the different lists of all snapshots and schedules, compressed. Captured trees may have as much again. */
+/** The limit for the distinct lists of all snapshots and schedules, compressed. Captured trees have an equal one. */
 export const LONG_LISTS_BYTES_MAX = 2 * 1024 * 1024;
-/** In the stored manifest, this and a number stand for the list that was the first, second, … to occur. */
+/** In the stored manifest, `earlier://N` refers back to the distinct list with index N, in order of occurrence. */
 const EARLIER = "earlier://";
 
 interface Excluding {

@@ -8,7 +8,10 @@ interface Granted {
   readonly acl?: Uint8Array | undefined;
 }
 
-/** `wanted` for another group. With an ACL the group bits are its mask, which stays for the named users and groups. */
+/**
+ * Narrows `wanted` for an entry that gets another group. With an ACL, only the owning group's entry changes: the mode's
+ * group bits are the mask, which also applies to named users and groups.
+ */
 export const withoutGroup = <Of extends Granted>(wanted: Of): Of =>
   wanted.acl && hasEntries(wanted.acl)
     ? { ...wanted, acl: withNarrowGroup(wanted.acl) }

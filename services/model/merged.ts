@@ -1,4 +1,4 @@
-/** Yields the items of endless sources as they come, in turns. The caller ends the sources, by their signal. */
+/** Merges endless streams fairly, in order of arrival. The caller ends the sources through their abort signal. */
 export async function* merged<T>(sources: readonly AsyncIterator<T>[]): AsyncGenerator<T> {
   // No Promise.race: the promise of a quiet source would keep every item of a busy one in memory.
   const ready: { source: AsyncIterator<T>; next: Promise<IteratorResult<T>> }[] = [];

@@ -2,11 +2,11 @@ import type { Intent } from "./operation-request.js";
 import type { FilePath } from "./path.js";
 import type { PathChange } from "./record.js";
 
-/** The path that an intent moves to its own. */
+/** The source of the move, if the intent is the target of one. */
 const sourceOf = ({ movedFrom, source }: Pick<Intent, "movedFrom" | "source">): Intent["movedFrom"] =>
   movedFrom ?? (source?.from === "path" ? { path: source.path, depth: 0 } : undefined);
 
-/** Gives both changes of each move its other end. `intents` and `changes` are in the same order. */
+/** Sets `movedFrom` and `movedTo` on the two changes of each move. `intents` and `changes` are in the same order. */
 export function withMoveEnds(
   intents: readonly Pick<Intent, "movedFrom" | "source">[],
   changes: PathChange[],
@@ -18,7 +18,7 @@ export function withMoveEnds(
     positions ??= new Map(changes.map(({ path }, position) => [path, position]));
     const { path, depth } = source;
     const target = changes[at]!;
-    // A move in batches removes a directory in a later operation than the one that makes its successor.
+    // The source may be absent: a batched move creates a directory in one operation, and removes the old one later.
     const position = positions.get(path) ?? -1;
     const left = changes[position];
     changes[at] = { ...target, movedFrom: { path, revision: left ? left.revision - 1 : 0, depth } };

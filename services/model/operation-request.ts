@@ -14,7 +14,7 @@ export interface Edit {
 
 /** The source of a copy, as it was found under the lease of the target. */
 export type Copied = {
-  /** Undefined when another program wrote the file past the service: the store does not have it, so `read` is used. */
+  /** Undefined when another program wrote the file directly: the store does not have it, so `read` is used. */
   readonly content: Content | undefined;
   /** The number of the revision that has `content`. */
   readonly revision?: number;
@@ -31,11 +31,11 @@ export type Source =
   | {
       readonly from: "link";
       readonly target: Uint8Array;
-      /** A regular file at the path is not replaced: ALREADY_EXISTS. */
+      /** Fail with ALREADY_EXISTS instead of replacing a regular file. */
       readonly sparesFile?: boolean;
       /** Where the link was, if the caller moves it by other means than a source "path". */
       readonly origin?: FilePath;
-      /** Those of the link at `origin`. */
+      /** The attributes of the link at `origin`. */
       readonly attributes?: Pick<Content, "systemXattrs">;
     }
   /** Received into `uploads/` before the operation began. */
@@ -46,7 +46,7 @@ export type Source =
       readonly path: FilePath;
       readonly revision: number;
       readonly sizeBytes: number;
-      /** The one that made the revision. With it a large transaction reads the record itself, and seldom calls `find`. */
+      /** The operation that made the revision. It lets a large transaction read the record without calling `find`. */
       readonly operation?: OperationId | undefined;
       find(): Promise<Content>;
     }
@@ -56,7 +56,7 @@ export type Source =
   | {
       readonly from: "append";
       readonly bytes: Uint8Array;
-      /** In a group: the lengths of the riders' appends, with which `bytes` begins. */
+      /** In a group commit: the lengths of the followers' appends, which come first in `bytes`. */
       readonly parts?: readonly number[];
     }
   /** The present content with `edits` applied. `sha256`, when given, is the digest that the result must have. */
@@ -115,13 +115,15 @@ export interface Intent {
   readonly owner?: Content["owner"] | undefined;
   /** With MAKE_DIRECTORY: the directory must exist, and gets `mode` and `rights` in place. What is not given stays. */
   readonly keepsDirectory?: boolean;
-  /** A missing directory above a file that comes back. The request has not named it. */
+  /** The intent recreates a missing parent directory of a restored file. The request did not name it. */
   readonly isParent?: boolean;
-  /** The source is known to be a symbolic link. Without this, an operation on one path has to begin twice. */
+  /**
+   * The source is known to be a symbolic link. Without this, an operation on one path restarts when it finds the link.
+   */
   readonly isLink?: boolean;
   /**
-   * The file has further names. With `of` it becomes one more name of that live file, if this has the same bytes and
-   * attributes and the file system allows it. Otherwise it becomes a file of its own.
+   * The file has other hard links. With `of`, it is linked to that live file if bytes and attributes match and the file
+   * system allows it. Otherwise it is written as a separate file.
    */
   readonly hardLink?: { readonly of?: FilePath | undefined } | undefined;
   /** Lets a WRITE replace a symbolic link by a file, which it otherwise refuses. */
@@ -145,7 +147,7 @@ export interface Lease {
   assertHeld(): void;
 }
 
-/** What only the change itself asks about its caller: for symbolic links, and for the policies that a move carries. */
+/** Authorization checks that can only be made during the change: for symlinks, and for policies that a move carries. */
 export interface LinkRights {
   mayAdminister(): boolean;
   mayReadAll(path: string): boolean;
@@ -182,15 +184,15 @@ export interface Operation {
   readonly standing?: Lease | undefined;
   /** The client lock under which the operation acts. */
   readonly underLock?: LeaseId | undefined;
-  /** More client locks that must be in force. The operation does not pass them. */
+  /** Further client locks that must still be held. They only fence the operation, and give no access to their paths. */
   readonly fencingLocks?: readonly LeaseId[] | undefined;
-  /** Without these, it makes no new symbolic link. */
+  /** Without these rights, the operation cannot create a symbolic link. */
   readonly linkRights?: LinkRights | undefined;
   /** A step of a restore, an undo or an import. */
   readonly isRestore?: boolean;
-  /** A step of an import, which the audit trail tells from those of a restore. */
+  /** A step of an import, which the audit trail distinguishes from those of a restore. */
   readonly isImport?: boolean;
-  /** Keeps the operation out of groups. */
+  /** Excludes the operation from group commits. */
   readonly isAlone?: boolean;
   /** Aborted when the caller cancels the call or its deadline passes. */
   readonly signal: AbortSignal;
@@ -205,7 +207,10 @@ export const isShortLived = ({ intents }: Pick<Operation, "intents">): boolean =
 
 const makesLink = ({ source, isLink }: Intent): boolean => isLink === true || source?.from === "link";
 
-/** A symbolic or hard link takes the place of its staged file, which only a staged directory allows (I3). */
+/**
+ * Whether the intent stages a symbolic or hard link. The link replaces the staged file, which is safe only inside a
+ * staged directory: recreating the staged name itself could undo a fence (I3).
+ */
 export const stagesLink = (intent: Intent): boolean => makesLink(intent) || intent.hardLink?.of !== undefined;
 
 export const isCreateOnly = ({ createOnly, precondition }: Intent): boolean =>
@@ -213,7 +218,7 @@ export const isCreateOnly = ({ createOnly, precondition }: Intent): boolean =>
 
 const UNGUARDED: ReadonlySet<ChangeKind> = new Set(["DELETE", "REMOVE_DIRECTORY", "MOVE", "ROLLBACK", "RESTORE"]);
 
-/** Whether a read-only directory refuses the change. It guards against new contents, and lets entries go and come back. */
+/** Whether a read-only directory refuses the change. It refuses new contents, but not deletes, moves and restores. */
 export const isGuarded = (
   { kind, movedFrom, isParent }: Intent,
   { isRestore }: Pick<Operation, "isRestore">,

@@ -23,8 +23,9 @@ export const operationId = (incarnation: IncarnationId, sequence: number): Opera
   `${incarnation}.${sequence}` as OperationId;
 
 /**
- * The id of a redo after a power cut, which publishes a path's head again and makes no revision. The `r` tells
- * replicas that find it unfinished to repeat the redo: the last operation that its baton names may be out of date.
+ * The id of a redo after a power cut, which publishes a path's newest revision again and makes no revision. The `r`
+ * tells replicas that find it unfinished to repeat the redo: the last operation that its baton names may be out of
+ * date.
  */
 export const redoId = (incarnation: IncarnationId, sequence: number): OperationId =>
   `${incarnation}.${sequence}r` as OperationId;

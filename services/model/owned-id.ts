@@ -11,8 +11,8 @@ export const isSameRequest = (left: RequestName, right: RequestName): boolean =>
   left.requestId === right.requestId && left.identity === right.identity;
 
 /**
- * The key for an id that a caller chose, so that nobody finds or disturbs what another identity did. No request id has a
- * slash, so none can pass for the key of another identity. Callers without a name share their ids.
+ * Scopes a caller-chosen id by identity, so that no identity can find or disturb another's requests. Request ids
+ * contain no slash, so a scoped key cannot be forged. Anonymous callers share one scope.
  */
 export const ownedId = (identity: string, id: string): string =>
   identity === "" ? id : `${hash("sha256", identity, "base64url").slice(0, 22)}/${id}`;

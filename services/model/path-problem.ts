@@ -1,6 +1,6 @@
 import { bytesOfSpelling, firstRefusedIn, hasEscapes, NAME_BYTES_MAX, spelled } from "./spelling.js";
 
-/** Of the spelling. Leaves room for the root's own path below PATH_MAX (4,096). */
+/** The limit for a path in its escaped form (spelling.ts). With the root's own path, it must fit PATH_MAX (4,096). */
 export const PATH_BYTES_MAX = 2048;
 const DEPTH_MAX = 64;
 
@@ -19,7 +19,9 @@ export const hasSnapshotsName = (path: string): boolean => SNAPSHOTS.test(path);
 export const isReserved = (name: string): boolean =>
   RESERVED.test(name) || RESERVED_IN_ROOT.test(name) || SNAPSHOTS.test(name);
 
-/** Whether a valid path may be stored only with the feature `exact-trees`: an older replica would refuse or misread it. */
+/**
+ * Whether a valid path may be stored only with the feature `exact-trees`: an older replica would refuse or misread it.
+ */
 export const needsExactTrees = (path: string): boolean => hasEscapes(path) || ONCE_RESERVED.test(path);
 
 /** Most paths match this. A short one that does is always valid, which saves the separate checks below. */
@@ -30,7 +32,7 @@ export function problemOfPath(path: string): string | undefined {
   if (path.length <= NAME_BYTES_MAX && PLAIN.test(path)) return undefined;
   if (path === "") return "is empty";
   if (path.startsWith("/")) return "is absolute; give it relative to the volume's root";
-  // Before all that reads it: to normalize a million combining marks takes minutes.
+  // Check the length first: normalizing a million combining marks takes minutes.
   if (path.length > PATH_BYTES_MAX) return `is longer than ${PATH_BYTES_MAX} bytes`;
   const at = firstRefusedIn(hasEscapes(path) ? path.split("/").map(withoutMarks).join("/") : path);
   if (at >= 0) return `has ${kindOf(codeAt(path, at))} ${unicodeOf(codeAt(path, at))} at position ${placeOf(path, at)}`;
@@ -49,14 +51,14 @@ export function problemOfPath(path: string): string | undefined {
   return undefined;
 }
 
-/** The path of the file that has the bytes of a refused `text`; undefined when there can be none. */
+/** Escapes a refused `text` into the valid path with the same bytes on disk; undefined if there is none. */
 export function spellingOf(text: string): string | undefined {
   if (text.length > PATH_BYTES_MAX || hasEscapes(text)) return undefined;
   const path = spelled(text);
   return problemOfPath(path) ? undefined : path;
 }
 
-/** Hides the marks of a name that is the one spelling of its bytes. Any other mark is left, and refused. */
+/** Masks the escape marks (U+FFFD) of a canonically escaped name. Any other U+FFFD remains, and is then refused. */
 const withoutMarks = (name: string): string =>
   hasEscapes(name) && spelled(bytesOfSpelling(name)) === name ? name.replaceAll("\ufffd", "-") : name;
 

@@ -2,7 +2,10 @@ import { hash } from "node:crypto";
 
 export { hasSnapshotsName, isReserved, needsExactTrees, problemOfPath, spellingOf } from "./path-problem.js";
 
-/** A path below the volume's root: relative, separated by `/`, each name in its spelling. `api/grpc/fields.ts` has checked it. */
+/**
+ * A path below the volume's root: relative, separated by `/`, each name escaped as in spelling.ts. `api/grpc/fields.ts`
+ * has checked it.
+ */
 export type FilePath = string & { readonly brand: "FilePath" };
 
 /** 40 hex digits (160 bits of SHA-256): names a path in batons, Redis keys and traces. */
@@ -49,7 +52,9 @@ export const treesAbove = <Path extends string>(path: Path): (Path | "")[] =>
 
 const HIGH = /[\ud800-\uffff]/;
 
-/** The order of Redis and of head tables. JavaScript sorts by UTF-16, which differs beyond U+FFFF. */
+/**
+ * Compares by UTF-8 bytes, as Redis and the head tables do. JavaScript sorts by UTF-16, which differs beyond U+FFFF.
+ */
 export function byBytes(left: string, right: string): number {
   // Below the surrogates the two orders agree, which spares most calls two buffers.
   if (!HIGH.test(left)) return left < right ? -1 : Number(left > right);

@@ -10,7 +10,7 @@ import { isForeignAcl, isTrivialNfs4Acl, NFS4_ACL } from "./xattrs.js";
 export type PaxRecords = Map<string, Buffer>;
 
 export const BLOCK_BYTES = 512;
-/** How GNU tar, bsdtar and star name these. */
+/** The pax keywords that GNU tar, bsdtar and star use for extended attributes and ACLs. */
 export const XATTR = "SCHILY.xattr.user.";
 export const ANY_XATTR = "SCHILY.xattr.";
 export const ACCESS_ACL = "SCHILY.acl.access";
@@ -26,7 +26,7 @@ const NS = 1_000_000_000n;
 /** The zeros that fill the last block behind `sizeBytes` bytes. */
 export const paddingOf = (sizeBytes: number): number => (BLOCK_BYTES - (sizeBytes % BLOCK_BYTES)) % BLOCK_BYTES;
 
-/** A record with one character for each byte. A text as `value` must be ASCII. */
+/** Encodes a record as a latin1 string, one character per byte. A string `value` must be ASCII. */
 export function encodeRecord(key: string, value: Uint8Array | string): string {
   const name = /^[\w.]*$/.test(key) ? key : latin1Of(Buffer.from(key.replaceAll("%", "%25").replaceAll("=", "%3D")));
   const rest = ` ${name}=${typeof value === "string" ? value : latin1Of(value)}\n`;

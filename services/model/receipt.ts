@@ -22,13 +22,13 @@ export interface Receipt {
   readonly replayed: boolean;
   /** All changes of a large transaction that has up to NAMED_CHANGES_MAX. A replayed receipt lacks them. */
   readonly named?: readonly PathChange[] | undefined;
-  /** The paths that could not get their owner or group. No record has that, so a replayed receipt lacks it. */
+  /** The paths whose owner or group could not be set. This is not journaled, so a replayed receipt lacks it. */
   readonly unowned?: ReadonlySet<FilePath> | undefined;
-  /** Likewise the paths that lack another attribute of their source. */
+  /** The paths that lost another attribute of their source. Missing in a replayed receipt. */
   readonly stripped?: ReadonlySet<FilePath> | undefined;
-  /** Likewise how many files a write has given a wider mode. */
+  /** The number of files whose mode a write made more permissive. Missing in a replayed receipt. */
   readonly modesWidened?: number | undefined;
-  /** What it could not do as asked. A replayed receipt lacks that, too. */
+  /** What the operation could not do as requested. Missing in a replayed receipt. */
   readonly warnings?: Warnings | undefined;
   /** The error for the caller, if the operation is committed and a live path does not show it yet. */
   readonly unpublished?: Error;

@@ -18,7 +18,7 @@ export type ChangeKind =
   | "MAKE_DIRECTORY"
   | "REMOVE_DIRECTORY";
 
-/** A change that another program made past the service since the base revision. It is kept as a revision of its own. */
+/** A change that another program made directly since the base revision. It is kept as a revision of its own. */
 export type ExternalChange =
   | { readonly deleted: true }
   | {
@@ -32,7 +32,7 @@ export type ExternalChange =
 
 /** What a capture knows of a change that it found. */
 export interface Captured {
-  /** Since when the path has been like this at the latest; 0 when unknown. */
+  /** The latest time at which the path can have reached this state; 0 when unknown. */
   readonly sinceMs: number;
   /** The change time of the entry; 0 when it was too recent to prove anything. */
   readonly ctimeNs: bigint;
@@ -56,7 +56,10 @@ export interface PathChange {
   /** What the path holds after the change; undefined when that is no file. */
   readonly content: Content | undefined;
   readonly createOnly: boolean;
-  /** That of the new file. At the source of a move: 0, or that of a copy whose place the file takes (moved-files.ts). */
+  /**
+   * The inode of the new file. At the source of a move: 0, or the inode of the temporary copy at the target, which the
+   * moved file then replaces (moved-files.ts).
+   */
   readonly inode: bigint;
   readonly mtimeNs: bigint;
   /** The revision whose content a rollback or a restore brought back; 0 for other changes. */
@@ -93,16 +96,16 @@ export interface OperationRecord {
   readonly traceId: string;
   /** Set in the receipt of a large transaction. `changes` is then one part of its changes, without their contents. */
   readonly large?: ReceiptPart | undefined;
-  /** Set in all records of a group: its last operation, whose staged name decides for all. */
+  /** Set in all records of a group commit: the last operation, whose rename commits all of them. */
   readonly leader?: OperationId | undefined;
 }
 
-/** Orders changes of one path, oldest first. The changes of a group share an epoch. */
+/** Orders changes of one path, oldest first. The changes of a group commit share an epoch. */
 export const byEpoch = (left: InEpoch, right: InEpoch): number =>
   left.epoch - right.epoch || (left.baseRevision ?? 0) - (right.baseRevision ?? 0);
 type InEpoch = { readonly epoch: number; readonly baseRevision?: number };
 
-/** Orders records with one change each, oldest first. The changes of a group share a time. */
+/** Orders records with one change each, oldest first. The changes of a group commit share a time. */
 export const byTime = (left: OperationRecord, right: OperationRecord): number =>
   left.timeMs - right.timeMs || (left.changes[0]?.revision ?? 0) - (right.changes[0]?.revision ?? 0);
 
@@ -115,10 +118,10 @@ export type Left = Pick<
 /** Copies a record without the bytes of its contents, for the index and for keeping many records in memory (I14). */
 export const withoutBytes = (record: OperationRecord): OperationRecord => mapContents(record, bare);
 
-/** A record for a cache, whose limit counts only the bytes of its contents (I14). */
+/** Copies a record's bytes out of larger shared buffers, which a cache would pin without counting them (I14). */
 export const withOwnBytes = (record: OperationRecord): OperationRecord => mapContents(record, apart);
 
-/** What the objects of a decoded record take, and those of each change. */
+/** The estimated heap overhead of a decoded record, and of each of its changes. */
 const OBJECTS_BYTES = 768;
 
 /** About how much memory a record takes. */
@@ -171,7 +174,7 @@ export interface ReceiptPart {
   readonly changeCount: number;
   /** The sizes of the new contents, added up. */
   readonly sizeBytes: number;
-  /** All its paths lie in these. */
+  /** The subtrees that contain all paths of the transaction. */
   readonly trees: readonly string[];
 }
 

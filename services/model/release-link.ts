@@ -8,7 +8,7 @@ export function releaseOf(path: string, target: Uint8Array | undefined): number 
   return isRelease && more.length === 0 ? Number(name) : undefined;
 }
 
-/** The spelled target of the link at `path` while it serves `release`. */
+/** The target of the link at `path` while it serves `release`. */
 export const releaseTarget = (path: string, release: number): string => `${posix.basename(path)}.releases/${release}`;
 
 /** The content of `N.json`, which says that release N was served, and after which release. */

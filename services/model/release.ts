@@ -3,14 +3,14 @@ export * from "./release-link.js";
 
 const RELEASE = /^(.*?[^/])\.releases(?:(\/[1-9]\d*)(\/.*)?)?$/s;
 
-/** Where a deployed path shows, or can be made to show, what lies at another path. */
+/** Maps a path below `PATH.releases` to the path below `PATH` where it appears while its release is served. */
 export interface Shown {
   readonly path: string;
-  /** What the other path is: the directory of all releases, one release, or something in one. */
+  /** What the mapped path was: the directory of all releases, one release, or an entry in a release. */
   readonly from: "releases" | "release" | "entry";
 }
 
-/** By the name alone, so that no rule depends on which release is served at the moment. */
+/** Maps by name alone, so that no rule depends on which release is currently served. */
 export function shownOf(path: string): Shown | undefined {
   const [, deployed, release, rest] = (path.includes(".releases") && RELEASE.exec(path)) || [];
   if (deployed === undefined) return undefined;

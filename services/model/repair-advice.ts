@@ -1,6 +1,6 @@
 import { shellWord } from "./shell-word.js";
 
-/** Ends the message of a start that damage below `.safefile/` of `root` has stopped. */
+/** The advice that ends the error message when damage below `.safefile/` prevents a start. */
 export function repairAdvice(root: string, historyRoot?: string): string {
   const words = shellWord(root) + (historyRoot === undefined ? "" : ` --history ${shellWord(historyRoot)}`);
   return `Delete nothing below .safefile. Stop all replicas and run \`safefile-server repair ${words}\`; with --dry-run it only says what it would do.`;

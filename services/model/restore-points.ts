@@ -3,7 +3,10 @@
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-/** Each rule keeps the newest capture of so many periods. All are those of UTC, so that replicas agree. */
+/**
+ * Maps a capture to its period, per rule. A rule keeps the newest capture in each of its last N periods. Periods are in
+ * UTC, so that replicas agree.
+ */
 const PERIODS = {
   last: (_timeMs: number, at: number) => at,
   hourly: (timeMs: number) => Math.floor(timeMs / HOUR_MS),
@@ -16,11 +19,11 @@ const PERIODS = {
 export type Keep = Readonly<Record<keyof typeof PERIODS, number>>;
 export const KEEP_RULES = Object.keys(PERIODS) as readonly (keyof Keep)[];
 
-/** The most that `keep` keeps. */
+/** The maximum number of snapshots that `keep` retains. */
 export const pointsMaxOf = (keep: Keep | undefined): number =>
   KEEP_RULES.reduce((sum, rule) => sum + (keep?.[rule] ?? 0), 0);
 
-/** `points` are in the order of their making, so a wrong date never pushes out the newest one. */
+/** Returns the points to keep. `points` are in creation order, so a wrong clock never evicts the newest one. */
 export function keptBy<Point extends { readonly timeMs: number }>(keep: Keep, points: readonly Point[]): Set<Point> {
   const kept = new Set<Point>();
   for (const rule of KEEP_RULES) {
@@ -29,7 +32,7 @@ export function keptBy<Point extends { readonly timeMs: number }>(keep: Keep, po
     for (let at = points.length - 1; at >= 0 && left > 0; at--) {
       const point = points[at] as Point;
       const own = PERIODS[rule](point.timeMs, at);
-      // A rule that has places left reaches back as far as it can.
+      // If the rule's count is not used up, it also keeps the oldest point.
       if (own === period && at > 0) continue;
       kept.add(point);
       [left, period] = [left - 1, own];

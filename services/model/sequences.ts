@@ -1,8 +1,8 @@
-/** Sequences that may be too long for memory. Those that are returned here can be read as often as their sources. */
+/** Lazy sequences that may not fit in memory. The results can be iterated again if their sources can. */
 
 export type Items<Item> = Iterable<Item> | AsyncIterable<Item>;
 
-/** Calls `open` anew for each pass. */
+/** Calls `open` again for each pass. */
 export const repeatable = <Item>(open: () => AsyncIterator<Item>): AsyncIterable<Item> => ({
   [Symbol.asyncIterator]: open,
 });

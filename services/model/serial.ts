@@ -44,7 +44,7 @@ export function coalesced<T>(work: () => Promise<T>): () => Promise<T> {
     }));
 }
 
-/** Runs one piece of work at a time. A caller who comes meanwhile gets its result, and that caller's `work` is not run. */
+/** Deduplicates concurrent work: while one run is in flight, callers share its result instead of starting theirs. */
 export class SingleFlight<T = void> {
   underWay: Promise<T> | undefined;
 

@@ -1,4 +1,4 @@
-/** A backquote would end the command that a word stands in, and the others cannot be seen or copied. */
+/** Characters to write as hex escapes: messages quote commands in backticks, and the others are invisible. */
 const UNSAFE = /[`\p{C}\p{Zl}\p{Zp}]/u;
 
 const inHex = (text: string): string => Buffer.from(text).toString("hex").replace(/../g, "\\x$&");

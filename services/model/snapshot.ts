@@ -4,21 +4,21 @@ import { shellWord } from "./shell-word.js";
 
 /** A named state of a tree: each path's newest change that a manifest of `generation` had. It is stored as JSON. */
 export interface Snapshot {
-  /** The id of its instant, which no other snapshot has. */
+  /** The unique id of the snapshot's consistent cut. */
   readonly id: number;
   /** Unique on the volume. */
   readonly name: string;
   /** The file or directory; "" for the whole volume. */
   readonly path: FilePath | "";
   readonly generation: number;
-  /** For people and for `expireMs`. It never decides what the snapshot holds. */
+  /** Used for display and expiry only. `generation` decides what the snapshot holds. */
   readonly timeMs: number;
   readonly expireMs?: number | undefined;
   /** Globs, relative to `path`, of what is no part of the snapshot. */
   readonly exclude: readonly string[];
   /**
-   * The files and trees that may have been other than their revisions say. Without a capture that is `path` itself.
-   * Elsewhere, a path without a revision did not exist.
+   * The files and trees whose live state may have differed from their recorded revisions: all of `path` if there was no
+   * capture. Outside them, a path without a revision did not exist.
    */
   readonly uncaptured: readonly string[];
   readonly hasCapture: boolean;
@@ -27,11 +27,14 @@ export interface Snapshot {
   /** Who made it; empty for a caller without a name. */
   readonly identity: string;
   readonly requestId: string;
-  /** How many files its capture has stored as unsteady, if any. Only with the feature exact-trees. */
+  /** The number of files that changed while the capture read them. Set only with the format feature `exact-trees`. */
   readonly unsteady?: number | undefined;
-  /** Set with the feature exact-trees. Version 0.3.0 passed over the names that need it, and did not list them in `uncaptured`. */
+  /**
+   * Set with the format feature `exact-trees`. Version 0.3.0 skipped the names that need this feature, without listing
+   * them in `uncaptured`.
+   */
   readonly hasAllNames?: true | undefined;
-  /** Set if the service has made it by itself. Only with the feature exact-trees. */
+  /** Why the service made the snapshot automatically. Set only with the format feature `exact-trees`. */
   readonly role?: Role | undefined;
 }
 
@@ -51,9 +54,9 @@ export interface AlarmFinding extends Losses {
 
 export type Role =
   | { readonly is: "restore point" }
-  /** capture/alarms/provisional-snapshots.ts has its life. Only version 0.4.0 uses `isOver`. */
+  /** A provisional snapshot (capture/alarms/provisional-snapshots.ts). Only version 0.4.0 uses `isOver`. */
   | { readonly is: "precaution"; readonly isOver?: boolean | undefined }
-  /** An open alarm keeps it. The one with `finding` is the one to go back to. */
+  /** Retained while an alarm is open. The snapshot that has `finding` is the one to restore. */
   | { readonly is: "good state"; readonly incident: string; readonly finding?: AlarmFinding | undefined };
 
 export interface OpenAlarm {
@@ -74,13 +77,13 @@ export function restoreCommandOf({ path, name }: Snapshot): string {
   return `safefile restore ${word} --tree --snapshot ${name} --delete-extra --keep-times`;
 }
 
-/** The name of a snapshot that the service makes. The end of the ULID `id` tells those of one second apart. */
+/** The name of a snapshot that the service makes. The end of the ULID `id` makes it unique within a second. */
 export const datedName = (prefix: string, timeMs: number, id: string): string =>
   `${prefix}-${new Date(timeMs).toISOString().replace(/[-:]|\.\d+/g, "")}-${id.slice(-6).toLowerCase()}`;
 
 export const isCaptured = ({ uncaptured }: Lacking, path: string): boolean =>
   !uncaptured.some((tree) => isWithin(path, tree));
 
-/** Whether the snapshot has nothing but revisions. Otherwise only the live tree can name what it lacks. */
+/** Whether revisions cover every entry of the snapshot. If not, only the live tree can show which are missing. */
 export const isWhole = (snapshot: Snapshot | undefined): boolean =>
   snapshot?.leftOut === 0 && snapshot.uncaptured.length === 0;

@@ -1,10 +1,11 @@
 /**
- * The one spelling that each name of Linux has in a path (I13, docs/change.md). A name in UTF-8 and NFC, of characters
- * that one can see, is its own spelling. In any other name, the bytes that make it so stand in hexadecimal between two
- * U+FFFD: `caf�E9�.txt`. No version before has accepted that character, so no path has changed its meaning.
+ * The *spelling* of a file name is its canonical, escaped form in a path. Each Linux name has exactly one (I13,
+ * docs/change.md). A name of visible characters in UTF-8 and NFC needs no escapes. In any other name, the offending
+ * bytes are written in hexadecimal between two U+FFFD: `caf�E9�.txt`. Versions without escapes refused that character,
+ * so no existing path has changed its meaning.
  *
- * A *raw text* holds any bytes in a string: a byte that is no part of UTF-8 is one of the lone surrogates U+DC80 to
- * U+DCFF, as in Python's PEP 383.
+ * A *raw text* holds arbitrary bytes in a string: each byte that is not valid UTF-8 becomes one of the lone surrogates
+ * U+DC80 to U+DCFF, as in Python's PEP 383.
  */
 import { isUtf8 } from "node:buffer";
 import { withoutMeantJoiners } from "./joiners.js";
@@ -15,21 +16,24 @@ export const NAME_BYTES_MAX = 255;
 const MARK = "\ufffd";
 /** Control characters but NUL, which no name has; the mark; and invisible characters, which make names look alike. */
 const UNSEEN = "\\x01-\\x1f\\x7f-\\x9f\\xad\\u061c\\ufffd\\u200b-\\u200f\\u2028-\\u202e\\u2060-\\u206f\\ufeff";
-/** What NFD splits off the letters of Europe, of Arabic, Korean and Japanese. Stored paths depend on this list: never change it. */
+/**
+ * What NFD splits off the letters of Europe, of Arabic, Korean and Japanese. Stored paths depend on this list: never
+ * change it.
+ */
 const SPLIT_OFF = "\\u0300-\\u036f\\u0653-\\u0655\\u1160-\\u11ff\\u3099\\u309a";
 
 const REFUSED = new RegExp(`[\\0${UNSEEN}]|\\p{Surrogate}`, "u");
 const FEW = new RegExp(`(?:[${UNSEEN}]|[${SPLIT_OFF}])+`, "gu");
 const ALL = /[^\0 -~]+/g;
-/** It has no printable byte of ASCII. So no text, however it is spelled, stands for `/`, `..` or `.safefile` (I12). */
+/** An escape cannot encode printable ASCII, so it can never hide `/`, `..` or `.safefile` (I12). */
 const ESCAPE = /\ufffd((?:0[1-9A-F]|[189A-F][0-9A-F]|7F)+)\ufffd/g;
 const STRAY = /([\udc80-\udcff])/u;
 const STRAY_FIRST = 0xdc00;
 
-/** Where a text has the first character that no name has as itself; -1 for nowhere. */
+/** The index of the first character that may not appear unescaped; -1 if there is none. */
 export const firstRefusedIn = (text: string): number => withoutMeantJoiners(text).search(REFUSED);
 
-/** Whether a name in `path` is not its own spelling. */
+/** Whether `path` contains an escape mark. */
 export const hasEscapes = (path: string): boolean => path.includes(MARK);
 
 /** The spelling of a name or a path, given by its bytes or as a raw text. */
@@ -40,7 +44,7 @@ export function spelled(raw: Uint8Array | string): string {
 
 function spelledName(raw: string): string {
   const name = raw.isWellFormed() ? raw : rawTextOf(bytesOfRawText(raw));
-  // No path takes a longer name, and to normalize a million combining marks takes minutes.
+  // Longer names are invalid anyway, and normalizing a million combining marks takes minutes.
   if (name.length > NAME_BYTES_MAX || !name.isWellFormed()) return name.replace(ALL, escaped);
   if (firstRefusedIn(name) < 0 && isComposed(name)) return name;
   const readable = name.replace(FEW, escaped);

@@ -1,13 +1,14 @@
 /**
- * Frees the buffers of transfers early. V8 goes by the size of its own heap, which a stream hardly touches. Left alone,
- * it lets more than 100 MiB of spent buffers pile up, and then collects the whole heap several times a second.
+ * Frees the buffers of transfers early. V8 schedules collections by its heap size, which off-heap buffers hardly
+ * change. Left alone, it lets more than 100 MiB of spent buffers pile up, and then collects the whole heap several
+ * times a second.
  */
 
 /** A collection of the young generation takes about a millisecond. */
 const COLLECT_BYTES = 4 * 1024 * 1024;
 /** Smaller buffers may be parts of Node's shared pool. */
 const FREED_BYTES_MIN = 128 * 1024;
-/** The prefix of a message, and the other fields of a chunk. */
+/** The most bytes that a received buffer holds besides the data: the gRPC prefix and the chunk's other fields. */
 const FRAMING_BYTES_MAX = 64;
 
 let spentBytes = 0;
@@ -21,8 +22,8 @@ export function spend(sizeBytes: number): void {
 }
 
 /**
- * Frees the data of a received chunk, which is empty afterwards. No call may still be reading it. A chunk that has waited
- * for the disk is no longer in the young generation.
+ * Frees a received chunk by detaching its buffer, so no call may still be reading it. A minor collection would miss a
+ * chunk that has waited for the disk, because that has left the young generation.
  */
 export function free({ buffer, length }: Uint8Array): void {
   const isAlone = length >= FREED_BYTES_MIN && buffer.byteLength <= length + FRAMING_BYTES_MAX;

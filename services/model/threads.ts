@@ -24,7 +24,7 @@ export class Threads {
     const opened = new Tinypool({
       minThreads: 0,
       idleTimeout: IDLE_MS,
-      // No options of the process: they would load telemetry, which has nothing to measure here.
+      // Do not inherit Node's options: they would load telemetry, which has nothing to measure here.
       execArgv: [],
       // A thread that waits in Atomics.wait collects no garbage.
       useAtomics: false,

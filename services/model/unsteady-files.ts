@@ -1,6 +1,6 @@
 const NAMED_MAX = 100;
 
-/** Counts the files with unsteady revisions that a capture or an export meets, and names the first ones. */
+/** Counts the files of a capture or export that changed while they were read, and lists the first ones. */
 export class UnsteadyFiles {
   count = 0;
   readonly first: string[] = [];

@@ -1,4 +1,6 @@
-/** The ways to wait and to try again. All use the global timers and the clock, which tests and the simulation replace. */
+/**
+ * The ways to wait and to try again. All use the global timers and the clock, which tests and the simulation replace.
+ */
 
 /** How long `until` and `retry` go on. The first attempt is always made, and none is cut short. */
 export interface RetryLimits {
@@ -21,7 +23,7 @@ export async function pause(ms: number, signal?: AbortSignal, ref = true): Promi
   return !signal?.aborted;
 }
 
-/** Calls `poll` until it finds something other than undefined or false. Undefined when the patience has ended. */
+/** Calls `poll` until it finds something other than undefined or false. Undefined when the retry limits are reached. */
 export function until<T>(retryLimits: RetryLimits & { attemptsMax?: never; msMax?: never }, poll: Poll<T>): Promise<T>;
 export function until<T>(retryLimits: RetryLimits, poll: Poll<T>): Promise<T | undefined>;
 export async function until<T>(retryLimits: RetryLimits, poll: Poll<T>): Promise<T | undefined> {
@@ -33,7 +35,7 @@ export async function until<T>(retryLimits: RetryLimits, poll: Poll<T>): Promise
   }
 }
 
-/** Repeats `call` after each error that `mayPass`. Throws the last error when the patience has ended. */
+/** Retries `call` while `mayPass` says that its error is transient. Throws the last error at the retry limits. */
 export async function retry<T>(
   retryLimits: RetryLimits,
   mayPass: (error: unknown, attempt: number) => boolean | Promise<boolean>,
@@ -57,7 +59,10 @@ async function goesOn(retryLimits: RetryLimits, attempt: number, beganMs: number
   return true;
 }
 
-/** True once `work` has ended, whose failure it throws. False after `msMax`, or once `signal` is aborted: `work` goes on. */
+/**
+ * Returns true when `work` succeeds, and rethrows its failure. Returns false after `msMax` or an abort, without
+ * cancelling `work`.
+ */
 export function waitFor(work: Promise<unknown>, msMax: number, signal?: AbortSignal, ref = true): Promise<boolean> {
   const { promise, resolve, reject } = Promise.withResolvers<boolean>();
   const leave = (): void => resolve(false);

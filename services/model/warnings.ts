@@ -1,5 +1,5 @@
 const LISTED_MAX = 100;
-/** A job stores its warnings with each batch. */
+/** Kept small, because a job stores its warnings again with each batch. */
 const CHARACTERS_MAX = 32 * 1024;
 
 /** `Warnings` as JSON. */

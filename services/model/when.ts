@@ -1,4 +1,4 @@
-/** Times and durations as people type them. Every command reads them here, so that each takes what the others take. */
+/** Parses times and durations as people type them. All commands use this, so they accept the same forms. */
 
 const DAY_MS = 86_400_000;
 /** Largest first, by the names that are printed. */
@@ -21,7 +21,7 @@ const CLOCK = /^(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)? ?(z|utc|[+-]\d\d(?:
 const DAYS_AHEAD: Readonly<Record<string, number>> = { yesterday: -1, today: 0, tomorrow: 1 };
 const MONTHS = "January February March April May June July August September October November December".split(" ");
 
-/** Where a time lies that is given by a duration or by a time of day alone. */
+/** Whether a bare duration or time of day refers to the past or the future. */
 export type Tense = "past" | "future";
 
 const FORMS: Readonly<Record<Tense, string>> = {
@@ -72,7 +72,7 @@ function timeOf(text: string, nowMs: number, tense: Tense): number {
   if (duration !== undefined) return nowMs + sign * duration;
   const plain = text.toLowerCase();
   if (plain === "now") return nowMs;
-  // As for git and date.
+  // As in git and date(1), these words alone mean the current time of day, not midnight.
   if (plain === "yesterday" || plain === "tomorrow") return nowMs + DAYS_AHEAD[plain]! * DAY_MS;
   const [head = "", year, month, day, word] = DAY.exec(plain) ?? [];
   const { clockMs, offsetMs } = clockOf(head && head === plain ? "0:00" : plain.slice(head.length));
@@ -114,7 +114,10 @@ function clockOf(text: string): { clockMs: number; offsetMs?: number } {
 
 const offsetAt = (ms: number): number => -Math.round(new Date(ms).getTimezoneOffset() * 60_000);
 
-/** When the local clock showed `shownMs`. Daylight saving skips an hour and repeats one, in some zones at midnight. */
+/**
+ * Converts the local wall-clock time `shownMs` to epoch time. Daylight saving skips an hour and repeats one, in some
+ * zones at midnight.
+ */
 function localTime(shownMs: number, isStartOfDay: boolean): number {
   const offsets = [...new Set([offsetAt(shownMs - DAY_MS), offsetAt(shownMs + DAY_MS)])];
   const [first, second] = offsets.map((offset) => shownMs - offset).filter((ms) => ms + offsetAt(ms) === shownMs);

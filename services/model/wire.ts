@@ -1,6 +1,7 @@
 /**
- * Encodes the stored messages to the bytes that `toBinary` gives, in a third of its time. That takes three or four new
- * buffers for each message, and a tree has several messages for each path. This knows only the types that they use.
+ * A protobuf encoder for stored messages. It produces the same bytes as `toBinary` in a third of the time: `toBinary`
+ * allocates three or four buffers per message, and a tree has several messages per path. Only the field types of stored
+ * messages are supported.
  */
 import assert from "node:assert/strict";
 import { type DescField, type DescMessage, type MessageShape, ScalarType } from "@bufbuild/protobuf";

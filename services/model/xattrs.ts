@@ -7,7 +7,7 @@ export const NO_XATTRS: Xattrs = Object.freeze({});
 export const NFS4_ACL = "system.nfs4_acl";
 export const SELINUX = "security.selinux";
 
-/** These describe one inode or its place on the servers. On another file they would do damage. */
+/** Attributes that the file system keeps about one inode or its location. Copying them would do damage. */
 const OF_FILE_SYSTEM = new RegExp(
   "^(security\\.evm$|trusted\\.(SGI_|(overlay|glusterfs|afr|ec|bit-rot|pgfid|gfid2path)\\.|" +
     "(gfid|lov|lma|lmv|dmv|link|fid|som|hsm|version|projid)$))",
@@ -17,13 +17,13 @@ const OF_FILE_SYSTEM = new RegExp(
 export const isSystemXattr = (name: string): boolean =>
   /^(security\.|trusted\.|system\.nfs4_acl)/.test(name) && !OF_FILE_SYSTEM.test(name);
 
-/** Like a setuid bit, these give rights to a program, or vouch for its bytes. */
+/** Attributes that grant rights to a program, as a setuid bit does, or that sign its bytes. */
 export const isPrivilege = (name: string): boolean => /^security\.(capability|ima|SMACK64(EXEC|MMAP))$/.test(name);
 
-/** A security module gives these to each new file, so a file that lacks one says nothing about its value. */
+/** Labels, which a security module assigns to each new file. A missing label means unknown, not removed. */
 export const isLabel = (name: string): boolean => /^security\.(selinux|ima|SMACK64)$/.test(name);
 
-/** An ACL of Windows or NFS 4. The mode does not tell whom it shuts out. */
+/** A Windows or NFSv4 ACL. It may deny access that the mode appears to grant. */
 export const isForeignAcl = (name: string): boolean => /^(security\.NTACL$|(system|security)\.nfs4_?acl)/.test(name);
 
 export const hasAnyXattr = (xattrs: Xattrs | undefined): boolean =>
@@ -42,7 +42,7 @@ export const sameXattrs = (left: Xattrs, right: Xattrs): boolean =>
   Object.keys(left).length === Object.keys(right).length &&
   Object.entries(left).every(([name, value]) => hasXattr(right, name, value));
 
-/** Without the level, which container runtimes change for a whole volume at each start. */
+/** An SELinux context without its level, which container runtimes change for a whole volume at each start. */
 const contextOf = (label: Uint8Array): string => Buffer.from(label).toString().split(/[:\0]/, 3).join(":");
 
 /** The part of an SELinux label that grants rights, such as "httpd_sys_content_t". Empty without a label. */
@@ -52,7 +52,7 @@ export const selinuxTypeOf = (label: Uint8Array | undefined): string => (label &
 export const hasSystemXattr = (found: Xattrs, name: string, value: Uint8Array): boolean =>
   name === SELINUX && found[name] ? contextOf(found[name]) === contextOf(value) : hasXattr(found, name, value);
 
-/** A label counts only where both have it. */
+/** A security label is compared only if both sides have it. */
 export function sameSystemXattrs(left: Xattrs, right: Xattrs): boolean {
   const isIn = (some: Xattrs, all: Xattrs): boolean =>
     Object.entries(some).every(([name, value]) => (isLabel(name) && !all[name]) || hasSystemXattr(all, name, value));

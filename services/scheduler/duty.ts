@@ -1,4 +1,4 @@
-/** Which replica does work that one is enough for. That spares double work and decides nothing: two do no harm. */
+/** Elects a replica for work that only one needs to do. This only avoids duplicate work: electing two is safe. */
 import type { IncarnationId } from "../model/operation.js";
 import { beatMs, membersOf } from "../storage/journal/members.js";
 import type { Volume } from "../volume/volume.js";
@@ -9,16 +9,16 @@ export interface DutyCandidate {
   readonly limits: { readonly incarnationDeadMs: number };
 }
 
-/** For work that not every replica is set up for: the file in which it keeps its progress, and the name of its holder. */
+/** For work that not every replica is configured for: its progress file, which also names the elected replica. */
 export interface DutyNote {
   readonly holder: IncarnationId | undefined;
-  /** Writes this replica's name there. False if the volume does not take it. */
+  /** Records this replica as the holder. False if the volume refuses the write. */
   take(): Promise<boolean>;
 }
 
 /**
- * A duty stays with the replica that its note names, as long as that has a heartbeat. Then the first replica to write the
- * note has it. Where there is no note, or the volume takes none, the oldest replica with a heartbeat has it.
+ * Whether this replica is elected. The holder in `note` stays elected while it has a heartbeat; after that, the first
+ * replica to write the note takes over. If there is no note or it cannot be written, the oldest live replica wins.
  */
 export async function isOnDuty(own: DutyCandidate, note?: DutyNote): Promise<boolean> {
   if (await isLivingRival(own, note?.holder)) return false;

@@ -1,6 +1,6 @@
-/** A waiter lets those of the next higher priority pass for this long, so that a stream of them cannot starve it. */
+/** Aging, which prevents starvation: later arrivals can overtake a waiter for this long per rank of difference. */
 const PASSING_MS = 2_000;
-/** A holder that has got its place by its age keeps it this long. */
+/** A holder that won the mutex by aging is not asked to yield for this long. */
 const SLICE_MS = 200;
 
 interface Waiter<Holder> {
@@ -10,14 +10,14 @@ interface Waiter<Holder> {
   admit(): void;
 }
 
-/** One place, and those who wait for it: by rank, the lowest first, and then in the order of arrival. */
+/** A mutex that admits waiters by rank, the lowest first, with aging. Equal ranks are served in FIFO order. */
 export class PriorityMutex<Holder> {
   holder: Holder | undefined;
   private rank = 0;
   private keptUntilMs = 0;
   private readonly waiters: Waiter<Holder>[] = [];
 
-  /** Whether the holder should give way. */
+  /** Whether the holder should yield the mutex to a waiter of higher priority. */
   get isAwaited(): boolean {
     return this.hasBetterWaiter && performance.now() >= this.keptUntilMs;
   }
@@ -26,7 +26,7 @@ export class PriorityMutex<Holder> {
     return this.waiters.some(({ rank }) => rank < this.rank);
   }
 
-  /** Resolves when `holder` has the place. An abort ends the wait at once. */
+  /** Resolves when `holder` has the mutex. An abort ends the wait at once. */
   async enter(holder: Holder, rank: number, signal?: AbortSignal): Promise<void> {
     signal?.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<void>();
@@ -45,7 +45,7 @@ export class PriorityMutex<Holder> {
     await promise;
   }
 
-  /** Does nothing unless `holder` has the place. */
+  /** Does nothing unless `holder` has the mutex. */
   leave(holder: Holder): void {
     if (this.holder === holder) this.admitNext();
   }

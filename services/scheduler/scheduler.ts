@@ -18,11 +18,12 @@ export interface TaskStatus {
 }
 
 /**
- * Runs the tasks of one replica, as table.ts says. It decides no outcome: every task is safe beside any other, as it is
- * beside those of other replicas. It spares work, and keeps callers from waiting behind long work. There are two rules:
+ * Runs the tasks of one replica, as table.ts defines them. Tasks that write packs or head tables take the history
+ * mutex. That only avoids wasted work and keeps callers from waiting behind long work. Correctness rests on the
+ * compare-and-swap of the manifest, since other replicas run concurrently anyway. There are two rules:
  *
- * 1. A task that waits, for a replica or for another task, does not have the history meanwhile (waits.ts).
- * 2. A task that has the history pauses for one of higher priority, wherever a pause loses no work.
+ * 1. A task releases the mutex while it waits for a replica or another task (waits.ts), so waits cannot form a cycle.
+ * 2. A task yields the mutex to one of higher priority wherever a pause loses no work.
  */
 export class Scheduler {
   private readonly tasks = new Set<Task>();
@@ -79,8 +80,8 @@ export class Scheduler {
   }
 
   /**
-   * The holder of the history waits for nothing, and a single task starts no other single one. So every chain of waits in
-   * a replica ends at a task that runs, or at another replica.
+   * Asserts freedom from deadlock: the holder of the history mutex waits for no task, and an `isSingle` task starts no
+   * other such task. So every chain of waits in a replica ends at a running task, or at another replica.
    */
   private assertNoCycle(task: Task, lines: readonly PriorityMutex<Task>[]): void {
     for (let waiter = task.parent; waiter; waiter = waiter.parent)

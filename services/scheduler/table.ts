@@ -4,31 +4,31 @@
  */
 import type { Config } from "../config/config.js";
 
-/** A task of higher priority gets the history first, and a task of lower priority pauses for it. Highest first. */
+/** Priorities for the history mutex (scheduler.ts), highest first. A holder yields to a higher priority. */
 export const PRIORITIES = ["high", "normal", "low"] as const;
 export type Priority = (typeof PRIORITIES)[number];
 
-/** The steps of a replica's start. Changes are taken after the first run of each task of `recovered`. */
+/** The phases of a replica's start. Changes are accepted once each task of `recovered` has run once. */
 export type StartPhase = "built" | "connected" | "recovered" | "serving";
 export type PeriodSetting = Extract<keyof Config, `${string}Ms`>;
 
 export interface TaskPeriod {
-  /** The pause between two runs: milliseconds, or the shortest of several. A setting of 0 does not count. */
+  /** The pause between two runs: the shortest of these milliseconds and settings. A setting of 0 is ignored. */
   readonly every: readonly (PeriodSetting | number)[];
   readonly from: StartPhase;
-  /** It ends when the replica begins to drain, unless this says that it lasts until changes or the process have ended. */
+  /** When the task stops: by default when draining begins, with `close` after the last change, or at `exit`. */
   readonly until?: "close" | "exit";
-  /** `pause` begins with a pause. `clock` runs at multiples of the period, also beside a run that hangs. */
+  /** `pause` delays the first run. `clock` runs at multiples of the period, even if the previous run has not ended. */
   readonly pace?: "pause" | "clock";
 }
 
 export interface TaskRow extends Partial<TaskPeriod> {
   readonly does: string;
-  /** The task needs the history alone: no other task of the replica writes packs or head tables while it runs. */
+  /** Set if the task needs the history mutex, under which no other task of the replica writes packs or head tables. */
   readonly priority?: Priority;
   /** A second task of this name waits for the first. */
   readonly isSingle?: true;
-  /** Only the replica on duty does the work (duty.ts). */
+  /** Only the elected replica does the work (duty.ts). */
   readonly isDuty?: true;
   /** The RPCs that run as this task. */
   readonly calls?: readonly string[];
@@ -187,7 +187,7 @@ export const PERIODIC = {
   "the repair of packs from the mirror": { does: "fetches those in which a read has met damage", ...beat },
 } as const satisfies Record<string, TaskRow & TaskPeriod>;
 
-/** The tasks that need the history. Each other task starts one of them for the time in which it does. */
+/** The tasks that hold the history mutex. Any other task starts one of these for a step that needs the mutex. */
 const OF_THE_HISTORY = {
   packing: { does: "packs the journals for a snapshot, the mirror or a barrier", priority: "high" },
   "batch of a capture": { does: "adds one pack with the revisions of cold paths", priority: "high" },
@@ -243,7 +243,7 @@ export interface Wait {
   readonly limit: string;
 }
 
-/** The waits for other replicas, and for work that is no task of the waiter's. A task gives the history up in each. */
+/** Waits for other replicas, or for work that the waiter did not start. The history mutex is released meanwhile. */
 export const WAITS = {
   note: {
     for: "a replica to confirm that its earlier changes have ended",

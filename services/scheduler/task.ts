@@ -13,23 +13,24 @@ export interface Awaited {
   readonly task?: Task;
 }
 
-/** The task on whose behalf the code runs, so that a wait deep below it can give its place up. */
+/** The current task, so that a wait deep in its call stack can release the history mutex. */
 export const context = new AsyncLocalStorage<Task | undefined>();
 export const currentTask = (): Task | undefined => context.getStore();
 
 /**
- * One run of a row of the table.
+ * One run of a task from table.ts.
  *
  *     queued ──enter()──▶ running ──aside()──▶ waiting ──enter()──▶ running ──end()──▶ ended
  *
- * A task that needs the history has it only while it is running. So no task waits for one that waits.
+ * Invariant: a task holds the history mutex (scheduler.ts) only while it is running, so a waiting task never blocks
+ * others on that mutex.
  */
 export class Task {
   readonly beganMs = performance.now();
-  /** How many of its steps under way lose nothing by a pause. */
+  /** The number of running steps that can yield the mutex without losing work. */
   pausable = 0;
   private readonly waits: Awaited[] = [];
-  /** How many of its steps wait for something other than the history. */
+  /** The number of steps that are waiting for something other than the history mutex. */
   private away = 0;
   private queued: Promise<void> | undefined;
   private hasEnded = false;
@@ -45,13 +46,13 @@ export class Task {
     return this.waits.at(-1);
   }
 
-  /** What it waits for in the end, through the tasks that it has started. */
+  /** The wait at the end of the chain of child tasks that this task is waiting for. */
   get obstacle(): Awaited | undefined {
     const { awaited } = this;
     return awaited?.task ? awaited.task.obstacle : awaited;
   }
 
-  /** Takes the history, if its row needs that. Steps that run side by side share one wait. */
+  /** Acquires the history mutex if the task has a priority. Concurrent steps share one acquisition. */
   async enter(): Promise<void> {
     const { priority } = TASKS[this.name];
     if (!priority || this.history.holder === this || this.hasEnded) return;
@@ -64,7 +65,7 @@ export class Task {
     await this.queued;
   }
 
-  /** Runs `wait` without the history, and takes that again. */
+  /** Releases the history mutex, runs `wait`, and acquires the mutex again. */
   async aside<T>(awaited: Awaited, wait: () => Promise<T>): Promise<T> {
     this.history.leave(this);
     this.away += 1;
@@ -76,7 +77,7 @@ export class Task {
     }
   }
 
-  /** Pauses while a task of higher priority has or awaits the history. Undefined if the task goes on at once. */
+  /** Yields the history mutex if a task of higher priority wants it. Undefined if this task can continue at once. */
   giveWay(): Promise<void> | undefined {
     if (this.history.holder !== this || !this.history.isAwaited) return this.queued;
     this.history.leave(this);

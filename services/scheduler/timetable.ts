@@ -2,7 +2,7 @@ import { pause } from "../model/waiting.js";
 import type { Scheduler } from "./scheduler.js";
 import { PERIODIC, type PeriodicName, type PeriodSetting, type StartPhase, type TaskPeriod } from "./table.js";
 
-/** A run that returns this has left work undone, and the next one follows after so many heartbeats. */
+/** A run that returns this has left work undone, and the next one follows after at most BEHIND_BEATS heartbeats. */
 export const BEHIND = Symbol("behind");
 const BEHIND_BEATS = 5;
 
@@ -35,7 +35,7 @@ export class Timetable {
     }
   }
 
-  /** Resolves when all but those that last until the exit have ended. */
+  /** Resolves when all periodic tasks have stopped, except those with `until: "exit"`. */
   async ended(): Promise<void> {
     await Promise.all(this.loops);
   }
@@ -60,7 +60,7 @@ export class Timetable {
         onRun();
       }
     };
-    // An interval must not straddle two minutes of the report, and a timer may fire a millisecond early.
+    // Align to the clock, so that no interval spans two minutes of the report. Add 2 ms, as a timer may fire early.
     if (pace === "clock") while (await pause(periodMs - (Date.now() % periodMs) + 2, signal, false)) void run();
     if (pace === "pause") await pause(periodMs, signal, false);
     while (!signal.aborted) await pause((await run()) === BEHIND ? soonMs : periodMs, signal, false);

@@ -1,20 +1,20 @@
-/** How the code of a task waits and gives way. Outside of a task these only wait. */
+/** Waits that release the current task's history mutex (scheduler.ts). Outside a task they are plain waits. */
 import { type RetryLimits, until } from "../model/waiting.js";
 import { WAITS, type WaitName } from "./table.js";
 import { type Awaited, currentTask } from "./task.js";
 
-/** The pause between two looks grows from the first to the second. */
+/** The first and the longest pause between two polls. */
 const POLL_MS = [4, 100] as const;
 
-/** Runs `wait` while the task has nothing that another task needs. */
+/** Runs `wait` with the history mutex released. */
 export function waitInTask<T>(name: WaitName, wait: (awaited: Awaited) => Promise<T>): Promise<T> {
   const awaited: Awaited = { what: WAITS[name].for, sinceMs: performance.now() };
   return currentTask()?.aside(awaited, () => wait(awaited)) ?? wait(awaited);
 }
 
 /**
- * Repeats `probe` as long as it finds a replica to wait for, which `replicaIn` names. Returns the last finding, also when
- * the patience has ended.
+ * Polls `probe` until `replicaIn` names no replica to wait for, or the retry limits are reached. Returns the last
+ * result either way.
  */
 export function waitForReplica<T>(
   name: WaitName,
@@ -36,10 +36,10 @@ export function waitForReplica<T>(
   });
 }
 
-/** Lets tasks of higher priority have the history first, if any waits for it. */
+/** Yields the history mutex if a task of higher priority is waiting for it. */
 export const giveWay = (): Promise<void> | undefined => currentTask()?.giveWay();
 
-/** Runs a long step whose result still counts after other tasks have added packs, so that it may pause anywhere. */
+/** Runs a long step that may yield the mutex anywhere, because its result stays valid if other tasks add packs. */
 export async function pausably<T>(step: () => Promise<T>): Promise<T> {
   const task = currentTask();
   if (!task) return await step();
@@ -50,5 +50,5 @@ export async function pausably<T>(step: () => Promise<T>): Promise<T> {
   });
 }
 
-/** For loops that such a step may be in. Undefined if the task goes on. */
+/** `giveWay`, but only inside `pausably`. Undefined if the task can continue at once. */
 export const giveWayIfPausable = (): Promise<void> | undefined => (currentTask()?.pausable ? giveWay() : undefined);

@@ -5,9 +5,10 @@ const MIB = 1024 * 1024;
 const M_TRIM_THRESHOLD = -1;
 const M_MMAP_THRESHOLD = -3;
 /**
- * A block from this size on gets a mapping of its own, which goes back to the system when it is freed. Left alone, glibc
- * raises the size to that of the largest block so far, up to 32 MiB, and keeps twice that in each arena (mallopt(3)).
- * The blocks of a pack and the tables of zstd stay below it: to map their pages anew each time costs a tenth more.
+ * A block from this size on gets a mapping of its own, which goes back to the system when it is freed. Left alone,
+ * glibc raises the size to that of the largest block so far, up to 32 MiB, and keeps twice that in each arena
+ * (mallopt(3)). The blocks of a pack and the tables of zstd stay below it: mapping their pages on each use costs 10 %
+ * more.
  */
 const MAPPED_BYTES = { usual: 8 * MIB, tight: 4 * MIB };
 

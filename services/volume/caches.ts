@@ -10,15 +10,15 @@ import { codeOf, type Stat } from "./volume.js";
 const FUSE = 0x65735546;
 const CEPH = 0x00c36400;
 
-/** The directory that the service holds open, below which its names are. */
+/** Matches the path of an open directory descriptor. All of the service's paths start with one. */
 const DESCRIPTOR = /^\/proc\/self\/fd\/\d+$/;
 
-/** The calls by name, but for `lstat` and `readdir`, before which the server is always asked. */
+/** The path-based calls, except `lstat` and `readdir`, whose callers always revalidate first. */
 const BY_NAME = ["open", "chmod", "utimes", "rename", "link", "unlink", "mkdir", "rmdir"] as const;
 
 /**
- * Gets past what the client of a network file system remembers of names and attributes. Where the server tells its
- * clients what has changed, as with CephFS, the calls cost little and change nothing.
+ * Revalidates the name and attribute caches of a network file system's client. Where the server invalidates those
+ * caches itself, as with CephFS, the calls cost little and change nothing.
  *
  * - An NFS client trusts what it knows of a directory for up to a minute, and of a missing name as long.
  * - GlusterFS shows a file that another host has replaced or removed for a second. New names and listings are right.
@@ -26,7 +26,7 @@ const BY_NAME = ["open", "chmod", "utimes", "rename", "link", "unlink", "mkdir",
 export class Caches {
   /** Whether names are cached as long as their directory seems unchanged, as NFS does. */
   private readonly followDirectories: boolean;
-  /** Whether an opened file may still have the size of an earlier look, as on GlusterFS. */
+  /** Whether a freshly opened file may report a stale cached size, as on GlusterFS. */
   readonly holdsSizes: boolean;
 
   constructor(type: number, isCephFs: boolean) {
@@ -34,17 +34,17 @@ export class Caches {
     this.followDirectories = type !== FUSE && type !== CEPH;
   }
 
-  /** Before a look at the entries of a directory of the service. */
+  /** Revalidates a directory of the store before it is listed. */
   async beforeList(directory: string): Promise<void> {
     if (this.followDirectories) await askFor(directory);
   }
 
-  /** Before a look at the entries of the live directory `path` below `root`; "" is the root. */
+  /** Revalidates the live directory `path` below `root` before it is listed; "" is the root. */
   async beforeListLive(root: string, path: string): Promise<void> {
     if (this.followDirectories) await (path === "" ? askFor(root) : this.refresh(root, path));
   }
 
-  /** Before a look at a name of the service. `isSibling` says that a name in the same directory has just been asked for. */
+  /** Revalidates a name before a stat. `isSibling` skips its directory, which has just been revalidated. */
   async beforeStat(name: string, isSibling = false): Promise<void> {
     if (!this.followDirectories) return;
     if (!isSibling) await askFor(dirname(name));
@@ -67,9 +67,10 @@ export class Caches {
   }
 
   /**
-   * Repeats a call once if it misses a name below the open directory `control`. Another host may have made the name since
-   * this one saw it missing, or made its directory again: a server that still holds the removed one answers ENOENT for
-   * it, not ESTALE. A call whose source is a live file is not repeated: another program may have put a new one there.
+   * Wraps `calls` to revalidate and retry once after ENOENT for a name below the open directory `control`. The client
+   * may have a stale negative entry, or another host may have recreated the parent: a server that still holds the
+   * removed directory answers ENOENT, not ESTALE. A call whose source is a live file is not retried, because another
+   * program may have put a new file there.
    */
   pastMissing(calls: FileCalls, control: number): FileCalls {
     if (!this.followDirectories) return calls;
@@ -90,7 +91,7 @@ export class Caches {
     return { ...calls, ...Object.fromEntries(repeated) };
   }
 
-  /** Before another look at the live path `path` below `root`, which another host may have changed. */
+  /** Revalidates each component of the live path `path` below `root`, which another host may have changed. */
   async refresh(root: string, path: string): Promise<void> {
     let at = root;
     for (const name of path.split("/")) {
@@ -103,7 +104,7 @@ export class Caches {
   }
 }
 
-/** Asks for a directory. The client may remember a removed one, or that it is missing, so the one above is asked for first then. */
+/** Revalidates a directory. If the client has it cached as removed or missing, its parent is revalidated first. */
 async function askFor(directory: string): Promise<void> {
   if ((await askServer(`${directory}/.`)) || DESCRIPTOR.test(directory)) return;
   await askFor(dirname(directory));
@@ -111,8 +112,8 @@ async function askFor(directory: string): Promise<void> {
 }
 
 /**
- * GlusterFS may show attributes that a file had a second ago. The reply to a flush brings those of the moment, and there
- * is nothing to flush through a file that was opened for reading.
+ * Refreshes the attributes that GlusterFS caches for a second. The reply to an fsync carries the current ones, and a
+ * read-only descriptor has nothing to flush.
  */
 async function askForAttributes(path: string): Promise<void> {
   const fd = await pool.open(path, OPEN_PLAIN).catch(() => undefined);

@@ -10,7 +10,7 @@ export interface FileFill {
   readonly owner: FileOwner | undefined;
   readonly mode: number;
   readonly mtimeNs: bigint;
-  /** See `Attributes`. */
+  /** `mtimeNs` only means "now", so the time that the write sets may be kept if it is no earlier. */
   readonly isNow?: boolean | undefined;
 }
 
@@ -25,6 +25,7 @@ export interface ExaminedEntry {
 /**
  * The short calls of the file system, as promises: names, attributes, and pieces of files. `pool` makes each of them on
  * a thread of Node's pool. `thread` makes them one after the other on one thread, and sends many in one message.
+ * Compound calls may return no result; the caller then falls back to the single calls.
  */
 export interface FileCalls {
   open(path: string, flags: number, mode?: number): Promise<number>;
@@ -61,9 +62,11 @@ export interface FileCalls {
   examineBeneath(root: number, path: string, name: string, sizeBytes: number): Promise<ExaminedEntry | undefined>;
   /** `readRights` of a directory. Undefined when a call failed, or where this is no faster than the single calls. */
   rightsBeneath(root: number, path: string): Promise<DirectoryRights | undefined>;
-  /** True if `dryRun` finds nothing. False also where this is no faster than the single calls. */
+  /** True if `dryRun` would not throw. False also where this is no faster than the single calls. */
   isChangeable(root: number, path: string, control: number, direction: Direction): Promise<boolean>;
-  /** True if a file has neither extended attributes nor an ACL. False also where this is no faster than reading them. */
+  /**
+   * True if a file has neither extended attributes nor an ACL. False also where this is no faster than reading them.
+   */
   isBare(path: string): Promise<boolean>;
   /** Opens a plain file, reads and closes it. Undefined where the caller has to make these calls one by one. */
   readPiece(path: string, sizeBytes: number, position: number): Promise<Uint8Array | undefined>;

@@ -5,7 +5,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 const BYTES_MIN = 16 * 1024 * 1024;
 const signals = new AsyncLocalStorage<AbortSignal | undefined>();
 
-/** Only for work before a commit, which may fail at any point. */
+/** Runs `work` under `signal`. Only for work before the commit point, where it is safe to fail at any step. */
 export const cancellable = <T>(signal: AbortSignal | undefined, work: () => T): T => signals.run(signal, work);
 
 /** Between two pieces of a file: throws the reason of the signal under which the work runs. */

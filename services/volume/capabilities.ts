@@ -1,11 +1,13 @@
 import { readFileSync } from "node:fs";
 import { mappedUser, volumeUser } from "./user.js";
 
-/** From capabilities(7): to pass by permission bits, to do what otherwise only an owner may, and to keep a setgid bit. */
+/**
+ * From capabilities(7): to bypass permission bits, to do what otherwise only an owner may, and to keep a setgid bit.
+ */
 const BITS = { DAC_OVERRIDE: 1n, FOWNER: 3n, FSETID: 4n };
 const effective = BigInt(`0x${/^CapEff:\s*(\w+)$/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? "0"}`);
 
-/** Where a file server maps the user, it grants all of these to root and none to others, whatever the process has. */
+/** If a file server maps this user to another (user.ts), only being mapped to root grants capabilities. */
 export const hasCapability = (name: keyof typeof BITS): boolean =>
   mappedUser() ? volumeUser().uid === 0 : ((effective >> BITS[name]) & 1n) === 1n;
 

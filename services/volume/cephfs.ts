@@ -15,9 +15,9 @@ export function isOnCephFs(directory: number): boolean {
 }
 
 /**
- * The calls of CephFS. Its client dates a write by this host's clock, so a new file has the time of its change without
- * futimens, which costs the servers a fifth of an overwrite. Other network file systems may date a write by the clock of
- * each server that holds a copy, or once more when the file is closed.
+ * The calls for CephFS. Its client sets the mtime of a write from this host's clock, so `fill` can skip futimens, which
+ * is a fifth of the servers' cost of an overwrite. Other network file systems need that call: they may set the mtime
+ * from each server's clock, or again at the close.
  */
 export const cephCalls: FileCalls = {
   ...networkFileCalls,
@@ -27,7 +27,7 @@ export const cephCalls: FileCalls = {
     await writeContent(fd, bytes);
     const inspected = await pool.inspect(fd, bytes.length);
     const writtenMs = Number(inspected.stat.mtimeNs / 1_000_000n);
-    // The times of a path's files must grow, also after a change by a replica whose clock is ahead.
+    // A path's mtime must never go back, even if the previous change came from a replica whose clock is ahead.
     if (writtenMs >= Number(mtimeNs / 1_000_000n) && writtenMs <= Date.now())
       return await setModeAndOwner(fd, filling, inspected);
     await pool.futimens(fd, mtimeNs);

@@ -8,14 +8,15 @@ import { CONTROL } from "./root.js";
 import { codeOf } from "./volume.js";
 
 const SETPRIV = ["/usr/bin/setpriv", "/bin/setpriv"];
-/** What lets root read any settings, pass any mode, and give a file the owner that its revision has. */
+/** The capabilities to read any settings file, bypass permission bits, and restore a file's owner. */
 const POWERS = "+chown,+dac_override,+fowner,+fsetid";
 /** A search among more entries would delay the report of a failed start. */
 const ENTRIES_MAX = 50_000;
 
 /**
  * For root, the beginning of a command that runs a program as the owner of `.safefile`, with root's powers over files.
- * All that the program makes then belongs to that user, also if it is killed. Undefined if that is needless or impossible.
+ * All that the program makes then belongs to that user, also if it is killed. Undefined if that is needless or
+ * impossible.
  */
 export async function asControlOwner(directory: string): Promise<[string, ...string[]] | undefined> {
   if (process.geteuid?.() !== 0) return undefined;
@@ -33,8 +34,8 @@ export async function asControlOwner(directory: string): Promise<[string, ...str
 }
 
 /**
- * Gives what root has made in `.safefile` and the history root to their owner, or else to the owner of `directory`.
- * Returns that user; undefined if it is root.
+ * Recursively chowns `.safefile` and the history root to their non-root owner, or else to the owner of `directory`.
+ * Returns that uid; undefined if it is root, or if this process is not root.
  */
 export async function giveControlAway(directory: string, historyRoot?: string): Promise<number | undefined> {
   const roots = [path.resolve(directory, CONTROL), ...(historyRoot ? [await realpath(historyRoot)] : [])];
@@ -45,7 +46,7 @@ export async function giveControlAway(directory: string, historyRoot?: string): 
   return uid;
 }
 
-/** An entry of `.safefile` that belongs to another user, and that this process may not use. The upper ones come first. */
+/** Searches `.safefile` breadth-first for an entry that belongs to another user and is inaccessible to this process. */
 export async function findForeignControl(directory: string): Promise<{ file: string; uid: number } | undefined> {
   const files = [CONTROL];
   for (const file of files) {
@@ -55,7 +56,7 @@ export async function findForeignControl(directory: string): Promise<{ file: str
     const needed = found.isDirectory() ? constants.R_OK | constants.W_OK | constants.X_OK : constants.R_OK;
     if (found.uid !== process.geteuid?.() && (await access(at, needed).catch(codeOf)) === "EACCES")
       return { file, uid: found.uid };
-    // What was found at live paths keeps its owner, and no replica reads it.
+    // `found/` holds entries moved away from live paths. They keep their owners, and no replica reads them.
     if (!found.isDirectory() || file === `${CONTROL}/found`) continue;
     const names = await readdir(at).catch(() => []);
     for (const name of names.slice(0, ENTRIES_MAX - files.length)) files.push(`${file}/${name}`);

@@ -4,13 +4,13 @@ import { codeOf } from "./volume.js";
 /** Whether the service's user lacks a right. */
 export const isDenied = (error: unknown): boolean => meaningOf(codeOf(error) ?? "") === "denied";
 
-/** Notes in a refusal for a missing right which live path it is about, so that the caller's error can name that. */
+/** Attaches the live path to a permission error, so that the message for the caller can name it. */
 export function deniedAt(path: string, error: unknown): unknown {
   if (isDenied(error)) (error as { deniedPath?: string }).deniedPath ??= path;
   return error;
 }
 
-/** `deniedAt`, for `Promise.catch`. A control name has no path. */
+/** `deniedAt`, for `Promise.catch`. `path` is undefined for files below `.safefile/`. */
 export const naming =
   (path: string | undefined) =>
   (error: unknown): never => {

@@ -6,8 +6,8 @@ import { unalignedBytes } from "./native.js";
 const BLOCK_BYTES = 4096;
 
 /**
- * Reads a file past this host's page cache, which does not notice that another host appends to the file (seen on
- * GlusterFS and CephFS).
+ * Reads a file with O_DIRECT, bypassing this host's page cache, which does not notice that another host appends to the
+ * file (seen on GlusterFS and CephFS).
  */
 export class DirectHandle extends PosixHandle {
   constructor(

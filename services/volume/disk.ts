@@ -16,8 +16,8 @@ export interface DiskFile {
 export type DiskLive = Name & AsyncDisposable;
 
 /**
- * The part of `Volume` that the steps of a job use. So the same steps run on the volume's thread, where calls answer at
- * once, and on a simulated volume, where a rival or a power cut may come between any two of them.
+ * The subset of `Volume` that fast-path jobs use. The same steps can thus run synchronously on the volume's worker
+ * thread, and on a simulated volume, where another writer or a power cut may come between any two calls.
  */
 export interface Disk<File extends DiskFile = DiskFile, Live extends DiskLive = DiskLive> {
   readonly kind: VolumeKind;
@@ -30,7 +30,7 @@ export interface Disk<File extends DiskFile = DiskFile, Live extends DiskLive = 
   create(name: Name, mode: number): Soon<File>;
   createWith(name: Name, content: string, sync: boolean): Soon<void>;
   readSmall(name: Name): Soon<string | undefined>;
-  /** Missing on the volume's thread. Only the repetition of a call needs it, and a job makes none. */
+  /** Not available on the worker thread. Only retries need it, and a job never retries. */
   openWrite?(name: Name): Promise<Handle>;
   rename(source: Name, target: Name): Soon<void>;
   link(source: Name, target: Name): Soon<void>;

@@ -20,8 +20,8 @@ export interface PlannedRename {
 }
 
 /**
- * `Volume.dryRun`, on a file system that may have these `boundaries`. It looks, and applies the rules of rename(2) by
- * itself: to try a rename could do harm if another program changes a name.
+ * Implements `Volume.dryRun`. `boundaries` names the quota boundaries that the file system may have. It stats the
+ * entries and applies the rules of rename(2) itself, because a trial rename could race with another program.
  */
 export async function dryRun(planned: PlannedRename, boundaries?: "projects" | "CephFS quotas"): Promise<void> {
   const { path, direction, directory, control } = planned;
@@ -49,11 +49,11 @@ export async function dryRun(planned: PlannedRename, boundaries?: "projects" | "
   await assertQuota(directory, planned.restoredEntry);
 }
 
-/** All of an entry that `dryRun` looks at, but for its project. In one directory, kindred entries get the same verdict. */
+/** The cache key of a `dryRun` result within one directory: all inputs from the entry, except its quota project. */
 export const verdictKeyOf = (direction: Direction, found: ExtendedStat | undefined): string =>
   found ? `${direction} ${found.mount} ${found.isFrozen} ${found.uid}` : direction;
 
-/** Has `judge` run for the first of kindred entries. The others cost a network volume one look instead of six calls or more. */
+/** Runs `judge` once per directory and cache key. Further entries cost one stat instead of six or more calls. */
 export async function oncePerVerdictKey(
   verdicts: DryRunCache,
   root: number,
@@ -63,7 +63,7 @@ export async function oncePerVerdictKey(
 ): Promise<void> {
   const key = `${verdictKeyOf(direction, await extendedStatOf(root, path))} ${parentOf(path)}`;
   const known = verdicts.get(key);
-  // A refusal has to name its own path, and may have come from a stale name.
+  // Do not reuse a cached failure: the error must name this path, and may have come from a stale cache entry.
   if (known) return await known.catch(judge);
   verdicts.set(key, judge());
   await verdicts.get(key);
@@ -88,7 +88,7 @@ export function isChangeableSync(planned: PlannedRename): boolean {
   return isWritableSync(directory);
 }
 
-/** The live entry whose project decides. A directory that cannot be renamed is removed in place, and needs none. */
+/** The live entry whose quota project is checked. None for the removal of a directory, which can be done in place. */
 function projectHolder({ path, direction, directory }: PlannedRename, found?: ExtendedStat): string | undefined {
   if (direction === "in") return `/proc/self/fd/${directory}/.`;
   return found?.isFile ? `/proc/self/fd/${directory}/${baseNameOf(path)}` : undefined;

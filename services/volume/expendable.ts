@@ -7,8 +7,8 @@ import { succeeded, unless, type Volume } from "./volume.js";
 const call = <T>(make: () => Promise<T>): Promise<T> => untilFresh(() => stallDetector.watch(make()));
 
 /**
- * A directory below `.safefile/` whose files no promise depends on. They are never flushed, and a failed close does not
- * end the replica, as that of a `Handle` would: a full network volume reports its lack of space there.
+ * A directory below `.safefile/` for best-effort files. They are never fsynced, and unlike with a `Handle`, a failed
+ * close does not stop the replica. That matters because a full network volume reports ENOSPC at the close.
  */
 export class ExpendableFiles {
   private readonly at: string;
@@ -42,7 +42,7 @@ export class ExpendableFiles {
     await write();
   }
 
-  /** Replaces a file by one rename. Each `draft` must have a single writer. */
+  /** Replaces a file atomically through the temporary file `draft`, which must have a single writer. */
   async replace(name: string, text: string, draft = `${name}.draft`): Promise<void> {
     await this.write(draft, text);
     await call(() => rename(`${this.at}/${draft}`, `${this.at}/${name}`));

@@ -9,7 +9,7 @@ export interface FileSystem {
   readonly sizeBytes: number;
   /** What a process without privileges may still take. */
   readonly freeBytes: number;
-  /** That of the history root, if the volume has one. */
+  /** The file system of the history root, if the volume has one. */
   readonly history?: FileSystem;
 }
 

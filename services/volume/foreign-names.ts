@@ -12,13 +12,13 @@ export function ownAmong(directory: Name, names: string[] | undefined): string[]
   return rule?.isFiltered ? names?.filter((name) => rule.own.test(name)) : names;
 }
 
-/** A name without a `controlPath` is not filtered. */
+/** Lists foreign names too, by dropping the `controlPath` that selects the filter. */
 const listAll = async (volume: Volume, { at }: Name): Promise<string[]> =>
   (await unless(["ENOTDIR", "ESTALE"], volume.list({ at }))) ?? [];
 
 /**
  * Removes a directory by `remove`. If only foreign entries are left in it, they move to `found/` first: the commit
- * protocol takes a directory that stays for an unfinished operation.
+ * protocol would mistake a leftover directory for an unfinished operation.
  */
 export async function pastForeign(volume: Volume, directory: Name, remove: () => Promise<void>): Promise<void> {
   try {
@@ -41,7 +41,7 @@ export async function pastForeign(volume: Volume, directory: Name, remove: () =>
 async function* foreignBelow(volume: Volume, controlPath: string, signal?: AbortSignal): AsyncGenerator<string> {
   signal?.throwIfAborted();
   const own = ruleOf(controlPath)?.own;
-  // The users of a directory report it if that does not list.
+  // Ignore listing errors here. The code that uses the directory reports them.
   const names = await listAll(volume, volume.control(controlPath)).catch((): string[] => []);
   for (const name of names.sort()) {
     const below = controlPath === "." ? name : `${controlPath}/${name}`;

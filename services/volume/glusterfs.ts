@@ -5,14 +5,14 @@ import { staleIfDropped } from "./stale-names.js";
 import { unless } from "./volume.js";
 
 /**
- * Has the client learn the size of the file at `path`, which is open for reading as `fd`. For a second after any look at
- * a file, a listing included, GlusterFS ends reads at the size that it had then, even direct ones. The reply to a flush
- * brings the attributes of the moment, and the kernel takes them at its next question.
+ * Refreshes the cached size of the file at `path`, which is open for reading as `fd`. For a second after any stat or
+ * listing, GlusterFS cuts reads off at the cached size, even with O_DIRECT. The reply to an fsync carries the current
+ * attributes, and the kernel picks them up at the next statx.
  */
 export async function askForSize(fd: number, path: string): Promise<void> {
-  // A volume that refuses flushes has no writer either.
+  // A volume that refuses fsync has no writer, so the cached size is right.
   await unless(["EROFS", "EINVAL"], fsync(fd)).catch(async (error: unknown) => {
-    // Otherwise the next open may find the dropped file again.
+    // Revalidate the name, or the next open may find the same deleted file.
     await askForFile(path);
     throw staleIfDropped(error);
   });
@@ -20,8 +20,8 @@ export async function askForSize(fd: number, path: string): Promise<void> {
 }
 
 /**
- * The calls for reading a file of the service that another host may have written a moment ago, such as a pack. Ended
- * early, it would pass for a damaged one.
+ * Calls for reading a store file, such as a pack, that another host may have just written. They refresh the size at
+ * EOF, because a read that ends at a stale size would make the file appear damaged.
  */
 export const withCurrentSize = (calls: FileCalls, path: string): FileCalls => ({
   ...calls,
@@ -36,7 +36,7 @@ export const withCurrentSize = (calls: FileCalls, path: string): FileCalls => ({
     const { sizeBytes } = await calls.fstat(fd);
     if (sizeBytes <= position) return 0;
     const more = await calls.read(fd, into, position);
-    // The client keeps the whole content of a small file, too, and nothing gets past that.
+    // The client also caches the whole content of a small file, and that cache cannot be bypassed.
     if (more === 0) throw Object.assign(new Error(`this host still has only a part of ${path}`), { code: "ESTALE" });
     return more;
   },

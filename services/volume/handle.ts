@@ -11,7 +11,9 @@ import { earlyWritesOf, lateWritesOf, modeAfter, writeXattrs } from "./xattr-wri
 
 const CLOSED = -1;
 
-/** Called at once for every flush that failed, and every close that may have lost data, whichever caller made it (I10). */
+/**
+ * Called at once for every flush that failed, and every close that may have lost data, whichever caller made it (I10).
+ */
 export type OnDurabilityError = (error: DurabilityError) => void;
 
 export function durabilityFailure(onDurabilityError: OnDurabilityError, cause: unknown): DurabilityError {
@@ -35,13 +37,13 @@ export class PosixHandle implements Handle {
     public fd: number,
     private readonly onDurabilityError: OnDurabilityError,
     /**
-     * Whether all that was written is durable, so that a failed close loses nothing. True from the start only for a file
-     * that is open for reading: the close of another one may report what an earlier handle wrote.
+     * Whether all that was written is durable, so that a failed close loses nothing. True from the start only for a
+     * file that is open for reading: the close of another one may report what an earlier handle wrote.
      */
     private isFlushed: boolean,
   ) {}
 
-  /** Ends a call that writes. A flush that began before this end may have missed it. */
+  /** Marks the file dirty when the write completes, since an fsync that began earlier may not cover it. */
   private async writing<T>(call: Promise<T>): Promise<T> {
     try {
       return await call;
@@ -79,10 +81,10 @@ export class PosixHandle implements Handle {
     const attributes = wanted.isGroupBound ? await this.setGroup(wanted) : wanted;
     const { owner } = attributes;
     const mode = await this.setEarly(attributes);
-    // None depends on another, so they travel together. All have ended when this ends, also after an error: the caller
-    // may close the descriptor then, and its number may become another file's.
+    // These calls are independent, so they share a round trip. Wait for all of them even after an error: the caller may
+    // then close the descriptor, and its number may be reused.
     await allOf([
-      // Only root may give files away. Otherwise the file stays the service's own, as with any editor.
+      // Only root may change the owner. Otherwise the file stays the service's own, as with any editor.
       owner && setOwner(this.fd, owner),
       this.calls.fchmod(this.fd, mode),
       this.calls.futimens(this.fd, attributes.mtimeNs),
@@ -90,7 +92,7 @@ export class PosixHandle implements Handle {
     await this.setLate(attributes, mode);
   }
 
-  /** Returns the attributes for the group that the file has then. */
+  /** Sets the group. Returns `wanted`, with narrower group rights if that was not permitted. */
   private async setGroup(wanted: Attributes): Promise<Attributes> {
     if (!wanted.owner) return wanted;
     const { gid } = wanted.owner;
@@ -98,7 +100,7 @@ export class PosixHandle implements Handle {
     return (await this.stat()).owner.gid === gid ? wanted : withoutGroup(wanted);
   }
 
-  /** Returns the mode to set. */
+  /** Sets the extended attributes that precede chown and chmod. Returns the mode, narrowed if the ACL was refused. */
   private async setEarly(attributes: Attributes): Promise<number> {
     const mode = attributes.mode & 0o777;
     if (!hasExtendedAttributes(attributes)) return mode;
@@ -128,7 +130,7 @@ export class PosixHandle implements Handle {
   async copyFrom(source: Name): Promise<void> {
     const from = await pastLease(() => this.calls.open(source.at, constants.O_RDONLY | OPEN_PLAIN));
     try {
-      // By descriptor: by its name, a staged file that was fenced meanwhile would be created a second time.
+      // Copy by descriptor. If another writer has removed the staged name to fence us, a path would recreate it.
       const target = `/proc/self/fd/${this.fd}`;
       await this.writing(copyFile(`/proc/self/fd/${from}`, target, constants.COPYFILE_FICLONE));
       // The copy has got the mode of its source, which may forbid to set extended attributes.
@@ -173,16 +175,16 @@ export class PosixHandle implements Handle {
     }
   }
 
-  /** The file is closed, with or without `error`. Its number may be another file's by now. */
+  /** Records that the descriptor was closed, perhaps with `error`. Its number may already have been reused. */
   closed(error?: unknown): void {
     this.fd = CLOSED;
     if (error !== undefined && !this.isFlushed) durabilityFailure(this.onDurabilityError, error);
   }
 
-  /** Never throws: a failed close that may lose data goes to `onDurabilityError`, which ends the incarnation. */
+  /** Never throws: a failed close that may lose data goes to `onDurabilityError`, which stops the replica. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.fd === CLOSED) return;
-    // Otherwise the flush might meet another file that has got the descriptor's number.
+    // Wait for a pending fsync, which could otherwise hit another file that reuses the descriptor's number.
     await this.syncing?.catch(() => undefined);
     await this.calls.close(this.fd).catch((error: unknown) => this.closed(error));
   }

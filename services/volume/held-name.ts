@@ -3,7 +3,7 @@ import type { FileCalls } from "./calls.js";
 import { release } from "./handle.js";
 import type { LiveName, Name } from "./volume.js";
 
-/** A live name of the real file system, with the descriptor of its directory. */
+/** A path in the served tree, addressed through an open descriptor of its parent directory. */
 export class HeldName implements LiveName {
   readonly at: string;
   private isOpen = true;
@@ -20,12 +20,12 @@ export class HeldName implements LiveName {
     return { path, at: `/proc/self/fd/${this.directory}/${baseNameOf(path)}` };
   }
 
-  /** The lane has closed the directory. */
+  /** Records that a fast-path job has already closed the descriptor. */
   closed(): void {
     this.isOpen = false;
   }
 
-  /** Does not wait for the close: the directory was opened for its path only, so no data can be lost. */
+  /** Does not wait for the close: the directory was opened with O_PATH, so no data can be lost. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.isOpen) void release(this.calls, this.directory);
     this.isOpen = false;

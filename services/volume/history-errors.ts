@@ -1,7 +1,7 @@
 /** Marks the errors of a history root on a disk of its own, so that a message can say which disk is full. */
 import type { Handle, Volume } from "./volume.js";
 
-/** Rethrows `error`, marked for `blamed`. */
+/** Rethrows `error`, marked for `namingFailedRoot`. */
 function ofHistoryRoot(error: unknown): never {
   throw error instanceof Error ? Object.assign(error, { isOfHistoryRoot: true }) : error;
 }
@@ -21,7 +21,7 @@ function marked(handle: Handle): Handle {
   return handle;
 }
 
-/** Changes the calls that take space in `history`. */
+/** Patches the calls that allocate space in `history`, so that their errors are marked. */
 export function markHistoryErrors(tree: Volume, history: Volume): void {
   mark(history, ["createWith", "makeDirectory", "rename", "link"]);
   for (const call of ["create", "openWrite"] as const) {

@@ -1,7 +1,7 @@
 /**
- * The history root holds all that must outlive the tree. By default it is `.safefile` itself. With the setting
- * `historyRoot` it is another directory, and no rename or link leads from one into the other
- * (docs/internals/history-root.md).
+ * The history root holds all that must survive the loss of the served tree. By default it is `.safefile` itself. With
+ * the setting `historyRoot` it is another directory, and no rename or link crosses between the two
+ * (docs/internals/history-root.md). A *control name* is the path of a store file as `Volume.control` takes it.
  */
 import type { Volume } from "./volume.js";
 
@@ -30,7 +30,7 @@ type Rooted = Pick<Volume, "roots">;
 export const isHistoryName = (name: string): boolean =>
   name.startsWith(PREFIX) || HISTORY_NAMES.has(name.split("/", 1)[0]!);
 
-/** The control name of `name` in the history root. A draft of a file of the history needs such a name. */
+/** The control name of `name` in the history root. Needed for temporary files that are renamed into the history. */
 export const inHistory = ({ roots }: Rooted, name: string): string => (roots ? PREFIX + name : name);
 
 /** The control name of `name` in the root that holds `other`. */

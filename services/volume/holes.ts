@@ -10,7 +10,7 @@ import { codeOf, type Handle, succeeded, unless } from "./volume.js";
 const BLOCK_BYTES = 4096;
 const ZEROS = Buffer.alloc(BLOCK_BYTES);
 const PIECE_BYTES = 1024 * 1024;
-/** From this size on a copy takes long enough for the disk to work beside it. */
+/** From this size on, it is worthwhile to overlap the copy with its write-back. */
 const LARGE_BYTES = 32 * 1024 * 1024;
 const RANGE_BYTES = 16 * 1024 * 1024;
 /** Errors of the kernel where files cannot share blocks. */
@@ -49,7 +49,7 @@ export function* dataIn(bytes: Uint8Array, position: number): Generator<readonly
   let at = 0;
   while (at < bytes.length) {
     const next = Math.min(bytes.length, at + BLOCK_BYTES - ((position + at) % BLOCK_BYTES));
-    // Nearly always the first byte tells.
+    // The first byte rules out nearly all data blocks without a comparison.
     if (bytes[at] === 0 && Buffer.compare(bytes.subarray(at, next), ZEROS.subarray(0, next - at)) === 0) {
       if (from < at) yield [from, at];
       from = next;
@@ -71,10 +71,10 @@ export async function copyWithHoles(source: string, target: string | Buffer, fla
   try {
     return await copyFile(source, target, exclusive | constants.COPYFILE_FICLONE_FORCE);
   } catch (error) {
-    // As in Node's own copy, any failure to share blocks leads to the next way, which meets a real obstacle again.
+    // For a dense file, fall back after any reflink error, as Node does. A real problem fails the fallback, too.
     if (!isDense && !NOT_SHARED.includes(codeOf(error) ?? "")) throw error;
   }
-  // The failed copy has left the mode of the source, which may forbid to write, at a target that it could not remove.
+  // The failed reflink may have left the target with the source's mode, which may be read-only.
   if (!exclusive) await succeeded(chmod(target, 0o600), ["ENOENT"]);
   const made = constants.O_WRONLY | constants.O_CREAT | (exclusive ? constants.O_EXCL : constants.O_TRUNC);
   const from = await open(source, constants.O_RDONLY);

@@ -7,7 +7,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { type RetryLimits, retry } from "../model/waiting.js";
 import { codeOf } from "./volume.js";
 
-/** A call makes its signal only when that is read. */
+/** The owner of a signal. An RPC creates its signal lazily, so the property is read as late as possible. */
 type Waiter = { readonly signal: AbortSignal };
 
 const scopes = new AsyncLocalStorage<{ waiter: Waiter | undefined } | undefined>();

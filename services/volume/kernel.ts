@@ -1,6 +1,6 @@
 /**
- * What `thread` runs: it makes the calls of each message one after the other, and answers them in one message. This
- * thread does nothing else, so a volume that hangs holds up only the callers that wait for it.
+ * The worker behind thread.ts: it makes the calls of each message one after the other, and answers them in one message.
+ * This thread does nothing else, so a volume that hangs holds up only the callers that wait for it.
  */
 
 import { hash } from "node:crypto";
@@ -140,7 +140,7 @@ function make([name, ...values]: SentCall): KernelResult {
   }
 }
 
-// A job awaits only values that are there already, so each message is answered before the next one is received.
+// Jobs await only settled values, so each message is answered before the next one is received.
 parentPort?.on("message", async (calls: readonly SentCall[]) => {
   const answers: KernelResult[] = [];
   for (const call of calls) {

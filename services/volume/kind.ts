@@ -4,7 +4,7 @@ export type VolumeKind = "local" | "network";
 /**
  * File systems that only one host can mount, with their numbers in statfs(2): from the kernel's linux/magic.h, and for
  * ZFS, bcachefs, JFS, UBIFS and ntfs3 from their own sources. Every other type counts as a network volume: two replicas
- * that take a shared volume for a local one end each other.
+ * that mistake a shared volume for a local one would declare each other dead.
  */
 const LOCAL_TYPES: ReadonlyMap<number, string> = new Map([
   [0xef53, "ext4"], // ext2 and ext3 have the same
@@ -19,7 +19,7 @@ const LOCAL_TYPES: ReadonlyMap<number, string> = new Map([
   [0x24051905, "ubifs"],
   [0x7366746e, "ntfs3"],
   [0xf15f, "ecryptfs"],
-  // Those of containers. Overlayfs takes no network file system for the layer that it writes to.
+  // Common in containers. The upper layer of overlayfs cannot be a network file system.
   [0x794c7630, "overlayfs"],
   [0x01021994, "tmpfs"],
   [0x858458f6, "ramfs"],
@@ -31,7 +31,7 @@ export interface DetectedKind {
   readonly why: string;
 }
 
-/** Judges a volume by the setting and by its file system's number in statfs(2). */
+/** Classifies a volume by the setting and by its file system's number in statfs(2). */
 export function judge(setting: "auto" | VolumeKind, type: number): DetectedKind {
   if (setting !== "auto") return { kind: setting, why: `volumeKind is set to ${setting}` };
   const name = LOCAL_TYPES.get(type);

@@ -1,18 +1,18 @@
 /**
- * A brick of GlusterFS makes a new file or directory as root, and then gives it to its owner. Another host that looks in
- * between sees it as root's, and its cache keeps that for a second. It then refuses the true owner with EACCES.
+ * A GlusterFS brick creates each entry as root and then chowns it. Another host that stats it in between caches root as
+ * the owner for a second, and meanwhile refuses the true owner with EACCES.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { pool } from "./pool.js";
 import { codeOf } from "./volume.js";
 
-/** What root has owned for longer is root's. This is three times the life of that cache. */
+/** An entry that root has owned for longer than this really is root's. This is three times the cache's lifetime. */
 const YOUNG_MS_MAX = 3_000;
 const PAUSE_MS = 50;
 
-/** Makes `call` again while it is refused and one of `names` has only just been made by root. */
+/** Retries `call` on EACCES while one of `names` appears to have just been created by root. */
 export async function pastLateOwners<T>(names: () => readonly string[], call: () => Promise<T>): Promise<T> {
-  // The owner may arrive between the call and the look, so only a refusal that follows a look counts.
+  // The chown may happen between the call and the stat, so try once more after a stat that finds no such entry.
   const untilMs = performance.now() + YOUNG_MS_MAX;
   for (let isSettled = false; ; )
     try {

@@ -56,8 +56,8 @@ export class LiveDirectories {
   }
 
   /**
-   * Whether a directory on the volume's device shows the snapshots of a file server. Filers have that name in every
-   * directory, so also in `.safefile`. GPFS has it in some, as root's and read-only.
+   * Whether a directory is a file server's snapshot directory, although it has the volume's device. NAS filers show
+   * that name in every directory, so also in `.safefile`. On GPFS it belongs to root and is read-only.
    */
   private async isServersOwn(name: string, { owner, mode }: Stat): Promise<boolean> {
     if (this.control === undefined || !hasSnapshotsName(name)) return false;
@@ -77,8 +77,8 @@ export class LiveDirectories {
   }
 
   /**
-   * Makes `call`, which makes or removes `names`, also where those are live names in read-only directories. A directory
-   * that moves from the first name to the second must be writable itself, for its entry "..".
+   * Runs `call`, which creates or removes `names`. On EACCES it retries with read-only live parents made writable
+   * (mode-overrides.ts). A directory that is moved must be writable itself, because its ".." entry changes.
    */
   change(call: () => Promise<void>, names: readonly Name[], isMove = false): Promise<void> {
     const live = names.filter((name) => name instanceof HeldName);
@@ -119,7 +119,7 @@ export class LiveDirectories {
     const parent = parentOf(path) as FilePath;
     const directory = parent === "" ? undefined : await this.calls.openBeneath(this.root, parent);
     if (directory !== undefined) return { live: new HeldName(path, this.calls, directory), made };
-    // This spares the walks from the root, which take several calls for each name.
+    // Start at the first missing parent, to avoid walking from the root at several calls per component.
     const missing = await this.firstMissing(parent);
     if (missing) await unless(["ENOENT"], this.make(parent, missing.split("/").length, made, isGuarded));
     for (let attempt = 1; ; attempt++) {
@@ -133,7 +133,9 @@ export class LiveDirectories {
     }
   }
 
-  /** The uppermost name of `path` that is missing. Undefined if something else is in the way, or if that cannot be told. */
+  /**
+   * The uppermost name of `path` that is missing. Undefined if something else is in the way, or if that cannot be told.
+   */
   private async firstMissing(path: FilePath): Promise<FilePath | undefined> {
     for (const at of [path, ...ancestorsOf(path)]) {
       const found = await this.calls.statBeneath(this.root, parentOf(at) || ".", baseNameOf(at));
@@ -142,7 +144,7 @@ export class LiveDirectories {
     return undefined;
   }
 
-  /** Makes the directories of `path` from its name number `from` on, and adds those that were missing to `made`. */
+  /** Makes the directories of `path` from depth `from` on, and adds those that were missing to `made`. */
   private async make(path: FilePath, from: number, made: FilePath[], isGuarded: boolean): Promise<void> {
     const parts = path.split("/");
     for (let depth = from; depth <= parts.length; depth++) {
@@ -179,6 +181,6 @@ export class LiveDirectories {
   }
 }
 
-/** A control name is `/proc/self/fd/<number>/<name>`. */
+/** Converts a name to a `DirectoryPath`. A name in the store has the form `/proc/self/fd/<number>/<name>`. */
 const locationOf = (name: Name): string =>
   name instanceof HeldName ? name.path : name.at.replace(/^\/proc\/self\/fd\/\d+/, "");

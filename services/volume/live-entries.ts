@@ -9,7 +9,7 @@ const readDirectory = promisify(readdir);
 
 /** All entries of the directory at `path`. */
 export async function readEntries(path: string): Promise<LiveEntry[]> {
-  // ENOENT: where a file system tells no types, Node looks each name up, and misses one that is not UTF-8.
+  // ENOENT: without d_type, Node stats each name, and fails for one that is not UTF-8.
   const texts = await unless(["ENOENT"], stallDetector.watch(readDirectory(path, { withFileTypes: true })));
   // A buffer for each name takes several times as long as a string, so it is only for names that are not UTF-8.
   const entries: Dirent<Buffer | string>[] =

@@ -1,7 +1,4 @@
-/**
- * Changes names in the read-only directories of the service's user as their owner would: it lifts the mode, makes the
- * call, and lowers the mode again (docs/internals/read-only-directories.md). Only a call that was refused gets here.
- */
+/** Lets a replica that is not root change entries in read-only directories that it owns. See `ModeOverrides`. */
 import { randomUUID } from "node:crypto";
 import fs, { constants } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -17,9 +14,9 @@ import { stallDetector } from "./stall-detector.js";
 import { volumeUser } from "./user.js";
 import { codeOf, ignoreNotPlain, succeeded, unless, type Volume } from "./volume.js";
 
-/** The control directory of the notes. */
+/** The directory below `.safefile/` for the recovery notes of mode overrides. */
 export const LIFTED = "lifted";
-/** Another replica may lower the mode between the lift and the call, and a cache may show its lift for a second more. */
+/** Another replica may restore the mode before the call, and a cache may show its override for a second longer. */
 const ATTEMPTS_MAX = 50;
 const PAUSE_MS_MAX = 100;
 /** A living replica removes its notes within seconds. */
@@ -30,28 +27,28 @@ const OWNER_SEARCHES = 0o100;
 /** The directory is no longer where its note says, or belongs to another user by now. */
 const OUT_OF_REACH = ["ENOENT", "ENOTDIR", "ESTALE", "EACCES", "EPERM"];
 
-/** Where a directory is: a live path, or a control name behind a slash. */
+/** A path in the served tree, or with a leading slash a path below `.safefile/`. */
 export type DirectoryPath = string;
 
-/** A directory that a call must be allowed to write. One that the call renames has two places, the old one first. */
+/** A directory that a call must write. `places` has its path, or its old and new path if the call renames it. */
 export interface Needed {
   readonly fd: number;
   readonly places: readonly DirectoryPath[];
 }
 
-/** What another replica needs to lower a mode. */
+/** The recovery note of an override. `mode` is the original mode, and `lifted` the temporary one. */
 interface Note {
   readonly places: readonly DirectoryPath[];
   readonly mode: number;
   readonly lifted: number;
 }
 
-/** The calls of this process that work in one directory. The last one lowers the mode. */
+/** Counts the calls of this process that share one directory's override. The last one restores the mode. */
 interface Users {
   count: number;
-  /** Lifts, lowerings and new rights follow each other. */
+  /** Serializes overrides, restorations and other changes of the mode. */
   readonly turns: Serial;
-  /** Set if this process has lifted it. */
+  /** Set if this process has overridden the mode. */
   note?: Note | undefined;
 }
 
@@ -64,16 +61,38 @@ async function modeAndOwnerOf(fd: number): Promise<{ inode: bigint; mode: number
   return { inode: ino, mode: Number(mode), uid: Number(uid), gid: Number(gid) };
 }
 
-/** Whether only a mode that this process can lift, and lower again unchanged, keeps it from writing the directory. */
+/** Whether this process owns the read-only directory, and can override its mode and restore it exactly. */
 export async function canOverrideMode(fd: number, isEntered = true): Promise<boolean> {
   const { mode, uid, gid } = await modeAndOwnerOf(fd);
   if (uid !== volumeUser().uid || (isEntered && !(mode & OWNER_SEARCHES))) return false;
   return isOverridden(mode) || (!(mode & OWNER_WRITES) && keepsSetgid({ mode, gid }));
 }
 
+/**
+ * Temporarily makes read-only directories writable. A call gets here only after EACCES, so writable directories pay
+ * nothing. The steps:
+ *
+ * 1. Durably write a recovery note with the directory's path, its mode and the temporary mode.
+ * 2. With one chmod, add the owner's write bit and two marker bits, setuid and sticky: 0555 becomes 5755.
+ * 3. Retry the call.
+ * 4. Restore the mode, unless it is no longer the temporary one. Overlapping calls of a replica share an override.
+ * 5. In the background, fsync the directory and remove the note. Until then, later overrides reuse the note.
+ *
+ * Invariant: the temporary mode is neither recorded nor left behind. docs/internals/read-only-directories.md has the
+ * exceptions.
+ *
+ * - Every `Stat` and `DirectoryRights` reports a directory with both marker bits as read-only (overridden-mode.ts), so
+ *   concurrent captures, moves and listings need neither a lock nor the note.
+ * - Any replica may restore the mode at any time. Another replica's call then fails, and it overrides the mode again,
+ *   up to ATTEMPTS_MAX times.
+ * - For crash recovery, each replica periodically restores the modes in the notes of all others, and removes a note
+ *   that it has seen for a minute.
+ * - If chmod would clear the setgid bit, because the user is not in the directory's group, there is no override, and
+ *   the change is refused before its commit.
+ */
 export class ModeOverrides {
   private readonly users = new Map<bigint, Users>();
-  /** The notes of this process, by their text. One serves all lifts of a directory until `restoreModes` removes it. */
+  /** This process's notes, by their text. A note is reused for later overrides until `restoreModes` removes it. */
   private readonly notes = new Map<string, { name: string; written: Promise<void>; uses: number }>();
   /** When `restoreModes` first saw the notes of others. */
   private seenMs = new Map<string, number>();
@@ -88,7 +107,7 @@ export class ModeOverrides {
   async repeat(refusal: unknown, needed: readonly Needed[], call: () => Promise<void>): Promise<void> {
     const closed: Needed[] = [];
     for (const each of needed) {
-      // In this order, since another replica may lift or lower the mode between the two.
+      // Check in this order, since another replica may override or restore the mode between the two checks.
       if (await canOverrideMode(each.fd, each.places.length === 1)) closed.push(each);
       else if (!(await succeeded(assertWritable(pathOf(each.fd)), ["EACCES"]))) throw refusal;
     }
@@ -105,7 +124,7 @@ export class ModeOverrides {
     throw refusal;
   }
 
-  /** Runs `call`, which sets the mode of a directory, between the lifts and lowerings of this process. */
+  /** Runs `call`, which sets the mode of a directory, serialized with this process's overrides of it. */
   async between(fd: number, call: () => Promise<void>): Promise<void> {
     const users = this.users.size > 0 ? this.users.get((await modeAndOwnerOf(fd)).inode) : undefined;
     await (users ? users.turns.run(call) : call());
@@ -119,7 +138,7 @@ export class ModeOverrides {
     until.defer(() =>
       users.turns.run(async () => {
         if (--users.count > 0) return;
-        // The call's outcome stands. The note stays, and `restoreModes` tries again.
+        // A failure to restore must not change the call's result. The note stays, and `restoreModes` tries again.
         await this.lowerOwn(fd, users).catch(() => undefined);
         if (users.count === 0) this.users.delete(inode);
       }),
@@ -131,7 +150,7 @@ export class ModeOverrides {
       await this.write(note);
       if (users.note) this.release(users.note);
       users.note = note;
-      // The note has taken a flush, which is long enough for another program to set a mode.
+      // Check again: another program may have changed the mode during the note's fsync.
       if (((await modeAndOwnerOf(fd)).mode & BITS) === mode) await pool.chmod(pathOf(fd), note.lifted);
     });
   }
@@ -166,7 +185,7 @@ export class ModeOverrides {
     return this.marks;
   }
 
-  /** Makes a note durable. A full volume takes none, and deletions must work there all the same (I20). */
+  /** Writes a note durably. On a full volume the note is skipped, because deletes must still work there (I20). */
   private async write(note: Note): Promise<void> {
     const text = JSON.stringify(note);
     let own = this.notes.get(text);
@@ -189,7 +208,7 @@ export class ModeOverrides {
     await volume.syncDirectory(volume.control(LIFTED));
   }
 
-  /** `Volume.lowerModes`. A mode may be lowered at any time: a living replica that needs it lifts it again. */
+  /** `Volume.lowerModes`. Restoring a mode is always safe: a live replica that needs the override sets it again. */
   async restoreModes(): Promise<void> {
     const { volume } = this;
     const names = (await volume.list(volume.control(LIFTED))) ?? [];
@@ -198,7 +217,7 @@ export class ModeOverrides {
     this.seenMs = new Map(names.flatMap((name) => (own.has(name) ? [] : [[name, this.seenMs.get(name) ?? nowMs]])));
     await eachOf(this.seenMs, PARALLEL, async ([name, sinceMs]) => {
       const note = parse(await volume.readSmall(this.nameOf(name)).catch(ignoreNotPlain));
-      // Without marks, a mode that a person sets later could pass for the lifted one.
+      // Apply a note without marker bits only once: a user's later chmod could be mistaken for its override.
       const isOver = nowMs - sinceMs > ABANDONED_MS || (note && !(note.lifted & MARKS));
       await (isOver ? this.end(name, note) : note && this.lowerAll(note, false));
     });
@@ -219,7 +238,7 @@ export class ModeOverrides {
     return this.volume.control(`${LIFTED}/${note}`);
   }
 
-  /** A note goes only when the lowered mode is durable. */
+  /** Removes a note, after making the restored mode durable. */
   private async end(name: string, note: Note | undefined, lowers = true): Promise<void> {
     if (note) await this.lowerAll(lowers ? note : { ...note, lifted: -1 }, true);
     if (!(await succeeded(succeeded(this.volume.unlink(this.nameOf(name)), ["ENOENT"]), ["EISDIR"])))
@@ -243,7 +262,7 @@ export class ModeOverrides {
   }
 }
 
-/** Any other mode was set since the lift, and stays. */
+/** Restores the original mode, unless someone has set another one since the override. */
 async function lower(fd: number, { mode, lifted }: Note): Promise<void> {
   if (((await modeAndOwnerOf(fd)).mode & BITS) === lifted) await pool.chmod(pathOf(fd), mode);
 }
@@ -253,7 +272,7 @@ async function flush(held: number): Promise<void> {
   await fsync(fd).finally(() => pool.close(fd));
 }
 
-/** Undefined for a note that is being written, or that a power cut has torn. No mode was lifted under it. */
+/** Undefined for a note that is being written, or that a power cut has torn. Its override has not begun. */
 function parse(text: string | undefined): Note | undefined {
   try {
     const note = JSON.parse(text ?? "");

@@ -10,7 +10,7 @@ interface Gate {
 export class NameGates {
   private readonly gates = new Map<string, Gate>();
 
-  /** Makes a call that looks at `name`, beside others of its kind. */
+  /** Runs `call` under the shared lock of `name`. */
   async use<T>(name: string, call: () => Promise<T>): Promise<T> {
     while (this.gates.get(name)?.change) await Promise.allSettled([this.gateOf(name).change]);
     const { uses } = this.gateOf(name);
@@ -24,7 +24,7 @@ export class NameGates {
     }
   }
 
-  /** Notes an open file, from within `use`. The returned function forgets it. */
+  /** Registers an open file. Call it within `use`. The returned function unregisters the file. */
   hold(name: string, close: () => Promise<void>): () => void {
     const { open } = this.gateOf(name);
     open.add(close);
@@ -34,7 +34,7 @@ export class NameGates {
     };
   }
 
-  /** Makes a call while no other one uses `name`, and no file is open by it. */
+  /** Runs `call` under the exclusive lock of `name`, after closing all files that are registered for it. */
   async change(name: string, call: () => Promise<void>): Promise<void> {
     while (this.gates.get(name)?.change) await Promise.allSettled([this.gateOf(name).change]);
     const gate = this.gateOf(name);

@@ -40,8 +40,8 @@ const flistxattr = libc.func("int64_t flistxattr(int fd, _Out_ uint8_t *list, si
 const CODES = new Map(Object.entries(osConstants.errno).map(([code, number]) => [number, code]));
 
 /**
- * The error of the call that has just failed, with a code as Node words it. For a call on koffi's pool this works in its
- * callback.
+ * The error of the call that has just failed, with a code as Node words it. For a call on koffi's pool this works in
+ * its callback.
  */
 export function lastError(name: string): Error {
   const errno = koffi.errno();
@@ -98,7 +98,7 @@ const BEGIN_WRITE_BACK = 2;
 /** SYNC_FILE_RANGE_WAIT_BEFORE, _WRITE and _WAIT_AFTER. */
 const WRITE_BACK = 7;
 const EBADF = osConstants.errno.EBADF;
-/** Tried on no file, because some sandboxes lack the call. There a flush takes its place, which does even more. */
+/** Probed with an invalid descriptor, because some sandboxes lack the call. The fallback is fdatasync. */
 const hasSyncFileRange = syncFileRange(-1, 0, 0, BEGIN_WRITE_BACK) !== 0 && koffi.errno() === EBADF;
 
 /** Starts to write a file's dirty pages back, on this thread. `writeBackSync` reports what fails. */
@@ -143,12 +143,14 @@ const AT_FDCWD = -100;
 const AT_EACCESS = 0x200;
 const FACCESSAT2 = 439;
 const accessCall = libc.func("long syscall(long number, int at, const char *path, int mode, int flags)");
-/** Before Linux 5.8, and in some sandboxes, glibc imitates AT_EACCESS, and then counts the capabilities of root alone. */
+/**
+ * Before Linux 5.8, and in some sandboxes, glibc imitates AT_EACCESS, and then counts the capabilities of root alone.
+ */
 const missesCapability =
   process.geteuid?.() !== 0 &&
   hasCapability("DAC_OVERRIDE") &&
   Number(accessCall(FACCESSAT2, AT_FDCWD, "/proc/self", constants.F_OK, AT_EACCESS)) !== 0;
-/** Tried on what every process may see, because some sandboxes lack the call. There no change is refused beforehand. */
+/** Some sandboxes lack faccessat. Without it, write permission is not checked before a change. */
 const hasAccess = !missesCapability && faccessat(AT_FDCWD, "/proc/self", constants.F_OK, AT_EACCESS) === 0;
 
 /** Throws what keeps this process from making names in `directory`: EACCES, EROFS, or EPERM if it is immutable. */
@@ -176,8 +178,8 @@ const ASK_SERVER = 0x2000;
 const STATX_LINKS_AT = 16;
 
 /**
- * Has a network file system compare what it caches of a file or directory with its server. An NFS client then also looks
- * up the names in a changed directory again. False when that failed, or when the server holds the file but has removed it.
+ * Forces a network file system to revalidate a file or directory with its server. An NFS client then also drops its
+ * cached names for a changed directory. False on failure, or if the file is unlinked (its link count is 0).
  */
 export function askServer(path: string): Promise<boolean> {
   const found = Buffer.alloc(STATX_BYTES);
@@ -199,9 +201,9 @@ export function statxAtServer(fd: number): Promise<DataView | undefined> {
 const NO_XATTR = "user.safefile.none";
 
 /**
- * Has a FUSE client ask its server for the file that it remembers under a name. If the server has removed that file, the
- * kernel looks the name up again: GlusterFS otherwise shows a replaced file for a second. False if the file stays stale, as
- * one does that this process holds open.
+ * Has a FUSE client ask its server for the file that it remembers under a name. If the server has removed that file,
+ * the kernel looks the name up again: GlusterFS otherwise shows a replaced file for a second. False if the file stays
+ * stale, as one does that this process holds open.
  */
 export function askForFile(path: string): Promise<boolean> {
   return inPool(lgetxattr, [cString(path), NO_XATTR, null, 0], () => koffi.errno() !== osConstants.errno.ESTALE);
@@ -224,7 +226,7 @@ export interface ExtendedStat {
   readonly uid: number;
 }
 
-/** Looks at `name` in `directory`, or at the directory itself for "". Undefined when that failed, for any reason. */
+/** Stats `name` in `directory`, or the directory itself for "". Undefined when that failed, for any reason. */
 export function extendedStatOf(directory: number, name: string): Promise<ExtendedStat | undefined> {
   const found = Buffer.alloc(STATX_BYTES);
   const statusAfter = (result: number) => (result === 0 ? toExtendedStat(found) : undefined);
@@ -293,7 +295,9 @@ export async function removeXattr(fd: number, name: string): Promise<void> {
 export const listXattrs = async (path: string): Promise<string[]> =>
   namesIn(await xattr(llistxattr, [cString(path)], KERNEL_BYTES_MAX));
 
-/** Whether what is at `path` certainly has no extended attribute with one of these prefixes. A symlink is not followed. */
+/**
+ * Whether what is at `path` certainly has no extended attribute with one of these prefixes. A symlink is not followed.
+ */
 export const lacksXattrs = (path: string, prefixes: readonly string[]): Promise<boolean> =>
   xattr(llistxattr, [cString(path)], XATTR_BYTES).then(
     (list) => prefixes.every((prefix) => !list.includes(prefix)),

@@ -8,9 +8,8 @@ import { untilFresh } from "./stale-names.js";
 const BELOW_DESCRIPTOR = /^(\/proc\/self\/fd\/\d+)\/(.+)$/;
 
 /**
- * Repeats a call that fails with ESTALE: the client of a network file system still knew a file or directory that another
- * host has replaced or removed. A change of a name may have been made although its reply says otherwise; all callers
- * expect that.
+ * Retries a call on ESTALE, which means that the client had cached an entry that another host has replaced or removed.
+ * A rename, link or unlink may have taken effect although it reports an error; all callers allow for that.
  */
 export const retryOnEstale =
   <Rest extends unknown[], Result>(call: (path: string, ...rest: Rest) => Promise<Result>) =>
@@ -23,14 +22,14 @@ export const retryOnEstale =
     );
   };
 
-/** The client looks each part up again: the stale one may be a directory on the way. False if it is the open one. */
+/** Revalidates each component, since any may be stale. False if the open base directory itself is stale. */
 async function refresh([open, ...parts]: readonly string[]): Promise<boolean> {
   for (const part of parts) await askForFile(part);
-  // On NFS, only the second question shows that the directory is gone.
+  // On NFS, only `askServer` shows that the directory is gone.
   return open === undefined || ((await askForFile(`${open}.`)) && (await askServer(`${open}.`)));
 }
 
-/** The open directory at which `path` begins, and each name from there on. */
+/** The open base directory of `path`, followed by each longer prefix of `path`. */
 function wayTo(path: string): string[] {
   const [, descriptor, below] = BELOW_DESCRIPTOR.exec(path) ?? [];
   const parts = below?.split("/") ?? [];
@@ -38,10 +37,10 @@ function wayTo(path: string): string[] {
   return descriptor ? [`${descriptor}/`, ...names] : [];
 }
 
-/** The calls of a network volume. One to another host may take long, and in the pool many can wait at once. */
+/** The calls for a network volume. They use Node's thread pool, so that many can wait for the server at once. */
 export const networkFileCalls: FileCalls = {
   ...pool,
-  // It begins no write-back, because every staged file is flushed here.
+  // This `fill` starts no write-back, because each staged file is fsynced on a network volume.
   fill,
   open: retryOnEstale(pool.open),
   lstat: retryOnEstale(pool.lstat),

@@ -1,4 +1,4 @@
-/** The last step of the door: a name that is not its own spelling (model/spelling.ts) goes to the kernel as its bytes. */
+/** Converts between escaped paths ("spellings", model/spelling.ts) and the raw bytes that the kernel uses. */
 import fs from "node:fs";
 import { promisify } from "node:util";
 import { bytesOfSpelling, hasEscapes, spelled } from "../model/spelling.js";
@@ -24,8 +24,8 @@ export const atPaths =
     call(onDisk(source), onDisk(target));
 
 /**
- * The spellings of the names in a directory. Those of the store are plain, but a staged tree has any. A buffer for each name
- * takes several times as long as a string, so the bytes are read only where a name is not UTF-8.
+ * Lists a directory as escaped names. Listing as buffers is several times slower than as strings, so that is done only
+ * if a name is not valid UTF-8.
  */
 export async function spelledNames(at: string): Promise<string[]> {
   const names = await readDirectory(onDisk(at));

@@ -6,7 +6,9 @@ import { retryOnEstale } from "./network-calls.js";
 import { staleIfDropped } from "./stale-names.js";
 import { codeOf, type Name, NotPlainError } from "./volume.js";
 
-/** Opens a plain file. Throws NotPlainError for anything else, without following a symlink or waiting for a FIFO (I12). */
+/**
+ * Opens a plain file. Throws NotPlainError for anything else, without following a symlink or waiting for a FIFO (I12).
+ */
 export async function openPlainFd(calls: FileCalls, name: Name, access: number): Promise<number> {
   return await retryOnEstale(() => openOnce(calls, name, access))(name.at);
 }

@@ -89,7 +89,7 @@ export const pool: FileCalls = {
   readdir: tracked(spelledNames),
 };
 
-/** `FileCalls.readPiece` for a local volume, whose reads need not get past a cache. */
+/** `FileCalls.readPiece` for a local volume, whose reads need not bypass a cache. */
 export async function readInPool(path: string, sizeBytes: number, position: number): Promise<Uint8Array | undefined> {
   const fd = await pool.open(path, OPEN_PLAIN).catch(() => undefined);
   if (fd === undefined) return undefined;
@@ -103,7 +103,7 @@ export async function readInPool(path: string, sizeBytes: number, position: numb
   }
 }
 
-/** `FileCalls.fill`, with `afterWrite` in the place of the start of the write-back. */
+/** Implements `FileCalls.fill`. `afterWrite` may start the write-back. */
 export async function fill(
   fd: number,
   filling: FileFill,
@@ -124,7 +124,7 @@ export async function writeContent(fd: number, bytes: Uint8Array): Promise<void>
   if (end < bytes.length) await ftruncate(fd, bytes.length);
 }
 
-/** Sets mode and owner where they differ. Most files have both from the start, and on a network volume each call is a trip. */
+/** Sets mode and owner only if they differ, which is rare: on a network volume each call is a round trip. */
 export async function setModeAndOwner(fd: number, { owner, mode }: FileFill, inspected: Inspected): Promise<Inspected> {
   const { stat } = inspected;
   const isGiven = owner !== undefined && (owner.uid !== stat.owner.uid || owner.gid !== stat.owner.gid);
@@ -140,7 +140,7 @@ export function some(bytesWritten: number): number {
   return bytesWritten;
 }
 
-/** Errors of an owner that this process may not give. EINVAL: its user namespace does not map the id. */
+/** Errors of a chown that this process may not make. EINVAL: its user namespace does not map the id. */
 export const NOT_GIVEN = ["EPERM", "EINVAL"];
 
 /**

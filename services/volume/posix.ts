@@ -73,7 +73,7 @@ export class PosixVolume implements Volume {
     readonly kindReason: string,
     readonly bootId: string,
     private readonly onDurabilityError: OnDurabilityError,
-    /** Undefined on a local volume, where every look finds what is there. */
+    /** Undefined on a local volume, which has no stale caches. */
     private readonly caches: Caches | undefined,
   ) {
     this.modeOverrides = new ModeOverrides(caches ? withoutStaleNames(this) : this, (path) =>
@@ -322,7 +322,7 @@ export class PosixVolume implements Volume {
     try {
       await fsync(fd);
     } catch (cause) {
-      // A directory that another host has removed has no names to lose.
+      // If another host has removed the directory, the failed fsync has lost nothing.
       const error = this.caches ? staleIfDropped(cause) : undefined;
       throw isStale(error) ? error : durabilityFailure(this.onDurabilityError, cause);
     } finally {
@@ -336,7 +336,7 @@ export class PosixVolume implements Volume {
     const from = await openPlainFd(this.calls, source, constants.O_RDONLY).catch(namingLive(source));
     const flags = constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE;
     await copyFile(`/proc/self/fd/${from}`, onDisk(target.at), flags).finally(() => release(this.calls, from));
-    // The copy has the mode of its source, by which another user may let all but the owner read.
+    // The copy has its source's mode, which may deny reading to the owner, who is now this process.
     const opened = await unless(["EACCES"], targetRoot.openRead(target));
     if (!opened) await this.calls.chmod(target.at, 0o600);
     await using copy = opened ?? (await targetRoot.openRead(target));
@@ -389,7 +389,7 @@ export class PosixVolume implements Volume {
   }
 
   async close(): Promise<void> {
-    // The next replica removes what stays.
+    // The next replica removes any override notes that remain.
     await this.modeOverrides.endOwn().catch(() => undefined);
     await release(this.calls, this.synced);
     await release(this.calls, this.controlDirectory);

@@ -1,14 +1,14 @@
 import { readFileSync, readlinkSync } from "node:fs";
 import { hostname } from "node:os";
 
-/** Tells one process from all others, on this host and on others. */
+/** Distinguishes one process from all others, on this host and on others. */
 export interface ProcessIdentity {
   readonly host: string;
   readonly bootId: string;
-  /** Each container may number its processes anew. */
+  /** Pids are unique only within a namespace, and each container may have its own. */
   readonly pidNamespace: string;
   readonly pid: number;
-  /** Clock ticks from the start of the host to that of the process. A later process with the same pid has others. */
+  /** The start time in clock ticks since boot. It detects the reuse of a pid. */
   readonly startTicks: string;
 }
 
@@ -42,12 +42,12 @@ function exists(pid: number): boolean {
   }
 }
 
-/** The host whose processes can be told from each other: this one, or one that a simulation makes up. */
+/** Checks the liveness of processes on one host: the real one, or a simulated one. */
 export interface Host {
   readonly identity: ProcessIdentity;
   /** Whether that process has certainly ended. */
   isProvenDead(other: ProcessIdentity): boolean;
-  /** Whether that process certainly runs. Then it is alive, however long a busy machine keeps it from showing that. */
+  /** Whether that process is certainly running. It then counts as alive even if load delays its heartbeat. */
   isProvenAlive(other: ProcessIdentity): boolean;
 }
 
@@ -76,6 +76,6 @@ function lifeOf(other: ProcessIdentity, own: ProcessIdentity): "over" | "running
   const found = processOf(other.pid);
   if (!found) return undefined;
   if (found === "none" || found.startTicks !== other.startTicks || OVER.includes(found.state)) return "over";
-  // An earlier incarnation in this same process may be over although the process runs, so only its silence tells.
+  // An earlier incarnation (run of a replica) in this same process may have ended. Only its heartbeat shows that.
   return other.pid === own.pid || STOPPED.includes(found.state) ? undefined : "running";
 }

@@ -20,7 +20,7 @@ const AT_FDCWD = -100;
 const RENAME_EXCHANGE = 2;
 const OWNER_READS = 0o400;
 
-/** The kernel changes projects only in the first user namespace, which maps all users. */
+/** The kernel changes projects only in the initial user namespace, which maps all users. */
 export function maySetProjects(): boolean {
   try {
     return /^\s*0\s+0\s+4294967295\s*$/.test(readFileSync("/proc/self/uid_map", "utf8"));
@@ -30,7 +30,10 @@ export function maySetProjects(): boolean {
   }
 }
 
-/** Throws EDQUOT unless the project of an open directory has room. For such a directory, statfs shows the quota. */
+/**
+ * Throws EDQUOT unless the project of an open directory has enough quota left. For such a directory, statfs shows the
+ * quota.
+ */
 export async function assertQuota(directory: number, { sizeBytes, quotas }: RestoredEntry): Promise<void> {
   const at = `/proc/self/fd/${directory}/.`;
   const { id } = await projectOf(at);
@@ -40,7 +43,7 @@ export async function assertQuota(directory: number, { sizeBytes, quotas }: Rest
   if (leftBytes < 0) throw Object.assign(new Error("EDQUOT: the project's quota is used up"), { code: "EDQUOT" });
 }
 
-/** Gives the control name `staged`, with all below it, the project of an open directory. False if that has none. */
+/** Assigns the quota project of an open directory to `staged`, recursively. False if that is not possible. */
 export async function moveToProject(staged: string, directory: number): Promise<boolean> {
   const { id, isInherited } = await projectOf(`/proc/self/fd/${directory}/.`);
   if (!isInherited || !maySetProjects()) return false;
@@ -49,7 +52,7 @@ export async function moveToProject(staged: string, directory: number): Promise<
   return true;
 }
 
-/** The top comes last, so that the next attempt after a kill is refused again, and does the rest. */
+/** Sets the project bottom-up. After a crash, the rename then fails with EXDEV again, which resumes this work. */
 async function assign(at: string, id: number, handsOn: boolean): Promise<void> {
   const { type, mode, specialBits = 0 } = await networkFileCalls.lstat(at);
   if (type !== "file" && type !== "directory") return;
@@ -67,13 +70,14 @@ async function assign(at: string, id: number, handsOn: boolean): Promise<void> {
 }
 
 /**
- * A link cannot be opened, so a new one inherits the project. The exchange fails if a rival has taken `staged` (I3).
+ * A symlink cannot be opened to set its project, so this creates a new one that inherits it, and swaps the two.
+ * RENAME_EXCHANGE fails if another writer has removed `staged` to fence the operation (I3).
  */
 async function remakeLink(staged: string, stat: Stat, id: number): Promise<void> {
   const target = await readLink(staged);
   if (!target) return;
   const [, control, incarnation] = /^(\/proc\/self\/fd\/\d+)\/(?:.*?([0-9A-Z]{26}))?/.exec(staged) ?? [];
-  // After a kill, the sweep removes this name with the others of that incarnation.
+  // The name starts with the replica's incarnation id, so that garbage collection removes it after a crash.
   const scratch = `${control}/fenced/${incarnation}.${randomUUID()}`;
   await stallDetector.watch(mkdir(scratch, 0o700));
   try {

@@ -1,8 +1,8 @@
 /**
  * Boundaries inside one mount that rename(2) does not cross (EXDEV), as the kernel's sources have them:
  *
- * - XFS, ext4 and F2FS rename an inode into a directory with the flag PROJINHERIT only if both have the same project id.
- *   A new inode gets its id from such a directory, and 0 from any other.
+ * - XFS, ext4 and F2FS rename an inode into a directory with the flag PROJINHERIT only if both have the same project
+ *   id. A new inode gets its id from such a directory, and 0 from any other.
  * - CephFS renames only within the nearest directory above that has a quota.
  */
 import fs, { constants } from "node:fs";
@@ -32,7 +32,9 @@ const toProject = (found: Buffer): Project => ({
   isInherited: (found.readUInt32LE(0) & FS_XFLAG_PROJINHERIT) !== 0,
 });
 
-/** The project of a plain file or directory; none where the file system has no projects, or the file cannot be opened. */
+/**
+ * The project of a plain file or directory; none where the file system has no projects, or the file cannot be opened.
+ */
 export function projectSync(at: string): Project {
   let fd: number | undefined;
   try {
@@ -69,13 +71,17 @@ export async function setProject(fd: number, { id, isInherited }: Project): Prom
   await callInPool(ioctlWith, fd, FS_IOC_FSSETXATTR, attributes);
 }
 
-/** Whether projects forbid the rename. `live` is the project of the live directory for "in", and of the file for "out". */
+/**
+ * Whether projects forbid the rename. `live` is the project of the live directory for "in", and of the file for "out".
+ */
 export const crossesProjects = (direction: Direction, control: Project, live: Project): boolean =>
   direction === "in"
     ? live.isInherited && live.id !== (control.isInherited ? control.id : 0)
     : control.isInherited && control.id !== live.id;
 
-/** Whether a CephFS quota lies on `.safefile`, or on an open directory or one above it, `depth` levels below the root. */
+/**
+ * Whether a CephFS quota lies on `.safefile`, or on an open directory or one above it, `depth` levels below the root.
+ */
 export async function crossesCephQuota(control: number, directory: number, depth: number): Promise<boolean> {
   const above = Array.from({ length: depth }, (_, up) => `/proc/self/fd/${directory}/.${"/..".repeat(up)}`);
   return (await Promise.all([`/proc/self/fd/${control}/.`, ...above].map(hasCephQuota))).includes(true);

@@ -1,6 +1,6 @@
 /**
- * An NFS client repeats a call whose reply was lost, and the caller gets the error of the repeat although the call did
- * its work. These functions tell that from a real failure by the inode.
+ * An NFS client retransmits a call whose reply was lost. Rename and link are not idempotent, so the caller may get an
+ * error although the call succeeded. These functions detect that by comparing inodes.
  */
 import { codeOf, type Name, type Volume } from "./volume.js";
 

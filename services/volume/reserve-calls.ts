@@ -4,24 +4,33 @@ import { isFull, mayUseReserve } from "./reserve-use.js";
 import { isPack, type Spares } from "./spares.js";
 import type { Handle, Name, Volume } from "./volume.js";
 
-/** For one call. More would only feed a program that takes all that is freed. */
+/** How often one call may release spares. The limit keeps a program that fills the disk from draining the reserve. */
 const RELEASES_MAX = 4;
 const COPIED_BYTES = 1024 * 1024;
-/** The files that a spare may replace. That brings back a name which a rival has removed: never a staged one (I3). */
+/**
+ * The files that may be replaced by a larger spare. That rename can recreate a name that another replica has removed,
+ * so it is never used for staged files, whose removal fences their operation (I3).
+ */
 const MOVABLE = /\/(history|journal|audit)\/|\/checkpoint\.\d+$/;
 
-/** The calls that need room, for work that may use the reserve. Each first tries the room that the volume has. */
+/**
+ * The calls that allocate space, for work that may use the reserve. Each tries ordinary free space first, and then uses
+ * *spares*: the preallocated files and directories of the reserve (spares.ts).
+ */
 export class ReserveCalls {
   constructor(
     private readonly volume: Volume,
     private readonly spares: Spares,
     /** Called before the reserve is touched. */
     private readonly onSpend: () => void,
-    /** Called right after room was freed. Never rejects. */
+    /** Called right after space was freed. Never rejects. */
     private readonly onFree: () => Promise<void>,
   ) {}
 
-  /** Makes `call`, which needs room for `target`. While the volume is full, `instead` may do its work with a spare; otherwise spares are released. */
+  /**
+   * Runs `call`, which needs space for `target`. If the volume is full, `instead` may do the same by reusing a spare.
+   * Otherwise spares are deleted to free space, and `call` is retried.
+   */
   async withSpace<T>(
     target: Name,
     call: () => Promise<T>,
@@ -41,7 +50,7 @@ export class ReserveCalls {
         release = releases < RELEASES_MAX ? await this.spares.toRelease(target, wantedBytes) : undefined;
         if (!release) throw error;
       }
-      // The volume's thread makes both calls in one go, which leaves other programs almost no time to take the room.
+      // Issue both calls in one batch, which leaves other programs almost no time to take the freed space.
       const [released, called] = await Promise.allSettled([release(), call()]);
       if (called.status === "fulfilled") return called.value;
       if (!isFull(called.reason)) throw called.reason;
@@ -72,7 +81,10 @@ export class ReserveCalls {
     return (await handle.stat()).sizeBytes === 0 ? this.growing(name, handle) : handle;
   }
 
-  /** A new file that moves into a larger spare when it finds no room. Once it is synced, readers may have it open. */
+  /**
+   * Wraps a new file so that it moves into a larger spare if a write finds the volume full. It never moves after an
+   * fsync, because readers may then have it open.
+   */
   private growing(name: Name, first: Handle): Handle {
     let handle = first;
     let mayMove = MOVABLE.test(name.at);
@@ -96,7 +108,7 @@ export class ReserveCalls {
         await handle.sync();
       },
       [Symbol.asyncDispose]: async () => {
-        // A pack stays, so it gives back the room that it has not used.
+        // Packs are long-lived, so free the preallocated blocks beyond the end of the file.
         if (isPack(name)) await trim(handle).then(this.onFree, () => undefined);
         await handle[Symbol.asyncDispose]();
       },
@@ -109,11 +121,11 @@ export class ReserveCalls {
     });
   }
 
-  /** Puts a spare of `sizeBytes` in the place of a file, and copies that into it. Undefined when there is no such spare. */
+  /** Renames a spare of `sizeBytes` over a file, and copies the old bytes into it. Undefined if no spare fits. */
   private async move(name: Name, from: Handle, sizeBytes: number): Promise<Handle | undefined> {
     const old = await from.stat();
     if (old.links !== 1 || !(await this.spares.takeFile(name, sizeBytes, "replace"))) return undefined;
-    // Closed also after a failure: it has lost its name, so nothing more may be written to it.
+    // Close the old file even after a failure: it is unlinked, so further writes to it would be lost.
     await using source = from;
     const to = await this.volume.openWrite(name);
     try {

@@ -1,4 +1,4 @@
-/** What the reserve of a volume consists of. docs/internals/compaction.md explains the sizes. */
+/** Sizes the reserve: preallocated space that lets a full volume be emptied (docs/internals/compaction.md). */
 import type { Capacity } from "./volume.js";
 
 const KIB = 1024;
@@ -9,9 +9,9 @@ const SMALL_BYTES = 16 * KIB;
 /** For a segment of the journal. XFS wants 64 free blocks before it lets a directory grow. */
 export const MEDIUM_BYTES = 320 * KIB;
 const STEP_BYTES_MAX = 2.25 * GIB;
-/** A volume that is filling up keeps this much for a step, even if its history needs less so far. */
+/** A volume that is filling up keeps this much for a compaction step, even if its history needs less so far. */
 const STEP_BYTES_USUAL = 8 * MIB;
-/** With more than this, and more than four steps, a volume is far from full. */
+/** A volume is far from full if it has more than this free, and space for more than four compaction steps. */
 const AMPLE = { freeBytes: GIB, inodesFree: 20_000 };
 
 /** A file of the reserve, or with 0 bytes a directory. */
@@ -29,7 +29,7 @@ const within = (least: number, value: number, most: number): number => Math.max(
 export const stepBytesOf = ({ sizeBytes }: Capacity): number =>
   Math.floor(within(MIB, Math.max(sizeBytes / 16, Math.min(sizeBytes / 12, STEP_BYTES_USUAL)), STEP_BYTES_MAX));
 
-/** The size of the file for the largest step; 0 while the volume is far from full. */
+/** The size of the reserve file for the largest compaction step; 0 while the volume is far from full. */
 export function largeBytesOf(capacity: Capacity, neededBytes: number): number {
   const stepBytes = stepBytesOf(capacity);
   const isAmple =
@@ -37,7 +37,7 @@ export function largeBytesOf(capacity: Capacity, neededBytes: number): number {
   return isAmple ? 0 : Math.min(stepBytes, Math.max(STEP_BYTES_USUAL, neededBytes));
 }
 
-/** The slots in the order in which they are filled: first what a compaction needs to free more. */
+/** The entries of the reserve in allocation order. Those that a compaction needs to free more space come first. */
 export function slotsOf({ inodes }: Capacity, largeBytes: number): Slot[] {
   const count = within(24, Math.min(inodes / 32, largeBytes / 4 / SMALL_BYTES), 256);
   return [

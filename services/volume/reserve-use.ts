@@ -1,13 +1,13 @@
 /**
- * Marks the work that may use the reserve of a full volume (I20): what frees room, and what a replica needs to get
- * there. The mark follows the work through all its calls, so the code between here and the volume need not know of it.
+ * Marks the work that may use the preallocated reserve of a full volume (I20): work that frees space, and its
+ * prerequisites. The mark is kept in AsyncLocalStorage, so the layers in between need not pass it on.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { meaningOf, VolumeFullError } from "../errors/index.js";
 import { codeOf } from "./volume.js";
 
 interface ReserveUse {
-  /** Timers that the work has started keep its mark, and must not spend after its end. */
+  /** Set when the work ends. Timers that it started inherit the mark, and must not use the reserve afterwards. */
   isOver: boolean;
   readonly afterwards: Set<(reserveUse: object) => Promise<void>>;
 }
@@ -18,21 +18,24 @@ const current = new AsyncLocalStorage<ReserveUse | undefined>();
 export const isFull = (error: unknown): boolean =>
   error instanceof VolumeFullError || ["full", "quota"].includes(meaningOf(codeOf(error) ?? "") ?? "");
 
-/** For the `catch` of work that can wait until there is room. */
+/** A `catch` handler that ignores a full volume, for work that can be postponed. */
 export function unlessFull(error: unknown): void {
   if (!isFull(error)) throw error;
 }
 
 export const mayUseReserve = (): boolean => current.getStore()?.isOver === false;
 
-/** Has `refill` called once when the marked work ends, with the token that this returns; undefined outside of such work. */
+/**
+ * Registers `refill` to run once when the marked work ends. Returns the token that `refill` will receive, or undefined
+ * outside marked work.
+ */
 export function afterReserveUse(refill: (reserveUse: object) => Promise<void>): object | undefined {
   const reserveUse = mayUseReserve() ? current.getStore() : undefined;
   reserveUse?.afterwards.add(refill);
   return reserveUse;
 }
 
-/** Runs `work` with the reserve behind its calls to the volume. */
+/** Runs `work` with permission to use the reserve. */
 export async function fromReserve<T>(work: () => Promise<T>): Promise<T> {
   if (mayUseReserve()) return await work();
   const reserveUse: ReserveUse = { isOver: false, afterwards: new Set() };
@@ -44,7 +47,7 @@ export async function fromReserve<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Runs `work`, and once more from the reserve if it finds the volume full. It must be safe to repeat. */
+/** Runs `work`, and once more from the reserve if it finds the volume full. `work` must be idempotent. */
 export async function orFromReserve<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work();

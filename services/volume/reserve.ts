@@ -15,25 +15,27 @@ const NEARLY_FULL = { freeBytes: 64 * 1024 * 1024, inodesFree: 64 };
 interface Part {
   readonly space: Space;
   readonly spares: Spares;
-  /** False for a tree with a history root. It needs no spare for a pack. */
+  /** False for the tree if the history root is separate. The tree then needs no large spare for a pack. */
   readonly hasPacks: boolean;
 }
 
 /**
- * Room that is kept for emptying a full volume (I20). A history root has spares of its own.
+ * Preallocated space that lets a full volume be emptied (I20), since deletes and compaction must write before they free
+ * anything. It consists of *spares* (spares.ts); a separate history root has its own. Only work that is marked as
+ * freeing space (reserve-use.ts) may use it. The reserve is in one of three states:
  *
- *     whole      every change may begin
- *     spending   marked work (reserve-use.ts) has taken some of it: other changes are refused, or they would take its room
- *     short      that work has ended: each change first lets the reserve take what is free
+ *     complete   every change may begin
+ *     in use     marked work has drawn on it. Other changes are refused, or they would take the released space
+ *     short      that work has ended. Each change first waits for an attempt to refill the reserve
  */
 export class Reserve {
-  /** The volume with the reserve behind the calls of marked work. */
+  /** The volume, wrapped so that marked work falls back to the reserve. */
   readonly volume: Volume;
   /** The most that one step of compaction may write, so that the reserve can hold it. */
   stepBytes = Number.POSITIVE_INFINITY;
   /** With a history root, the same for the tree, which holds the journal. */
   journalStepBytes = Number.POSITIVE_INFINITY;
-  /** Asks what the largest step would write at present. */
+  /** Asks its listeners how many bytes the largest compaction step would write now. */
   readonly neededBytes = new Emitter<[], number>();
   private readonly parts: Part[] = [];
   private readonly callsByRoot = new Set<object>();
@@ -61,7 +63,7 @@ export class Reserve {
 
   /** Makes nothing on the volume: `fill` does. */
   static async open(real: Volume, { reserveBytes }: { readonly reserveBytes?: number | undefined }): Promise<Reserve> {
-    // There a reserve would let a change begin that can then be neither committed nor stopped.
+    // No default reserve where renames need space (btrfs): a change could begin, but neither commit nor abort.
     const useless = new Set<Volume>();
     for (const root of real.roots ? [real.roots.tree, real.roots.history] : [real])
       if (reserveBytes === undefined && (await root.space?.().capacity())?.renamesNeedSpace) useless.add(root);
@@ -88,7 +90,7 @@ export class Reserve {
     return Promise.all(this.parts.map(({ space }) => space.capacity()));
   }
 
-  /** Tells how much more the reserve will take once the volume is nearly full, and has a pack of `packBytes`. */
+  /** Returns a function for how much the reserve will grow once the volume is nearly full, given a pack's size. */
   async growth(): Promise<(packBytes: number) => number> {
     const part = this.parts.find(({ hasPacks }) => hasPacks);
     if (!part) return () => 0;
@@ -111,9 +113,9 @@ export class Reserve {
     );
   }
 
-  /** Takes what the reserve lacks, as far as there is room. Throws other errors of the volume. */
+  /** Allocates missing spares as far as free space allows. Errors other than a full volume are thrown. */
   fill(): Promise<void> {
-    // It would take back what was released for the work under way.
+    // Do not refill while the reserve is in use: that would take back the space that was just released.
     return this.callsByRoot.size > 0 ? Promise.resolve() : this.fillOnce();
   }
 
@@ -133,12 +135,14 @@ export class Reserve {
     this.isShort = isShort;
   }
 
-  /** Call this when a change found the volume full: another replica may be spending. */
+  /** Call this when a change found the volume full: another replica may be using the shared reserve. */
   doubt(): void {
     this.isShort = this.parts.length > 0;
   }
 
-  /** What a change that frees nothing has to wait for; undefined for nothing. Rejects while the reserve is in use. */
+  /**
+   * Admission for a change that frees no space: a refill to await, if one is due. Rejects while the reserve is in use.
+   */
   admission(): Promise<void> | undefined {
     if (this.callsByRoot.size > 0)
       return Promise.reject(
@@ -155,12 +159,12 @@ export class Reserve {
 
   private readonly refill = async (reserveUse: object): Promise<void> => {
     this.callsByRoot.delete(reserveUse);
-    // A fill that is under way may have passed what was taken. The replica's own loop reports errors.
+    // A running refill may have missed the spares just used, so start another. The periodic refill reports errors.
     await this.filling.underWay?.catch(() => undefined);
     await this.fill().catch(() => undefined);
   };
 
-  /** The reserve has the first claim on what marked work frees, before another program takes it. */
+  /** Refills the reserve as soon as marked work frees space, before another program can take it. */
   private readonly reclaim = async (): Promise<void> => {
     if (!this.isShort) return;
     afterReserveUse(this.refill);

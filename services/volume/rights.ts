@@ -1,4 +1,6 @@
-/** Rights that `Stat` leaves out: the setgid bit, by which a directory hands on its group, and POSIX ACLs (acl(5)). */
+/**
+ * Rights that `Stat` leaves out: the setgid bit, by which entries inherit a directory's group, and POSIX ACLs (acl(5)).
+ */
 
 import fs, { constants } from "node:fs";
 import { promisify } from "node:util";
@@ -24,7 +26,7 @@ const statOf = promisify(fs.stat);
 export const toRights = ({ uid, gid, mode }: fs.Stats, { extended, defaultAcl }: FoundXattrs): DirectoryRights => ({
   owner: { uid, gid },
   setgid: (mode & S_ISGID) !== 0,
-  // The ACL repeats the permission bits, which may have been lifted while it was read.
+  // The ACL repeats the permission bits, which a temporary override (mode-overrides.ts) may have changed.
   acl: withMode(extended.acl, trueMode(mode)),
   defaultAcl,
   systemXattrs: extended.systemXattrs,
@@ -34,24 +36,24 @@ export const toRights = ({ uid, gid, mode }: fs.Stats, { extended, defaultAcl }:
 
 /** The rights of the directory that `path` leads to. */
 export async function readRights(path: string): Promise<DirectoryRights> {
-  // With the slash all calls look at the same directory. Unlike "/.", it needs no right to enter that.
+  // The trailing slash makes all calls follow a /proc/self/fd link. Unlike "/.", it needs no search permission.
   const at = `${path}/`;
-  // A directory that the service may write and not read still takes new files.
+  // Skip unreadable `user.` attributes: a directory that is writable but not readable must still accept files.
   const reading = unless(["EACCES", "ERANGE"], xattrsAt(at)).then((found) => found ?? xattrsAt(at, false));
   const [stats, found] = await allOf([stallDetector.watch(statOf(at)), reading]);
   return toRights(stats, found);
 }
 
 /**
- * Gives the directory at `path`, a name that no other program knows, its permission bits and rights. Returns those that
- * it has then: if it cannot get the group, it gets no setgid bit either, or it would hand on the wrong group.
+ * Sets the mode and rights of a staged directory, which no other program knows. Returns the rights actually set. If the
+ * group cannot be set, the setgid bit is dropped, or new entries would inherit the wrong group.
  */
 export async function setRights(path: string, mode: number, rights: DirectoryRights): Promise<DirectoryRights> {
-  // For the service alone, which has to open it, until all rights are set.
+  // Keep the directory private, and readable by the service, until all rights are set.
   await pool.chmod(path, 0o700);
   const fd = await pool.open(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
   try {
-    // Before it gets its owner, because only the owner or root may set them.
+    // Set ACLs and extended attributes before the chown, because only the owner or root may set them.
     const refused = await writeXattrs(fd, earlyWritesOf(rights));
     const setgid = (await setOwner(fd, rights.owner)) && rights.setgid;
     const special = (rights.sticky ? S_ISVTX : 0) | (setgid ? S_ISGID : 0);
@@ -64,7 +66,7 @@ export async function setRights(path: string, mode: number, rights: DirectoryRig
   }
 }
 
-/** `Volume.giveRights`, for the directory that `held` has open for its path. */
+/** `Volume.giveRights`, for the directory that is open as the O_PATH descriptor `held`. */
 export async function giveRights(held: number, mode: number, rights: DirectoryRights): Promise<void> {
   const path = `/proc/self/fd/${held}`;
   const special = (rights.sticky ? S_ISVTX : 0) | (rights.setgid ? S_ISGID : 0);
@@ -75,7 +77,8 @@ export async function giveRights(held: number, mode: number, rights: DirectoryRi
   const isModeKept = (trueMode(found.mode) & 0o777) === mode;
   // chmod(2) rewrites an NFSv4 ACL. With the same mode, the ACL is set again afterwards.
   const late = isModeKept || !sameDirectoryRights(now, rights) ? lateWritesOf(rights) : [];
-  // One call, so that a kill leaves nothing in between, above all when a writer only tries whether it may.
+  // Use a single chmod if that is enough, so that a crash leaves no intermediate state. This matters most when a writer
+  // reapplies the current rights only to test its permission.
   if (hasDirectoryRights(now, rights) && late.length === 0) return await pool.chmod(path, mode | special);
   const bits = trueMode(found.mode) & 0o7777;
   // A service that is not root has to open its own directory, and to write its extended attributes.
@@ -104,7 +107,7 @@ export async function giveRights(held: number, mode: number, rights: DirectoryRi
   }
 }
 
-/** Stops a control directory from handing on its group and ACL: a staged file gets the rights of its live directory. */
+/** Clears a store directory's setgid bit and default ACL: staged files must inherit from their live directory. */
 export async function handNothingOn(path: string): Promise<void> {
   const { setgid, defaultAcl } = await readRights(path);
   if (setgid) await pool.chmod(`${path}/.`, 0o700);

@@ -26,9 +26,9 @@ export interface Root {
 }
 
 /**
- * Opens `directory` as a volume, and makes `.safefile/` on first use. Throws VolumeRefusedError for a directory that
- * is missing or that this process may not use, and for a file system that ignores case: there one file could have two
- * batons, and `.safefile` another name (I12, I13).
+ * Opens `directory` as a volume, and makes `.safefile/` on first use. Throws VolumeRefusedError for a directory that is
+ * missing or that this process may not use, and for a file system that ignores case: there one file could have two
+ * batons (ownership records), and `.safefile` another name (I12, I13).
  */
 export async function openRoot(directory: string): Promise<Root> {
   try {

@@ -1,7 +1,8 @@
 /**
  * The NFS client of Linux replaces a file that is in use on its mount by two renames: first the file goes to
  * `.nfs<inode><count>` (a "silly rename"), then the new one takes its name (nfs_rename in fs/nfs/dir.c). Between them,
- * other hosts find no file. If the second one fails, as it does for a fenced operation, the path stays empty (I2).
+ * other hosts find no file. If the second one fails, as it does for a fenced operation, the path is left without a
+ * file, which breaks atomic replacement (I2).
  */
 import { dirname } from "node:path";
 import { NameGates } from "./name-gates.js";
@@ -13,7 +14,7 @@ export const NFS = 0x6969;
 
 const keyOf = (name: Name): string => (isLive(name) ? name.path : name.at);
 
-/** Wraps a volume, so that this process never uses a file while it replaces it: a live one, or one such as its checkpoint. */
+/** Wraps a volume so that this process never has a file in use while it renames another file over it. */
 export function withoutSillyRenames<Real extends Volume>(real: Real): Real {
   const gates = new NameGates();
   const use = <T>(name: Name, call: () => Promise<T>): Promise<T> => gates.use(keyOf(name), call);
@@ -61,9 +62,9 @@ function revocable(gates: NameGates, path: string, real: Handle): Handle {
   return Object.assign(Object.create(real) as Handle, guarded);
 }
 
-/** Another program on this mount may have the file open. If only the first rename happened, the file gets its name back. */
+/** Replaces a live file that another local program may have open. After a failure, it undoes the silly rename. */
 async function replace(volume: Volume, source: Name, target: LiveName): Promise<void> {
-  // The client makes the silly name of the inode that it remembers, which `peek` finds without asking the server.
+  // The silly name contains the cached inode number, which `peek` returns without asking the server.
   const known = await volume.peek(target.path).catch(() => undefined);
   try {
     await volume.rename(source, target);

@@ -1,10 +1,10 @@
-/** The size of a slot: the largest content that a job takes along. */
+/** The size of a slot: the largest content that a job for the worker thread carries. */
 export const SLOT_BYTES = 64 * 1024;
 const SLOTS = 128;
 
 /**
- * Memory that the volume's thread shares, for the bytes of jobs. A buffer for each would cost both threads an
- * allocation and its collection. The slot that was freed last is used first, so most of them never take real memory.
+ * A pool of buffers in memory shared with the volume's worker thread. It saves both threads an allocation per job.
+ * Slots are reused in LIFO order, so most are never touched and take no physical memory.
  */
 export class Slots {
   readonly memory = new SharedArrayBuffer(SLOTS * SLOT_BYTES);

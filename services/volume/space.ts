@@ -1,4 +1,4 @@
-/** How much room a file system has, and how a file holds room without holding data. */
+/** Measures the free space of a file system, and preallocates blocks for files. */
 import { randomBytes } from "node:crypto";
 import { constants } from "node:fs";
 import { lstat, open } from "node:fs/promises";
@@ -12,20 +12,20 @@ const fallocate = libc.func("int fallocate(int fd, int mode, int64_t offset, int
 const renameat2 = libc.func("int renameat2(int from, const char *source, int to, const char *target, uint32_t flags)");
 const quotactl = libc.func("long syscall(long number, int fd, uint32_t command, uint32_t id, _Out_ uint8_t *found)");
 
-/** Its type in statfs(2). */
+/** The magic number of btrfs in statfs(2). */
 const BTRFS = 0x9123683e;
 const FALLOC_FL_KEEP_SIZE = 1;
 const AT_FDCWD = -100;
 const RENAME_NOREPLACE = 1;
 const QUOTACTL_FD = 443;
-/** Q_GETQUOTA for a user. One more asks for a group. */
+/** Q_GETQUOTA for a user. Add 1 for a group. */
 const GET_QUOTA = 0x80000700;
 const QUOTA_BYTES = 72;
 const BLOCK_BYTES = 512;
 const WRITTEN_BYTES = 256 * 1024;
 const OPEN = constants.O_CREAT | constants.O_RDWR | constants.O_NOFOLLOW;
 
-/** A failed close loses no data here, so these files are no `Handle`s, whose failures end the replica. */
+/** Uses Node's file handles: a failed close loses no data here, whereas that of a `Handle` stops the replica. */
 export class PosixSpace implements Space {
   /** `directory` is open for reading. */
   constructor(private readonly directory: number) {}
@@ -34,7 +34,7 @@ export class PosixSpace implements Space {
     const { type, bsize, blocks, bavail, files, ffree } = await statfs(`/proc/self/fd/${this.directory}`);
     // A file system that makes inodes as it needs them reports none.
     const [inodes, inodesFree] = files > 0 ? [files, ffree] : [Infinity, Infinity];
-    // One that does not know its size reports none either, as CephFS does until a manager has counted. It is not full.
+    // Zero blocks mean an unknown size, not a full volume. CephFS reports that until its manager has statistics.
     const [sizeBytes, freeBytes] = blocks > 0 ? [blocks * bsize, bavail * bsize] : [Infinity, Infinity];
     const whole = { sizeBytes, freeBytes, inodes, inodesFree };
     // statfs shows the quota of a project, but not that of a user or group.

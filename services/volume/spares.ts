@@ -4,17 +4,17 @@ import { isFull } from "./reserve-use.js";
 import { codeOf, type Name, type Space, succeeded, type Volume } from "./volume.js";
 
 const RESERVE = "reserve";
-/** Ends the name of a file that holds its room by written bytes. It can be released, but never taken. */
+/** The suffix of a spare that was filled with data instead of fallocate. It can be deleted, but not reused. */
 const WRITTEN = ".written";
 const UNSUPPORTED = ["ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EINVAL"];
-/** A file that does not get all its room is tried with half of what it lacks, down to this. */
+/** After a failed allocation the increment is halved, down to this size. */
 const GROWTH_BYTES_MIN = 256 * 1024;
 
 const RELEASED_MAX = 32;
 
-/** No delete gets these. Its batons stay, and only a compaction frees their room again. */
+/** Spares that deletes may not use. A delete leaves batons (ownership records) whose space only compaction frees. */
 const FOR_COMPACTION = /^(small\.\d|medium\.0|large\.0)(\.written)?$/;
-/** No pack gets these, so that deletes and policies still work after a compaction that has found too little room. */
+/** Spares that packs may not use, so that deletes and policies still work after a compaction ran out of space. */
 const NOT_FOR_PACKS = /^(small\.1[0-5]|medium\.1)(\.written)?$/;
 const OF_OPERATION = /\/(staging\/[^/]+\/(?!checkpoint\.)|(births|batons|objects|committed|fenced)\/)/;
 
@@ -22,10 +22,11 @@ const isDirectory = (name: string): boolean => name.startsWith("directory.");
 
 /**
  * The entries of `.safefile/reserve/`: empty directories, and empty files with allocated blocks. All replicas share
- * them. A spare is taken by a rename, which one replica wins, and which gives no other program a chance at its room.
+ * them. A spare is used by renaming it to the needed name. Only one replica can win that rename, and the blocks are
+ * never free for another program to take.
  */
 export class Spares {
-  /** The bytes that each entry held when it was last looked at. */
+  /** The allocated bytes of each spare, as last seen. */
   private readonly held = new Map<string, number>();
   private canAllocate: boolean;
 
@@ -36,7 +37,7 @@ export class Spares {
     this.canAllocate = volume.kind === "local";
   }
 
-  /** Makes what is missing of `slots`, as far as there is room. True when nothing is missing. */
+  /** Makes what is missing of `slots`, as far as free space allows. True when nothing is missing. */
   async fill(slots: readonly Slot[]): Promise<boolean> {
     if (!(await this.refresh()) && !(await fits(this.makeDirectory(RESERVE)))) return false;
     const lacking = new Set<number>();
@@ -103,7 +104,7 @@ export class Spares {
 
   /**
    * Chooses spares that free `sizeBytes` and an inode, and returns the function that removes them; undefined when none
-   * would help. Small files are not given up for a large write, because every step needs some.
+   * would help. Small files are not given up for a large write, because every compaction step needs some.
    */
   async toRelease(target: Name, sizeBytes: number): Promise<(() => Promise<unknown>) | undefined> {
     await this.refresh();
@@ -125,7 +126,7 @@ export class Spares {
     return [...this.held].reduce((sum, [name, sizeBytes]) => sum + (isDirectory(name) ? 0 : sizeBytes), 0);
   }
 
-  /** ext4 and btrfs hand out freed blocks only after the next commit. */
+  /** Forces a commit of the file system's journal: ext4 and btrfs reuse freed blocks only after that. */
   commit(): Promise<void> {
     return this.volume.syncDirectory(this.volume.control(RESERVE));
   }
@@ -144,7 +145,7 @@ export class Spares {
     const there = new Set(names?.filter((name) => /^[a-z]+\.\d+(\.written)?$/.test(name)));
     for (const name of this.held.keys()) if (!there.has(name)) this.held.delete(name);
     for (const name of there) {
-      // A copy of a volume has the files without their blocks, so the name alone says nothing.
+      // Stat each new name: in a copied volume, the spares exist but have no blocks.
       if (this.held.has(name) && !name.startsWith("large.")) continue;
       const heldBytes = await this.space.heldBytes(this.nameOf(name));
       if (heldBytes !== undefined) this.held.set(name, heldBytes);

@@ -9,7 +9,7 @@ import { codeOf, type Handle, type Volume } from "./volume.js";
 
 /** The digest of a content covers its holes, and SHA-256 takes many minutes for this much. */
 const SPARSE_BYTES_MIN = 256 * 1024 ** 3;
-/** A disk image has more data than this, and is worth that time. */
+/** Files with a larger fraction of data, such as disk images, are worth hashing despite their size. */
 const SPARSE_DATA_SHARE = 1e-4;
 /** Only a read that ends with so many zeros is followed by a search for data, so dense files cost no call. */
 const ZEROS = Buffer.alloc(4096);
@@ -20,16 +20,16 @@ const fstat = tracked(promisify(fs.fstat));
 export async function isNearlyAllHoles(file: Handle, sizeBytes: number): Promise<boolean> {
   if (sizeBytes < SPARSE_BYTES_MIN || !(file instanceof PosixHandle)) return false;
   if (512 * (await fstat(file.fd)).blocks > SPARSE_DATA_SHARE * sizeBytes) return false;
-  // A file that a filer has moved to another tier has no blocks either.
+  // Confirm with SEEK_HOLE: a file that a file server has moved to another storage tier has no blocks either.
   return (await nextHole(file.fd, 0).catch(() => sizeBytes)) < sizeBytes;
 }
 
-/** For one pass over a file. A network volume is read as it is: a wrong answer from a cache would become zeros. */
+/** A reader for one pass that skips holes. Not on network volumes, where a stale cache could turn data into zeros. */
 export function sparseReader({ kind }: Pick<Volume, "kind">, file: Handle): Pick<Handle, "read"> {
   if (kind !== "local" || !(file instanceof PosixHandle)) return file;
   let hole = { from: 0, to: 0 };
   const endOfHole = async (from: number): Promise<number> => {
-    // The size comes first: bytes that are appended after the search are no hole.
+    // Read the size before the seek, or bytes appended in between would be mistaken for a hole.
     const { sizeBytes } = await file.stat();
     return await nextData(file.fd, from).catch((error: unknown) => (codeOf(error) === "ENXIO" ? sizeBytes : from));
   };

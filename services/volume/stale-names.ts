@@ -3,30 +3,31 @@
  * removed the file, the server drops it, and each call on it fails with ESTALE, or on GlusterFS also with ENOENT.
  * Replicas replace their checkpoints and remove each other's journals and packs all the time.
  *
- * This file is the one answer. A reader of the store gets the file that has the name now, or ENOENT if none has.
+ * This module handles that for all callers. A reader of the store gets the file that has the name now, or ENOENT if
+ * none has.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { FilePath } from "../model/path.js";
 import { codeOf, type Handle, type LiveName, type Name, unless, type Volume } from "./volume.js";
 
 /**
- * The pauses before each repeat. Together they outlast the three seconds for which GlusterFS and the kernel keep a name.
- * A failed call teaches the client the new file, which the other host may replace again during a pause. So several
- * repeats follow each pause at once.
+ * The pauses before each retry. Together they exceed the three seconds for which GlusterFS and the kernel cache a name.
+ * A failed call refreshes the cache, but the file may be replaced again during the next pause, so each pause is
+ * followed by several immediate retries.
  */
 const PAUSES_MS = [0, 5, 10, 20, 40, 80, 160, ...Array<number>(9).fill(320)].flatMap((ms) => [ms, 0, 0, 0]);
 
-/** The calls of a volume that change nothing, and that network-calls.ts does not repeat whole. */
+/** The read-only calls of `Volume` that consist of several system calls, and must be retried as a whole. */
 const READ_ONLY_CALLS = ["examine", "extended", "rights", "locate", "find", "peek", "listLive", "dryRun"] as const;
 
-/** Repeats lie within each other, and must not multiply. */
+/** Errors whose retries are exhausted. Retry loops nest, and the outer ones must not retry these again. */
 const givenUp = new WeakSet<Error>();
 
 export const isLive = (name: Name): name is LiveName => "path" in name;
 
 export const isStale = (error: unknown): boolean => codeOf(error) === "ESTALE";
 
-/** For the error of a call on an open file or directory, where ENOENT cannot be about a name. */
+/** Maps ENOENT to ESTALE. For calls on an open descriptor, where ENOENT means that the server dropped the file. */
 export const staleIfDropped = (cause: unknown): unknown =>
   codeOf(cause) === "ENOENT" ? failure("ESTALE", "an open file has lost its name", cause) : cause;
 
@@ -34,8 +35,8 @@ const failure = (code: string, what: string, cause: unknown): Error =>
   Object.assign(new Error(`${code}: ${what}`, { cause }), { code });
 
 /**
- * Makes `call` again while it meets a file that another host has replaced. A mount that stays stale throws ESTALE.
- * `refresh` runs before each repeat, and returns false if only a caller further up can get past the error.
+ * Retries `call` on ESTALE, and throws that error if the mount stays stale. `refresh` runs before each retry. It
+ * returns false if retrying here is useless, because an outer caller must reopen the directory.
  */
 export async function untilFresh<T>(call: () => Promise<T>, refresh?: () => Promise<boolean>): Promise<T> {
   for (let repeats = 0; ; repeats++)
@@ -55,7 +56,7 @@ export async function untilFresh<T>(call: () => Promise<T>, refresh?: () => Prom
 
 /**
  * All bytes of one version of a file below `.safefile/`; undefined when there is none, or one of more than `bytesMax`.
- * Every file that is replaced under its name is read so.
+ * Use this for every file that is replaced by a rename.
  */
 export function readWhole(volume: Volume, name: Name, bytesMax = Infinity): Promise<Buffer | undefined> {
   const read = async (): Promise<Buffer | undefined> => {
@@ -70,7 +71,8 @@ export function readWhole(volume: Volume, name: Name, bytesMax = Infinity): Prom
 
 /**
  * Wraps a network volume. A call on an open file of the store throws ENOENT when the file was removed. ESTALE says that
- * another file has its name, or that a live file is gone. Calls that look in one go then begin again.
+ * another file has its name, or that a live file is gone. Read-only calls that open the file themselves are then
+ * retried.
  */
 export function withoutStaleNames<Real extends Volume>(real: Real): Real {
   const wrapped: Real = Object.create(real);
@@ -80,7 +82,7 @@ export function withoutStaleNames<Real extends Volume>(real: Real): Real {
     // On `wrapped`, so that it opens its file by the calls above.
     readPiece: (...values) => untilFresh(() => real.readPiece.apply(wrapped, values)),
   };
-  // An NFS client goes on opening a removed directory by its path, until it has asked for the directory above.
+  // An NFS client keeps resolving a path to a removed directory until the parent is revalidated.
   const refresh = async (path: FilePath | Name): Promise<boolean> => {
     if (typeof path === "string") await real.refresh(path);
     return true;

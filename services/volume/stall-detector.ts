@@ -1,7 +1,7 @@
 /**
  * Tells whether the file system still answers: how many calls are under way, and how long none has come back. A volume
  * that hangs (its server is gone, it is frozen) occupies the threads of its calls and reports no error. This notices it
- * without a timer for each call (I14). The process has one pulse, because all volumes share the threads.
+ * without a timer for each call (I14). The process has one detector, because all volumes share the threads.
  */
 export class StallDetector {
   private underWay = 0;
@@ -9,18 +9,18 @@ export class StallDetector {
   private signMs = 0;
   private probingSinceMs: number | undefined;
 
-  /** Calls, and messages of calls, that have not come back. */
+  /** The number of calls, or batches of calls, in flight. */
   get pending(): number {
     return this.underWay;
   }
 
-  /** A call, or a message of several, is under way. */
+  /** Records the start of a call or batch. */
   begin(): void {
     if (this.underWay === 0) this.signMs = performance.now();
     this.underWay += 1;
   }
 
-  /** It has come back, with a result or an error. */
+  /** Records its completion, with a result or an error. */
   end(): void {
     this.underWay -= 1;
     this.signMs = performance.now();
@@ -35,8 +35,8 @@ export class StallDetector {
   }
 
   /**
-   * Runs a cheap call that writes, and times it by itself. On a frozen file system reads come back and writes do not,
-   * and there may be no other write to show that. One at a time.
+   * Runs a cheap write and times it separately. On a frozen file system, reads complete and would mask a hung write.
+   * Only one probe may run at a time.
    */
   async probe<T>(call: () => Promise<T>): Promise<T> {
     this.probingSinceMs ??= performance.now();
@@ -47,7 +47,7 @@ export class StallDetector {
     }
   }
 
-  /** How long the volume has owed an answer; zero if it owes none. */
+  /** How long calls have been in flight without any completion, or the age of the running probe if that is greater. */
   get silentMs(): number {
     const nowMs = performance.now();
     const callsMs = this.underWay === 0 ? 0 : nowMs - this.signMs;

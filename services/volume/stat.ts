@@ -24,7 +24,7 @@ const TYPES: Readonly<Record<number, EntryType>> = {
 
 export const typeOfMode = (mode: number): EntryType => TYPES[mode & fs.constants.S_IFMT] ?? "other";
 
-/** The field of `Stat` for the bits of `mode` beyond the permissions. Those of a directory are among its rights. */
+/** The `specialBits` field of a file's `Stat`. A directory's special bits are in `DirectoryRights` instead. */
 export const specialBitsOf = (type: EntryType, mode: number): Pick<Stat, "specialBits"> | undefined =>
   mode & 0o7000 && type === "file" ? { specialBits: mode & 0o7000 } : undefined;
 
@@ -53,7 +53,7 @@ export function unpackStat(packed: PackedStat): Stat {
   return mode > 0o777 ? { ...stat, ...specialBitsOf(type, mode) } : stat;
 }
 
-/** The digest travels as a string of its bytes, because a buffer of its own would take longer than all the rest. */
+/** The digest is sent as a latin1 string, because cloning a buffer would cost more than the rest of the message. */
 export type PackedInspected = readonly [stat: PackedStat, sha256: string];
 
 export const packInspected = ({ stat, sha256 }: Inspected): PackedInspected => [

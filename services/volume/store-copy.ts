@@ -26,7 +26,7 @@ export async function bytesBelow({ at }: Name, seen = new Set<bigint>()): Promis
 /** Gives a history root to this process's user alone, as `.safefile` is. */
 export async function closeToOthers(root: Volume): Promise<void> {
   const { at } = root.control(".");
-  // A mount point may belong to root, and be open to the replicas' group. All that they make in it is closed.
+  // EPERM is fine: a mount point may belong to root and be group-writable. The entries made in it are private.
   await succeeded(fs.chown(at, process.geteuid!(), -1), ["EPERM"]);
   await succeeded(fs.chmod(at, 0o700), ["EPERM"]);
 }
@@ -38,8 +38,8 @@ export class StoreCopy {
   private readonly firstCopies = new Map<bigint, Promise<string>>();
 
   /**
-   * Makes `target` equal to `source`, durably but for its own name. What an earlier run has left there counts only if it
-   * has the same bytes.
+   * Makes `target` a durable copy of `source`; the caller must fsync the parent of `target`. A file from an earlier run
+   * is reused only if it has the same bytes.
    */
   async run({ at: source }: Name, { at: target }: Name): Promise<void> {
     const stats = await statOf(source);
@@ -85,7 +85,7 @@ async function copyFile(source: string, target: string, { size, mtime }: BigIntS
       await fs.chmod(target, 0o600);
       if ((await digestOf(target)) !== digest) throw new Error("a copy does not read back. Check both disks");
     }
-    // The mirror judges its notes by their times.
+    // Preserve the mtime: the mirror uses it as the age of its status and intent files.
     await fs.utimes(target, mtime, mtime);
     await flush(target);
   } catch (error) {

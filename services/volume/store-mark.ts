@@ -1,10 +1,10 @@
 import { lstatSync } from "node:fs";
 import path from "node:path";
 
-/** What tells a volume's `.safefile` from any other, also for a user of another host who may not look into it. */
+/** Identifies a volume's `.safefile` by stat alone, so that a client without access to it can recognize it. */
 export interface StoreMark {
   readonly inode: bigint;
-  /** Undefined where the file system does not tell it. */
+  /** The birth time; undefined if the file system does not report it. */
   readonly createMs: number | undefined;
 }
 

@@ -5,8 +5,8 @@ import { succeeded, type Volume } from "./volume.js";
 const OF_OTHERS = 0o077;
 
 /**
- * Gives a directory of the store mode 0700 again, which keeps other users from all below it. Returns the mode that it
- * had; undefined if it was closed. Some file systems accept a chmod and ignore it.
+ * Resets a store directory to mode 0700. Returns undefined if it was already private. Otherwise it returns the old mode
+ * and whether the chmod took effect, since some file systems silently ignore it.
  */
 export async function closeMode(volume: Volume, controlPath: string) {
   const name = volume.control(controlPath);

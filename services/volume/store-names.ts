@@ -19,11 +19,11 @@ const TOP = [
   "incarnations|members|generations|starts|locks|incidents|audit|redis|clock|mirror|reports|notified|reserve|lifted",
   `${JOBS}|found|server|rebuild|verification|repairing|repaired|outdated`,
   `format(\\.${ID})?|witness\\.\\d+|rebuilt\\.${ID}`,
-  // Those of a history root, which may be the top of a file system.
+  // Names in a separate history root, which may be the top of a file system.
   "volume|packed|lost\\+found|move\\.lock",
 ].join("|");
 
-/** Pairs of a directory and its own names. Listings of these directories leave all other names out. */
+/** Pairs of patterns: a directory, and the valid names in it. Listings of these directories omit all other names. */
 const FILTERED = [
   [`batons/${SHARD}/${HASH}`, `${BATON}|blank\\.[0-9A-Zr.]+`],
   ["incarnations|members|closed|journal|checkpoints|staging", ID],
@@ -49,7 +49,7 @@ const FILTERED = [
   [`${JOBS}/jobs/${ID}`, `job|cancel|\\d+|plan\\..+|${DRAFT}`],
 ] as const;
 
-/** The readers of these directories select their names themselves. */
+/** As FILTERED, but listings are not filtered: the readers of these directories skip unknown names themselves. */
 const UNFILTERED = [
   ["\\.", TOP],
   [JOBS, "jobs|active|requests|schedules|losses"],

@@ -1,4 +1,4 @@
-/** Looks at many files in one trip to the volume's thread. */
+/** Stats many files in one round trip to the volume's worker thread. */
 
 import fs from "node:fs";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
@@ -8,10 +8,10 @@ import { specialBitsOf, typeOfMode } from "./stat.js";
 import { releaseSync } from "./sync-calls.js";
 import type { Stat, Surveyed } from "./volume.js";
 
-/** A struct statx for each path, all zeros where the look failed; and each listing, joined by slashes. */
+/** A struct statx for each path, all zeros where the call failed; and each listing, joined by slashes. */
 export type PackedSurvey = readonly [stats: Uint8Array, lists: readonly (string | undefined)[]];
 
-/** Type, mode, links, owner, group, both times, inode and size. */
+/** The required statx mask: type, mode, links, owner, group, mtime, ctime, inode and size. */
 const NEEDED = 0x3df;
 export const isComplete = (view: DataView, at: number): boolean => (view.getUint32(at, true) & NEEDED) === NEEDED;
 const scratch = new Uint8Array(STATX_BYTES);
@@ -39,7 +39,9 @@ export function surveySync(
   return [stats, lists.map((name) => listSync(control, name))];
 }
 
-/** The names in a control directory, joined by slashes; none if it is missing, and undefined after any other failure. */
+/**
+ * The names in a control directory, joined by slashes; none if it is missing, and undefined after any other failure.
+ */
 export function listSync(control: number, name: string): string | undefined {
   // An exception for each missing directory would cost more than all the rest.
   if (statxSync(control, name, scratch) === "missing") return "";

@@ -27,11 +27,11 @@ export async function makeSymlink(
   { owner, mtimeNs, systemXattrs = {} }: NewLink,
 ): Promise<Stat> {
   await make(target, path).catch(async (error: unknown) => {
-    // The same link: it was made, and the reply was lost.
+    // If an identical link exists, the call succeeded and was retransmitted after a lost reply.
     const found = codeOf(error) === "EEXIST" && (await readLink(path));
     if (!found || !sameBytes(found, target)) throw error;
   });
-  // Only root may give it to another user. Others may still give it to a group of theirs.
+  // Only root may change the owner. Other users may still set one of their own groups.
   if (owner && !(await succeeded(lchown(path, owner.uid, owner.gid), NOT_GIVEN)))
     await succeeded(lchown(path, -1, owner.gid), NOT_GIVEN);
   await writeXattrs(path, Object.entries(systemXattrs));

@@ -13,7 +13,7 @@ import { setTimeSync } from "./times.js";
 import { codeOf, DurabilityError, type Inspected, type Stat } from "./volume.js";
 import { tryXattrsOfSync } from "./xattrs.js";
 
-/** As `unless`, for a synchronous call. */
+/** Runs `call`; undefined if it fails with one of `codes`. */
 export function unlessCode<T>(codes: readonly string[], call: () => T): T | undefined {
   try {
     return call();
@@ -39,7 +39,7 @@ export function statIfExistsSync(at: string): Stat | undefined {
   return found && toStat(found);
 }
 
-/** As `release`. */
+/** Closes a descriptor that was not written to, and ignores errors. */
 export function releaseSync(fd: number): void {
   try {
     fs.closeSync(fd);
@@ -89,7 +89,9 @@ export function readAtSync(
 
 let scratch = Buffer.alloc(0);
 
-/** Reads the first bytes of a file into a buffer that the next call overwrites. Only copies of it may leave this thread. */
+/**
+ * Reads the first bytes of a file into a buffer that the next call overwrites. Only copies of it may leave this thread.
+ */
 export function readScratchSync(fd: number, sizeBytes: number): Buffer {
   if (scratch.length < sizeBytes) scratch = Buffer.allocUnsafeSlow(sizeBytes);
   return readAtSync(fd, sizeBytes, 0, scratch);
@@ -97,11 +99,11 @@ export function readScratchSync(fd: number, sizeBytes: number): Buffer {
 
 export function inspectSync(fd: number, sizeBytes: number): Inspected {
   const sha256 = hash("sha256", readScratchSync(fd, sizeBytes), "binary");
-  // By way of a string, which spares the digest an allocation of its own.
+  // Going through a string lets the digest use Node's buffer pool instead of an allocation of its own.
   return { stat: statOfSync(fd), sha256: Buffer.from(sha256, "latin1") };
 }
 
-/** As `give`. */
+/** Sets owner and group, or only the group if this process may not change the owner. */
 function giveSync(fd: number, uid: number, gid: number): void {
   const isGiven = unlessCode(NOT_GIVEN, () => fs.fchownSync(fd, uid, gid) ?? true);
   if (!isGiven) unlessCode(NOT_GIVEN, () => fs.fchownSync(fd, -1, gid));
@@ -115,7 +117,7 @@ export function writeContentSync(fd: number, bytes: Uint8Array, offset = 0): voi
   if (end < bytes.length) fs.ftruncateSync(fd, offset + bytes.length);
 }
 
-/** `Calls.fill`. */
+/** `FileCalls.fill`, on this thread. */
 export function fillSync(fd: number, { bytes, mode, mtimeNs, owner }: FileFill): Inspected {
   writeContentSync(fd, bytes);
   beginWriteBackSync(fd);

@@ -58,15 +58,15 @@ interface Parent {
   readonly path: string;
   readonly directory: number;
   rights?: DirectoryRights | undefined;
-  /** The direction for which `dryRun` has last found nothing. */
+  /** The direction for which `dryRun` last succeeded. */
   changeable?: Direction;
   /** The name that `peek` found missing last. */
   missing?: FilePath | undefined;
 }
 
 /**
- * A local volume by synchronous calls, for one job of the volume's thread. The paths of a job are sorted, so it opens and
- * examines each of their directories about once.
+ * A local volume by synchronous calls, for one job of the volume's thread. The paths of a job are sorted, so it opens
+ * and examines each of their directories about once.
  */
 export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
   readonly kind = "local";
@@ -87,7 +87,7 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
     return { at: name.startsWith("/proc/") ? name : `/proc/self/fd/${this.controlDirectory}/${name}` };
   }
 
-  /** The error does not say what is in the way. `Volume.locate` finds that out when the call is made again. */
+  /** The error gives no cause. The caller falls back to `Volume.locate`, which reports it. */
   private open(path: string): number {
     const directory = openBeneathSync(this.root, path || ".");
     if (directory === undefined) throw new Error("the directory cannot be opened");
@@ -101,12 +101,12 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
     return this.parent;
   }
 
-  /** The name is good until the next call for another directory. */
+  /** The result shares the cached descriptor, so it is valid only until a call for another directory. */
   locate(path: FilePath): SyncLive {
     return new SyncLive(this.enter(parentOf(path)).directory, baseNameOf(path), false);
   }
 
-  /** The name may outlive the job. */
+  /** The result has its own descriptor, so it may outlive the job. */
   find(path: FilePath) {
     const live = new SyncLive(this.open(parentOf(path)), baseNameOf(path));
     try {
@@ -125,7 +125,7 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
 
   dryRun(path: FilePath, direction: Direction): void {
     const parent = this.enter(parentOf(path));
-    // Only the directory can stand in the way of a missing name.
+    // For a missing entry the result depends only on the directory, which was already checked.
     if (parent.changeable === direction && parent.missing === path) return;
     if (!isChangeableSync({ path, direction, directory: parent.directory, control: this.controlDirectory }))
       throw new Error("the path cannot be changed");

@@ -14,15 +14,15 @@ import type { Inspected, Volume } from "./volume.js";
 const PIECE_BYTES_MAX = 64 * 1024;
 
 /**
- * The most calls of one message. More calls of one turn go in several messages, so that the thread works while the
- * callers that it has answered do. In one large message, the thread and all callers would wait for each other in turn.
+ * A message is sent once it has this many calls. Small batches let the worker and the event loop run in parallel,
+ * whereas with one large batch each would wait for the other.
  */
 const CALLS_MAX = 8;
-/** The most messages under way. Calls that come meanwhile travel together, up to this weight. */
+/** The limit on messages in flight. Further calls are queued in batches of up to WEIGHT_MAX. */
 const MESSAGES_MAX = 8;
 const WEIGHT_MAX = 32;
 
-/** Calls that each replace several trips through the pool. */
+/** Compound calls, each of which replaces several round trips through the pool. */
 const SEVERAL: ReadonlySet<SentCall[0]> = new Set([
   "fill",
   "statBeneath",
@@ -68,14 +68,14 @@ class Message {
   readonly callers: Waiting[] = [];
   /** The buffers of the calls, which are transferred. */
   readonly bytes: ArrayBuffer[] = [];
-  /** How many calls it is worth: each path of a job counts as one. */
+  /** The number of calls, where a job counts once per path. */
   weight = 0;
 }
 
 /**
- * Makes the short calls of all volumes of this process, on one thread. A synchronous call costs a fifth of a trip
- * through Node's pool, whose threads wake each other for every one. Here the calls of one turn of the event loop travel
- * together, and so do their answers.
+ * Makes the short calls of all volumes of this process, on one thread. A synchronous call costs a fifth of a round trip
+ * through Node's pool, whose threads wake each other for every one. Here the calls of one turn of the event loop are
+ * batched, and so are their results.
  */
 class CallThread {
   private worker: Worker | undefined;
@@ -141,7 +141,7 @@ class CallThread {
     }
   }
 
-  /** Makes a single call through the pool, unless it replaces several trips: a message would take longer. */
+  /** Sends a lone simple call through Node's pool, which is faster than a message. False if it needs the thread. */
   private sendAlone({ calls, callers }: Message): boolean {
     const [name, ...values] = calls[0] as SentCall;
     const caller = callers[0] as Waiting;
@@ -188,10 +188,10 @@ export interface ThreadVolume {
   readonly onDurabilityError: OnDurabilityError;
 }
 
-/** A wrapper around one of these volumes is another object. It gets no jobs, and so sees every call. */
+/** The volumes that can run jobs on the thread. An unregistered wrapper gets no jobs, and so sees every call. */
 export const threadVolumes = new WeakMap<Volume, ThreadVolume>();
 
-/** Has the thread load the `JOBS` that a module exports. A job makes many calls in one trip. */
+/** Has the thread load the `JOBS` that a module exports. A job makes many calls in one round trip. */
 export const loadJobs = (module: URL): Promise<void> => calls.call("loadJobs", fileURLToPath(module));
 
 /** Each of the job's paths counts as a call of its message. */

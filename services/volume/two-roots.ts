@@ -22,8 +22,8 @@ const BY_NAME = [
 ] as const;
 
 /**
- * Makes one volume of a tree and its history root. Each call goes to the root that holds its name, which may be of
- * another kind. A flush of everything, or of the top directory, reaches both.
+ * Makes one volume of a tree and its history root. Each call goes to the root that holds its name, and each root may be
+ * local or on a network. A flush of everything, or of the top directory, reaches both.
  */
 export function joinRoots<Tree extends Volume>(roots: Roots & { readonly tree: Tree }): Tree {
   const { tree, history } = roots;
@@ -32,7 +32,7 @@ export function joinRoots<Tree extends Volume>(roots: Roots & { readonly tree: T
   const onBoth = async (call: (root: Volume) => Promise<void>): Promise<void> =>
     void (await allOf([call(tree), call(history)]));
   const withinOne = (call: "rename" | "link") => async (source: Name, target: Name) => {
-    // Also on one file system, so that the service does not depend on how the two are mounted.
+    // Refuse even on a single file system, so that the service does not depend on how the two are mounted.
     if (rootOf(source) !== rootOf(target))
       throw Object.assign(new Error(`EXDEV: ${call} from ${source.at} to ${target.at}`), { code: "EXDEV" });
     await rootOf(target)[call](source, target);

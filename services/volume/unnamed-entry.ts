@@ -31,7 +31,7 @@ export class UnnamedEntry implements AsyncDisposable {
     readonly volume: Volume,
     private readonly live: LiveName,
     name: Uint8Array,
-    /** Returns a control name that is used for nothing else. */
+    /** Returns a fresh temporary name below `.safefile/`. */
     private readonly nextName: () => string,
   ) {
     const directory = nodePath.posix.dirname(live.at);
@@ -66,7 +66,7 @@ export class UnnamedEntry implements AsyncDisposable {
     return (await xattrsAt(spelled(this.at))).extended;
   }
 
-  /** Gives the file a second name while `use` works with it, because the calls of a volume take no bytes for a name. */
+  /** Runs `use` on a temporary hard link to the file, because `Volume` does not accept raw bytes as a name. */
   async held<T>(use: (held: Name) => Promise<T>): Promise<T> {
     const held = this.volume.control(this.nextName());
     await stallDetector.watch(link(this.at, held.at));

@@ -1,6 +1,6 @@
 /**
- * The only door to the disk. Code outside this folder works with names and handles; what a name means to the file
- * system stays in here. `PosixVolume` is the real implementation.
+ * The only interface to the file system; `PosixVolume` is the real implementation. A *live* name is a path in the
+ * served tree. A *control* name is a path in the store, below `.safefile/` or in the history root.
  */
 
 import { errnoName, isRefusal } from "../errors/errno.js";
@@ -12,7 +12,7 @@ import type { VolumeKind } from "./kind.js";
 /** A name that the calls below take. `at` is opaque outside this folder. */
 export interface Name {
   readonly at: string;
-  /** Of a control name: its path below `.safefile/`. Its listings leave out foreign names (store-names.ts). */
+  /** Set for a control name: its path below `.safefile/`. Its listings leave out foreign names (store-names.ts). */
   readonly controlPath?: string;
 }
 
@@ -24,15 +24,17 @@ export interface LiveName extends Name, AsyncDisposable {
 }
 
 /**
- * The calls that make or remove a live name also work in a read-only directory of the service's user (mode-overrides.ts). With
- * this form of the name, and with `isGuarded`, they fail there.
+ * Returns a name for which changes in a read-only directory fail, as they do with `isGuarded`. By default they override
+ * the mode of such a directory if the service's user owns it (mode-overrides.ts).
  */
 export const guarded = (live: LiveName): Name & Pick<LiveName, "path"> => ({ ...live });
 
-/** Which way a change renames a file: from `.safefile` to its live path, or from there into `.safefile` to delete it. */
+/**
+ * Which way a change renames a file: from `.safefile` to its live path, or from there into `.safefile` to delete it.
+ */
 export type Direction = "in" | "out";
 
-/** What `Volume.dryRun` has found out. Only it knows the keys. */
+/** Cached results of `Volume.dryRun`. The keys are opaque. */
 export type DryRunCache = Map<string, Promise<void>>;
 
 /** An entry that a restore or a rollback brings back. Only such an entry may enter a directory with a project quota. */
@@ -54,7 +56,7 @@ export type EntryType = "file" | "directory" | "symlink" | "other";
 
 /** What a directory holds at one name. */
 export interface LiveEntry {
-  /** In its spelling. */
+  /** In its escaped form (model/spelling.ts). */
   readonly name: string;
   readonly type: EntryType;
   /** The file system shows its snapshots here, so no path leads through it. */
@@ -73,17 +75,17 @@ export const USER = "user.";
 export const XATTR_BYTES_MAX = 64 * 1024;
 
 /**
- * For a file that has no extended attributes yet. It gets what the file system and the rights of this process allow.
- * Without its ACL it gets a narrower mode (`modeUnder`), and without its owner no privileges (`allowedForOwner`).
+ * Attributes to set on a new file, as far as the file system and this process's rights allow. If the ACL cannot be set,
+ * the mode is narrowed (`modeUnder`). If the owner cannot, privileges are dropped (`allowedForOwner`).
  */
 export interface Attributes extends PartialMetadata {
   readonly mode: number;
   readonly mtimeNs: bigint;
-  /** Whether `mtimeNs` only stands for the present. `Handle.fill` may then keep the time of its write, if that is no earlier. */
+  /** `mtimeNs` only means "now", so `Handle.fill` may keep the time of its write if that is no earlier. */
   readonly isNow?: boolean | undefined;
   /** Throws XattrRefusedError for a `user.` attribute or an ACL that does not fit. */
   readonly demandsXattrs?: boolean | undefined;
-  /** The group's rights are only for the group of `owner`. Any other gets those of `withoutGroup`. */
+  /** If the group of `owner` cannot be set, narrow the group's rights (`withoutGroup`). */
   readonly isGroupBound?: boolean | undefined;
 }
 
@@ -108,7 +110,7 @@ export interface Inspected {
   readonly sha256: Uint8Array;
 }
 
-/** A plain file as it was at one look. */
+/** The attributes and first bytes of a plain file, read through one descriptor. */
 export interface StatAndBytes {
   readonly stat: Stat;
   readonly extended: LiveAttributes;
@@ -119,14 +121,14 @@ export interface StatAndBytes {
 /** What `Volume.survey` found for one path. */
 export interface Surveyed {
   readonly stat: Stat;
-  /** Empty also for a directory that is missing. */
+  /** The listing of the matching control directory; empty if that is missing. */
   readonly names: readonly string[];
 }
 
-/** What is at a path, and what proves which revision that is. */
+/** What is at a path, with enough detail to match it against a revision. */
 export interface Examined {
   readonly stat: Stat;
-  /** Those of a plain file. */
+  /** Empty unless the entry is a plain file. */
   readonly extended: LiveAttributes;
   /** For a plain file that has the size asked for and is still there. */
   readonly sha256: Uint8Array | undefined;
@@ -153,8 +155,8 @@ export interface Handle extends AsyncDisposable {
    */
   fill(bytes: Uint8Array, attributes: Attributes): Promise<Inspected>;
   /**
-   * Writes the content back to the disk and waits for it, so that no name which the file gets afterwards can outlive a
-   * power cut without it (I2). The disk's cache is not flushed, so nothing is durable yet. Throws DurabilityError.
+   * Writes the content to the device and waits, so that after a power cut a later rename cannot expose a file without
+   * its data (I2). The device's cache is not flushed, so nothing is durable yet. Throws DurabilityError.
    */
   writeBack(): Promise<void>;
   /** Begins to make the content durable, while the caller does something else. `writeBack` then waits for the end. */
@@ -165,7 +167,7 @@ export interface Handle extends AsyncDisposable {
 
 /** What the file system, or a quota of this process, allows. Without a known limit, sizes and inodes are infinite. */
 export interface Capacity {
-  /** A rename needs room that no file can hold for it, as on btrfs. */
+  /** A rename needs metadata space that cannot be preallocated, as on btrfs. */
   readonly renamesNeedSpace?: boolean;
   readonly sizeBytes: number;
   readonly freeBytes: number;
@@ -173,7 +175,7 @@ export interface Capacity {
   readonly inodesFree: number;
 }
 
-/** The calls that a reserve is made with. */
+/** The calls that preallocate the space reserve (reserve.ts). */
 export interface Space {
   capacity(): Promise<Capacity>;
   /** The size of the blocks of a file; undefined when there is none. */
@@ -212,22 +214,19 @@ export interface Volume {
   locate(path: FilePath): Promise<LiveName>;
   /** As `locate`, with what is there: undefined for nothing. */
   find(path: FilePath): Promise<{ live: LiveName; stat: Stat | undefined }>;
-  /**
-   * Makes the next look at `path` find what is there, also where the cache of a network file system remembers something
-   * else. Does nothing on a local volume.
-   */
+  /** Revalidates `path` in the caches of a network file system. Does nothing on a local volume. */
   refresh(path: FilePath): Promise<void>;
   /** What is at `path`, undefined for nothing. Throws as `locate` does. */
   peek(path: FilePath): Promise<Stat | undefined>;
   /**
-   * In one trip: `peek` of each path, and after that `list` of the control directory at the same index of `lists`, if any.
-   * Where an answer is missing, for any reason, make the single calls.
+   * In one round trip: `peek` of each path, and after that `list` of the control directory at the same index of
+   * `lists`, if any. Where an answer is missing, for any reason, make the single calls.
    */
   survey?(paths: readonly FilePath[], lists: readonly string[]): Promise<(Surveyed | undefined)[]>;
-  /** `list` of control directories, in one trip; a missing one is empty. Where an answer is missing, for any reason, make the single call. */
+  /** `list` of control directories in one round trip; a missing one is empty. For an undefined result, call `list`. */
   listAll?(names: readonly string[]): Promise<(string[] | undefined)[]>;
   /**
-   * The plain file at `path` with its first bytes, up to `bytesMax`: opened, looked at and read in one go. Undefined
+   * The plain file at `path` with its first bytes, up to `bytesMax`: open, stat and read in one round trip. Undefined
    * when there is none, when it cannot be read, or when the single calls are as fast on this volume: make those then.
    */
   statAndRead(path: FilePath, bytesMax: number): Promise<StatAndBytes | undefined>;
@@ -237,8 +236,8 @@ export interface Volume {
   locateWithParents(path: FilePath, isGuarded?: boolean): Promise<{ live: LiveName; made: FilePath[] }>;
   /**
    * Throws the error that would keep a name at `path` from being made, replaced or removed until a person changes
-   * something: a missing right, an immutable file or directory, a mount, a quota, encryption. Changes nothing, and makes no name.
-   * Calls with the same `verdicts` may share their questions about a directory.
+   * something: a missing right, an immutable file or directory, a mount, a quota, encryption. Changes nothing, and
+   * makes no name. Calls with the same `verdicts` may share cached results for a directory.
    */
   dryRun(path: FilePath, direction: Direction, options?: DryRunOptions): Promise<void>;
   /** Removes directories that `locateWithParents` made, as far as they are empty. */
@@ -275,9 +274,9 @@ export interface Volume {
   /** With permission bits `mode`, or for the service alone. */
   makeDirectory(name: Name, mode?: number): Promise<void>;
   removeDirectory(name: Name): Promise<void>;
-  /** Undefined when there is nothing of that name. `isSibling` spares a trip: `stat` has just seen a name beside it. */
+  /** Undefined if nothing has that name. `isSibling` skips revalidating a parent that the last `stat` has covered. */
   stat(name: Name, isSibling?: boolean): Promise<Stat | undefined>;
-  /** On a network volume: the attributes that the server has now for a file that is open for reading, if it tells them. */
+  /** On a network volume: the server's current attributes of a file that is open for reading, if available. */
   statOpen?(live: LiveName, file: Handle): Promise<Stat | undefined>;
   /**
    * Whether a single-use name is in its directory. Unlike `stat`, this never finds a name that another host has taken
@@ -298,15 +297,15 @@ export interface Volume {
   rights(directory: FilePath | ""): Promise<DirectoryRights | undefined>;
   /**
    * Gives permission bits and rights to a directory that no other program knows, as far as this process may. Returns
-   * those that it has then: a group that it could not get is not handed on.
+   * the rights actually set: the setgid bit is dropped if the group could not be set.
    */
   setRights(name: Name, mode: number, rights: DirectoryRights): Promise<DirectoryRights>;
   /**
-   * Gives a live directory its permission bits and rights, in place. The owner is set as far as this process may. Throws
-   * EPERM when it may not change the directory, and as `locate` does.
+   * Gives a live directory its permission bits and rights, in place. The owner is set as far as this process may.
+   * Throws EPERM when it may not change the directory, and as `locate` does.
    */
   giveRights(directory: FilePath, mode: number, rights: DirectoryRights): Promise<void>;
-  /** Makes the directories read-only again whose modes a replica had lifted when it died. Call it again and again. */
+  /** Restores the directory modes that crashed replicas have left overridden. Call it periodically. */
   lowerModes?(): Promise<void>;
   /** Sets the modification time of a live directory. Throws as `locate` does. */
   dateDirectory(directory: FilePath, mtimeNs: bigint): Promise<void>;
@@ -356,7 +355,7 @@ export class DurabilityError extends Error {
   }
 }
 
-/** The file system has no room for an extended attribute, or does not support any. */
+/** The file system has no space for an extended attribute, or does not support any. */
 export class XattrRefusedError extends Error {
   constructor(cause: unknown) {
     super("the file system does not take the extended attributes", { cause });
@@ -386,7 +385,7 @@ export function ignoreNotPlain(error: unknown): undefined {
   return undefined;
 }
 
-/** For what a full or read-only volume may go without. */
+/** A `catch` handler for optional writes: ignores the errors of a full or read-only volume. */
 export function ignoreRefusal(error: unknown): void {
   if (!isRefusal(codeOf(error))) throw error;
 }

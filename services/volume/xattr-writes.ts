@@ -37,7 +37,7 @@ export function earlyWritesOf(wanted: PartialMetadata & { readonly defaultAcl?: 
 export const lateWritesOf = ({ systemXattrs = NO_XATTRS }: PartialMetadata): XattrWrite[] =>
   Object.entries(systemXattrs).filter(([name]) => isLate(name));
 
-/** The attributes of a step of a `Filler`. Most files have few, and each field takes time on the way to its thread. */
+/** Drops unused fields before the attributes are sent to a `Filler` thread, since each field takes time to clone. */
 export const stepAttributesOf = (all: Attributes): Attributes =>
   hasOnlyModeAndOwner(all) && !all.isGroupBound ? { mode: all.mode, mtimeNs: all.mtimeNs, owner: all.owner } : all;
 
@@ -57,7 +57,7 @@ export async function writeXattrs(
     } catch (error) {
       const code = codeOf(error) ?? "";
       const nearby = typeof holder === "number" ? `/proc/self/fd/${holder}` : dirname(holder);
-      // Few file systems take as many bytes as the kernel, and ext4 says ENOSPC although it has space.
+      // ext4 reports ENOSPC for an attribute that is too large, so check whether the volume is really full.
       const hasSpace = code === "ENOSPC" && (await statfs(nearby)).bavail > BLOCKS_FREE_MIN;
       if (!hasSpace && !NOT_HELD.includes(code) && (name.startsWith(USER) || !NOT_ALLOWED.includes(code))) throw error;
       if (demandsXattrs && !isSystemXattr(name)) throw new XattrRefusedError(error);
@@ -66,6 +66,6 @@ export async function writeXattrs(
   return refused;
 }
 
-/** The mode for an entry that has not got the attributes `refused`. */
+/** Narrows `mode` if the access ACL is among the `refused` attributes, so that nobody gains a right. */
 export const modeAfter = (mode: number, acl: Uint8Array | undefined, refused: readonly string[]): number =>
   refused.includes(ACCESS_ACL_XATTR) ? modeUnder(mode, acl, undefined) : mode;

@@ -10,12 +10,12 @@ export const ACCESS_ACL_XATTR = "system.posix_acl_access";
 export const DEFAULT_ACL_XATTR = "system.posix_acl_default";
 /** Each name that is stored begins with one of these. */
 export const XATTR_NAMESPACES = [USER, "system.", "security.", "trusted."];
-/** Room for an ACL of Windows and one of NFS 4, each of the largest size. */
+/** Enough for a Windows ACL and an NFSv4 ACL, each of the largest size. */
 const SYSTEM_BYTES_MAX = 3 * XATTR_BYTES_MAX;
 
 /** The file system has none, or the file or the attribute was removed after the listing. */
 const ABSENT = ["ENOTSUP", "EOPNOTSUPP", "ENOENT", "ENODATA"];
-/** A system attribute that this process cannot read must not keep it from the file. */
+/** An unreadable system attribute is skipped, so that the file itself can still be read. */
 const UNREADABLE = [...ABSENT, "EACCES", "EPERM", "EINVAL", "EOVERFLOW", "E2BIG"];
 
 export interface FoundXattrs {
@@ -30,7 +30,7 @@ const isStored = (name: string): boolean =>
 
 const ignoredFor = (name: string): string[] => (isSystemXattr(name) ? UNREADABLE : ABSENT);
 
-/** Those of what is at `path`, without following a symlink. Throws ERANGE for too many bytes. */
+/** Reads the attributes at `path`, without following a symlink. Throws ERANGE for too many bytes. */
 export async function xattrsAt(path: string, withUser = true): Promise<FoundXattrs> {
   const found = new Collected();
   for (const name of (await unless(ABSENT, listXattrs(path))) ?? []) {
@@ -54,7 +54,7 @@ export function xattrsOfSync(holder: XattrHolder): FoundXattrs {
   return found.all();
 }
 
-/** Undefined after any failure. The single calls of `Volume` then meet it again, and explain it. */
+/** Undefined after any failure. The caller falls back to `Volume`, which reports the error. */
 export function tryXattrsOfSync(holder: XattrHolder): FoundXattrs | undefined {
   try {
     return xattrsOfSync(holder);
@@ -63,7 +63,7 @@ export function tryXattrsOfSync(holder: XattrHolder): FoundXattrs | undefined {
   }
 }
 
-/** `Volume.assignsXattrs`, told from a directory that the service has made. */
+/** Whether new files get system attributes automatically, inferred from a directory that the service has made. */
 export const assignsXattrsIn = async (directory: number): Promise<boolean> =>
   (await listXattrs(`/proc/self/holder/${directory}/`).catch(() => [])).some(isSystemXattr);
 

@@ -1,4 +1,4 @@
-/** The calls of a `Filler` that name their entry within an open directory. */
+/** The libc calls of the bulk writer (`Filler`): openat(2) and its relatives, which Node lacks. */
 import { lastError, libc } from "../native.js";
 import { cString } from "../on-disk.js";
 

@@ -1,15 +1,20 @@
 import type { Answered, FillJob } from "./job.js";
 
-/** A few steps fail in ordinary use, as for a path whose directory is gone. So many in a row point to a lasting cause. */
+/**
+ * A few steps fail in ordinary use, as for a path whose directory is gone. So many in a row point to a lasting cause.
+ */
 const FAILED_STEPS_MIN = 100;
 /** The least time between two warnings. */
 const QUIET_MS = 600_000;
 
 export type Warn = (what: string, cause: unknown) => void;
 
-/** Warns when the jobs of a `VolumeFiller` keep failing. The single calls then do their work, so only the time would show it. */
+/**
+ * Warns when the bulk jobs of a `VolumeFiller` keep failing. Callers fall back to per-file calls, so the only other
+ * symptom would be slowness.
+ */
 export class Fallbacks {
-  /** By the kind of job, since the last one that had an answer. */
+  /** The number of consecutive failed steps, per kind of job. */
   private readonly failedSteps = new Map<FillJob["to"], number>();
   private quietUntilMs = 0;
 

@@ -26,9 +26,9 @@ import type {
   StageStep,
 } from "./job.js";
 
-/** More threads wait for each other in a local file system. On a network volume they wait for the server. */
+/** More threads only contend for locks on a local file system. On a network volume they hide latency. */
 const THREADS_MAX = { local: 4, network: 16 };
-/** Jobs that a thread of a replica has at once, so that it does not wait for the event loop between two of them. */
+/** Jobs queued per thread, so that a thread does not idle while the event loop sends the next one. */
 const JOBS_AHEAD_MAX = 8;
 
 const threadsOf = (maxThreads: number, concurrentTasksPerWorker = 1): Threads =>
@@ -36,7 +36,7 @@ const threadsOf = (maxThreads: number, concurrentTasksPerWorker = 1): Threads =>
     filename: new URL("./worker.js", import.meta.url).href,
     maxThreads,
     concurrentTasksPerWorker,
-    // Node has not opened the descriptors that it closes.
+    // The workers open descriptors through libc, so Node would warn when they close them.
     trackUnmanagedFds: false,
     resourceLimits: { maxYoungGenerationSizeMb: 8 },
   });
@@ -45,7 +45,7 @@ function send<Result>(threads: Threads, job: FillJob): Promise<Result> {
   const steps: readonly FillStep[] = job.to === "fill" || job.to === "stage" ? job.steps : [];
   const buffers = steps.flatMap((step) => (step.is === "file" ? step.bytes.map(({ buffer }) => buffer) : []));
   const result = threads.run<Result>(job, [...new Set(buffers)] as ArrayBuffer[]);
-  // A read-back takes as long as its file is large, which must not look like a volume that hangs.
+  // Read-backs bypass the stall detector: a large file takes long, which must not be mistaken for a hung volume.
   return job.to === "read back" ? result : stallDetector.watch(result);
 }
 
@@ -68,7 +68,9 @@ export class Filler implements AsyncDisposable {
     return new Filler(await pool.open(directory, O_PATH | constants.O_DIRECTORY), threads);
   }
 
-  /** Takes the steps in order. The buffers of their `bytes` move to the thread. Throws what fails the whole volume. */
+  /**
+   * Runs the steps in order, and transfers their buffers to the thread. Throws on volume-wide errors such as ENOSPC.
+   */
   async run(steps: readonly FillStep[]): Promise<Filled> {
     const filled = await send<Filled>(this.workers, { to: "fill", root: this.root, steps });
     if (!filled.failure) return filled;
@@ -93,7 +95,7 @@ export interface Made {
 export interface LiveProbe {
   /** Undefined when nothing is there. */
   readonly stat: Stat | undefined;
-  /** Whether `Volume.dryRun` has found nothing. */
+  /** Whether `Volume.dryRun` would succeed. */
   readonly isChangeable: boolean;
   readonly sha256: Uint8Array | undefined;
 }
@@ -110,9 +112,11 @@ const madeOf = (packed: PackedMade | undefined): Made | undefined =>
   packed && { stat: unpackStat(packed[0]), sha256: digestOf(packed[1]), bytes: packed[2], chunkList: packed[3] };
 
 /**
- * The same threads and calls for a volume that is served: a large transaction looks at, stages and removes many entries in
- * one trip. Other writers do not wait for them. A step that meets anything unusual leaves nothing behind, and has no
- * answer. The caller then makes the single calls of `Volume`, which know each error, read-only directories and the reserve.
+ * Bulk file calls for a volume that is being served: a large transaction probes, stages or removes many entries in one
+ * round trip to a worker thread. Other writers do not use these threads.
+ *
+ * Only the common case is handled here. A step that meets anything unusual cleans up and returns undefined. The caller
+ * then falls back to the per-file calls of `Volume`, which handle errors, read-only directories and the space reserve.
  */
 export class VolumeFiller {
   private readonly directories: Pick<ThreadVolume, "root" | "control">;
@@ -121,7 +125,7 @@ export class VolumeFiller {
     this.directories = { root: volume.root, control: volume.control };
   }
 
-  /** Undefined for a network volume, where the single calls wait side by side, and for a simulated or wrapped one. */
+  /** Undefined for a network volume, where per-file calls run concurrently, and for a simulated or wrapped one. */
   static of(volume: Volume): VolumeFiller | undefined {
     const local = mayUseReserve() ? undefined : threadVolumes.get(volume);
     return local && new VolumeFiller(local);
@@ -169,7 +173,7 @@ export class VolumeFiller {
     return this.run({ to: "remove", ...this.directories, steps });
   }
 
-  /** Throws only DurabilityError: to repeat such a step would hide the failure (I10). */
+  /** Throws only DurabilityError: a fallback after a failed write-back would hide the data loss (I10). */
   private async run<Answer>(job: FillJob): Promise<(Answer | undefined)[]> {
     if (job.steps.length === 0) return [];
     // A thread cannot start while the process has no descriptor or no memory left. The single calls may still work.

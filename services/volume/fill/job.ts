@@ -1,4 +1,4 @@
-/** What travels to the threads of a `Filler`, and back. */
+/** The messages between the bulk writer (`Filler`) and its worker threads. */
 
 import type { DirectoryRights } from "../../model/acl.js";
 import type { ChunkList } from "../../model/chunk-list.js";
@@ -7,7 +7,7 @@ import type { PackedStat } from "../stat.js";
 import type { Attributes, Direction, FileOwner } from "../volume.js";
 
 export type FillStep = { readonly path: string } & (
-  | /** Makes a directory that only this user can enter, and that hands nothing on. One that is there becomes so again. */
+  | /** Makes a directory with mode 0700 and no ACLs, or resets an existing one to that. */
   { readonly is: "directory" }
   | {
       readonly is: "rights";
@@ -22,16 +22,16 @@ export type FillStep = { readonly path: string } & (
       readonly mtimeNs: bigint;
       readonly systemXattrs?: Attributes["systemXattrs"];
     }
-  /** One more name of the file at the path `of`. Its first `readBytes` come back. */
+  /** Creates a hard link to the file at `of`, and returns its first `readBytes` bytes. */
   | { readonly is: "hard link"; readonly of: FilePath; readonly readBytes?: number | undefined }
-  /** In a rebuild, the part at offset 0 replaces a file or link that is there. The last part has the attributes. */
+  /** Writes a part of a file. In a rebuild, offset 0 replaces an existing entry. The last part has the attributes. */
   | {
       readonly is: "file";
       readonly offset: number;
       readonly bytes: readonly Uint8Array[];
       readonly attributes?: Attributes | undefined;
     }
-  /** Only for staging: a file with the first `sizeBytes` of the live file `of`. With `isRead` they come back. */
+  /** Only for staging: copies the first `sizeBytes` of the live file `of`. With `isRead`, it returns those bytes. */
   | {
       readonly is: "copy";
       readonly of: FilePath;
@@ -59,7 +59,7 @@ export interface ReadBackStep {
   readonly fd: number;
   readonly sizeBytes: number;
   readonly listsChunks: boolean;
-  /** In shared memory. The step ends without an answer once its only element is not zero. */
+  /** A cancellation flag in shared memory. Once it is not zero, the step ends without a result. */
   readonly cancelled: Int32Array;
 }
 
@@ -72,15 +72,15 @@ export interface FillProblem {
 
 export interface Filled {
   readonly problems: FillProblem[];
-  /** How many entries this process may not give their owner. */
+  /** The number of entries whose owner this process was not allowed to set. */
   unowned: number;
   /** Set when the job ended at a failure of the whole volume. An error would lose its code between threads. */
   failure?: { readonly code: string; readonly path: string };
 }
 
 /**
- * With `direction` the look includes `Volume.dryRun`. A file of `sizeBytes` is read for its digest, unless it has the
- * change time `ctimeNs`, extended attributes or an ACL.
+ * Stats a path. With `direction`, it also does `Volume.dryRun`. A file of `sizeBytes` is hashed, unless it has the
+ * ctime `ctimeNs`, extended attributes or an ACL.
  */
 export type ProbeStep = readonly [path: FilePath, direction: Direction | undefined, sizeBytes: number, ctimeNs: bigint];
 export type PackedProbe = readonly [stat: PackedStat | undefined, isChangeable: boolean, sha256: string | undefined];
@@ -89,16 +89,16 @@ export type PackedProbe = readonly [stat: PackedStat | undefined, isChangeable: 
 export interface Removal {
   readonly path: FilePath;
   readonly through: string;
-  /** Anything else stays. A directory must be empty; a file needs this inode, or this size and time. */
+  /** The expected entry: an empty directory, or a file with this inode or this size and mtime. Others are kept. */
   readonly was: "directory" | { readonly sizeBytes: number; readonly mtimeNs: bigint; readonly inode?: bigint };
 }
 
-/** "taken": the entry still has its name below `.safefile/`. */
+/** "taken": the entry was renamed into `.safefile/`, but could not be removed there. */
 export type Removed = "gone" | "taken";
 
 /** The result of a job on a volume that is served. */
 export interface Answered<Answer> {
-  /** By step. Undefined for one that is left to the single calls. */
+  /** One result per step. Undefined means that the caller must fall back to per-file calls. */
   readonly answers: (Answer | undefined)[];
   /** The error of the first step that has failed. */
   cause?: string;

@@ -1,4 +1,4 @@
-/** The synchronous calls of a `Filler`. Each names its entry within an open directory, and none follows a link (I12). */
+/** The worker side of the bulk writer (`Filler`). Calls are relative to an open directory, and follow no link (I12). */
 
 import { hash } from "node:crypto";
 import fs, { constants } from "node:fs";
@@ -23,7 +23,7 @@ import { readBackFile } from "./read-back.js";
 import { SyncLiveTree, statIn } from "./sync-live.js";
 
 const FICLONE = 0x40049409;
-/** To share the blocks of a smaller file takes longer than to write it. */
+/** For a smaller file, a reflink is slower than a copy. */
 const CLONED_BYTES_MIN = 64 * 1024;
 const AT_SYMLINK_NOFOLLOW = 0x100;
 const AT_EMPTY_PATH = 0x1000;
@@ -50,7 +50,7 @@ export function carryOut(job: FillJob): unknown {
   return answersTo(job.steps, (step) => live.remove(step));
 }
 
-/** A step that fails has no answer. The single calls of `Volume` then meet its error again, and explain it. */
+/** A failed step yields undefined. The caller repeats it through `Volume`, which reports the error properly. */
 function answersTo<Step, Answer>(steps: readonly Step[], take: (step: Step) => Answer | undefined): Answered<Answer> {
   const answered: Answered<Answer> = { answers: [] };
   for (const step of steps)
@@ -102,7 +102,7 @@ class SyncFill {
     }
   }
 
-  /** Unlike a rebuild it replaces nothing: where names differ only in case, that could be another file of the transaction. */
+  /** Never replaces an entry: in a case-insensitive directory, that could be another file of the same transaction. */
   private stage(step: StageStep, live: SyncLiveTree): PackedMade {
     const [at, name] = this.locationOf(step);
     if (step.is === "hard link") call("linkat", live.parentOf(step.of).fd, baseNameOf(step.of), at, name, 0);
@@ -172,7 +172,7 @@ class SyncFill {
     this.held = undefined;
   }
 
-  /** What an earlier run has left is never opened: it may be a link, or have a second name. */
+  /** Creates an entry. A leftover of an earlier run is unlinked, never opened: it may be a symlink or a hard link. */
   private anew(at: number, name: string, make: () => number): number {
     const made = unlessCode(["EEXIST"], make);
     if (made !== undefined) return made;
@@ -182,7 +182,7 @@ class SyncFill {
 
   private directory(at: number, name: string): void {
     const isNew = unlessCode(["EEXIST"], () => call("mkdirat", at, name, 0o700)) !== undefined;
-    // Only the root can have handed anything on.
+    // A new directory can inherit an ACL or a setgid bit only from the root. All other parents were cleared here.
     if (isNew && at !== this.root) return;
     const held = unlessCode(["ENOTDIR", "ELOOP"], () => call("openat", at, name, HOLD, 0));
     if (held === undefined) {
@@ -206,7 +206,7 @@ class SyncFill {
       const allowed = setGroup(fd, { ...rights, mode });
       const bits = modeAfter(allowed.mode, allowed.acl, this.setAll(fd, path, earlyWritesOf(allowed)));
       if (mtimeNs !== undefined) call("futimens", fd, timesOf(mtimeNs));
-      // With another group, the setgid bit would hand on the wrong one.
+      // Set the setgid bit only if the group could be set, or new entries would inherit the wrong group.
       const hasGroup = this.give(fd, "", rights.owner);
       fs.fchmodSync(fd, bits | (rights.sticky ? S_ISVTX : 0) | (rights.setgid && hasGroup ? S_ISGID : 0));
       this.setAll(fd, path, lateWritesOf(rights));
@@ -262,7 +262,7 @@ class SyncFill {
     if (isGiven) this.give(fd, "", owner);
     if (!attributes.specialBits && lateWritesOf(attributes).length === 0)
       return found.mode !== bits || isGiven ? statOfSync(fd) : found;
-    // Last, because a change of the owner clears them.
+    // Special bits and capabilities come last, because chown(2) clears them.
     const allowed = allowedForOwner(attributes, fs.fstatSync(fd));
     this.setAll(fd, path, lateWritesOf(allowed));
     if (allowed.specialBits || statOfSync(fd).mode !== bits) fs.fchmodSync(fd, bits | (allowed.specialBits ?? 0));
@@ -288,7 +288,7 @@ class SyncFill {
     }
   }
 
-  /** Returns whether the entry has got the group. */
+  /** Sets owner and group as far as permitted. Returns whether the group was set. */
   private give(at: number, name: string, { uid, gid }: FileOwner): boolean {
     const flags = name === "" ? AT_EMPTY_PATH : AT_SYMLINK_NOFOLLOW;
     const gives = (user: number): boolean =>
@@ -299,7 +299,7 @@ class SyncFill {
   }
 }
 
-/** Sets the group first where the rights depend on it. Returns those for the group that the entry has then. */
+/** Sets the group early if it has more rights than others. Returns `wanted`, narrowed if the group cannot be set. */
 function setGroup<Of extends Pick<Attributes, "mode" | "acl" | "owner">>(fd: number, wanted: Of): Of {
   if (!wanted.owner || !favoursGroup(wanted)) return wanted;
   const { gid } = wanted.owner;
@@ -308,7 +308,10 @@ function setGroup<Of extends Pick<Attributes, "mode" | "acl" | "owner">>(fd: num
   return fs.fstatSync(fd).gid === gid ? wanted : withoutGroup(wanted);
 }
 
-/** No other user can enter the directories yet, so most files can have their mode at once. Extended attributes need the right to write. */
+/**
+ * The mode to create a file with. No other user can enter the directories yet, so the final mode is safe. A file with
+ * extended attributes starts at 0600, because setting them needs write permission.
+ */
 const firstModeOf = (attributes: Attributes | undefined): number =>
   attributes && !attributes.xattrs ? attributes.mode : 0o600;
 

@@ -1,4 +1,7 @@
-/** The synchronous calls of a `Filler` on the live paths of a volume that is served. None follows a link or crosses a mount (I12). */
+/**
+ * The synchronous calls of a `Filler` on the live paths of a volume that is served. None follows a link or crosses a
+ * mount (I12).
+ */
 import fs from "node:fs";
 import { baseNameOf, type FilePath, parentOf } from "../../model/path.js";
 import { isChangeableSync, verdictKeyOf } from "../dry-run.js";
@@ -27,7 +30,7 @@ export function statIn(directory: number, name: string): Stat | undefined {
 
 /** The live tree for one job. Its paths are sorted, so it opens and examines each of their directories about once. */
 export class SyncLiveTree implements Disposable {
-  /** `verdicts` has those of `dryRun`, by `verdictKeyOf`. */
+  /** The open parent directory. `verdicts` caches its `dryRun` results, keyed by `verdictKeyOf`. */
   private held: { readonly path: string; readonly fd: number; readonly verdicts: Map<string, boolean> } | undefined;
   private hasProject: boolean | undefined;
 
@@ -41,7 +44,7 @@ export class SyncLiveTree implements Disposable {
     this.held = undefined;
   }
 
-  /** Good until the next call for another directory. */
+  /** Opens the parent of `path`. The result is valid until a call for another directory. */
   parentOf(path: FilePath): NonNullable<SyncLiveTree["held"]> {
     const parent = parentOf(path) || ".";
     if (this.held?.path === parent) return this.held;
@@ -74,14 +77,14 @@ export class SyncLiveTree implements Disposable {
     return [stat && packStat(stat), isChangeable, isConsistent ? packInspected(inspected)[1] : undefined];
   }
 
-  /** Comes right after `statIn`. */
+  /** Must be called right after `statIn`, because it reads the shared statx buffer. */
   private isChangeable(path: FilePath, direction: Direction, stat: Stat | undefined): boolean {
     const { control } = this;
     const { fd: directory, verdicts } = this.parentOf(path);
     const verdictKey = verdictKeyOf(direction, stat && toExtendedStat(statx));
     this.hasProject ??= projectSync(`/proc/self/fd/${control}/.`).isInherited;
     const verdict = verdicts.get(verdictKey) ?? isChangeableSync({ path, direction, directory, control });
-    // Each file may belong to a project of its own.
+    // With project quotas the result cannot be cached, since each file may belong to another project.
     if (!this.hasProject) verdicts.set(verdictKey, verdict);
     return verdict;
   }

@@ -19,7 +19,7 @@ export const makeTarget = (directory: string): Promise<boolean> => succeeded(mkd
 export async function lockFile({ at }: Name): Promise<AsyncDisposable | undefined> {
   const fd = await pool.open(at, constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW, 0o600);
   const error = flock(fd, LOCK_AT_ONCE) === 0 ? undefined : lastError("flock");
-  // A file system without locks cannot tell of another process.
+  // Only contention counts as failure. On a file system without flock(2), proceed unlocked.
   if (!["EAGAIN", "EWOULDBLOCK"].includes(codeOf(error) ?? "")) return { [Symbol.asyncDispose]: () => pool.close(fd) };
   await pool.close(fd);
   return undefined;

@@ -20,7 +20,7 @@ import {
 } from "./scanner.js";
 import { ThreadScanner } from "./thread-scanner.js";
 
-/** The entries of all jobs for which a scanner waits at once. Each has one call under way; writers get the rest of the pool. */
+/** The limit on a scanner's concurrent file calls, so that writers get the rest of Node's thread pool. */
 const PARALLEL = 16;
 
 export function scannerOf(volume: Volume): Scanner {
@@ -28,7 +28,7 @@ export function scannerOf(volume: Volume): Scanner {
   return local ? new ThreadScanner(local.root) : new CallScanner(volume);
 }
 
-/** Scans by the single calls of a volume, which know how to get past the caches of a network file system. */
+/** Scans through the per-file calls of `Volume`, which revalidate the caches of a network file system. */
 export class CallScanner implements Scanner {
   private readonly slots = new Semaphore(PARALLEL);
 

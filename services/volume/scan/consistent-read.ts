@@ -1,13 +1,15 @@
 /**
- * The one rule for reading an entry that another program may be writing. A read counts if inode, size and both times are
- * the same before and after it. For a capture it also counts if the file has grown, and a second read up to the first size
- * finds the same bytes. Otherwise it is repeated, READS_MAX times in all. Then comes the last resort:
+ * Consistent reads of an entry that another program may be writing.
  *
- *     readSteadily   for a capture: the entry is "changing". With `allowsFuzzyRead`, the last read counts as unsteady
- *     readAnyway     for a change, which must keep what it replaces (I4): the last read counts as unsteady
+ * A read is consistent if inode, size, mtime and ctime are the same before and after it. A capture also accepts a file
+ * that has grown, if a second read up to the original size finds the same bytes. Otherwise the read is retried, up to
+ * READS_MAX attempts. If none is consistent:
  *
- * An unsteady content has no special bits.
- * In each case, the digest is that of the bytes that were read. sync-scan.ts has the first one by synchronous calls.
+ *     readConsistently   for captures: returns "changing", or with `allowsFuzzyRead` the last read
+ *     readAnyway         for changes, which must back up what they replace (I4): returns the last read
+ *
+ * Such a fuzzy read is marked `isUnsteady`, and loses its special bits and capabilities. The digest is always that of
+ * the bytes read. sync-scan.ts implements the rule for captures with synchronous calls.
  */
 
 import { createHash, hash } from "node:crypto";
@@ -35,7 +37,7 @@ import {
 import { awaitWrites, openUntouched } from "./untouched.js";
 
 const CHUNK_BYTES = 512 * 1024;
-/** After each such part of a large file, a read looks whether it can still count. */
+/** A long read stats the file at this interval, and gives up early if it can no longer be consistent. */
 const PART_BYTES = 64 * CHUNK_BYTES;
 /** Errors of a name that another program has removed or replaced between two calls. */
 const REPLACED = ["ENOENT", "ESTALE", "ENOTDIR", "ELOOP"];
@@ -46,15 +48,15 @@ export type Sink = (bytes: Uint8Array, position: number) => Promise<void> | void
 export interface ConsistentReadOptions {
   /** Whether a file of that size is read. */
   readonly reads: (sizeBytes: number) => boolean;
-  /** Its errors are thrown, also those that have an errno. */
+  /** Receives the bytes. Its errors are rethrown, and never reported as an unreadable file. */
   readonly sink?: Sink | undefined;
-  /** As in `Scanner.probe`. */
+  /** A file with this ctime or a later one is read twice, because it could change again within the same clock tick. */
   readonly settledNs: bigint;
-  /** Looks behind the caches of a network volume first. */
+  /** Revalidates the caches of a network volume first. */
   readonly refreshes: boolean;
   /** Does not read a huge file that is nearly all holes. */
   readonly leavesSparse?: boolean | undefined;
-  /** Takes the last read of a file that has changed during each. */
+  /** Accepts the last attempt if the file changed during every attempt. */
   readonly allowsFuzzyRead?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -82,17 +84,20 @@ type Bytes = Pick<Content, "sha256" | "sizeBytes" | "body">;
 
 /** Where a change keeps the bytes that `readAnyway` reads. */
 export interface ReadDestination {
-  /** A content up to this size comes in its body. */
+  /** A content up to this size is returned inline. */
   readonly inlineBytesMax: number;
   /** Whether the volume has the feature for `isUnsteady` and `hardLink`. */
   readonly isExact: boolean;
-  /** Reads a larger one. */
+  /** Reads a larger content. `read` is the number of the attempt. */
   large(read: number): Promise<Bytes>;
-  /** Gets each content that does not count. */
+  /** Called with the content of each attempt that is discarded as inconsistent. */
   discard?(content: Content): Promise<unknown> | undefined;
 }
 
-/** Reads what was found as `first`. Undefined when it is gone. Throws NotPlainError when it is neither file nor link. */
+/**
+ * Reads the entry whose stat is `first`. Undefined when it is gone. Throws NotPlainError when it is neither file nor
+ * link.
+ */
 export async function readAnyway(
   volume: Volume,
   live: LiveName,
@@ -103,7 +108,7 @@ export async function readAnyway(
     const { owner, mtimeNs } = stat;
     const isLast = read === READS_MAX;
     if (stat.type === "symlink") {
-      // A link never changes.
+      // A symlink's target cannot be modified in place, so one read is consistent.
       const target = await volume.readLink(live);
       if (target) return { content: linkContent(target, owner, await attributesOf(volume, live)), mtimeNs };
       if (!isLast) continue;
@@ -131,7 +136,7 @@ async function readSmall(volume: Volume, live: LiveName, { sizeBytes }: Stat, { 
   return { sha256: hash("sha256", bytes, "buffer"), sizeBytes: bytes.length, body: { inline: Buffer.from(bytes) } };
 }
 
-/** The result is a state that the entry has had, unless it is marked as unsteady. */
+/** The result is a state that the entry has had, unless it is marked `isUnsteady`. */
 export async function readConsistently(
   volume: Volume,
   path: FilePath,
@@ -158,7 +163,7 @@ export async function readConsistently(
   return { is: "changing" };
 }
 
-/** What the failure to open a directory on the way to `path` says. Throws what proves nothing. */
+/** Classifies the failure to open a directory on the way to `path` as "missing" or "mount". Rethrows other errors. */
 export async function inTheWay(volume: Volume, path: string, error: unknown): Promise<Missing | ScanObstacle> {
   if (error instanceof NotPlainError) return error.what === "mount" ? { is: "mount" } : await missing(volume, path);
   if (codeOf(error) !== "ENOENT") throw error;
@@ -208,10 +213,11 @@ async function readFile(
   if (opened.type !== "file" || opened.inode !== stat.inode) return undefined;
   if (!reading.reads(stat.sizeBytes)) return entry;
   if (reading.leavesSparse && (await isNearlyAllHoles(file, stat.sizeBytes))) return { is: "sparse" };
-  // The open file answers without a trip for each directory on the way. To rename or replace it sets its change time, too.
+  // A stat by descriptor saves a round trip per path component. A rename or replacement still shows in the ctime.
   const statNow = async () => (await volume.statOpen?.(live, file)) ?? (await statAnew(volume, live));
   const mayCount = async () => isUnchangedOrGrown(stat, await statNow());
-  // On a network volume it costs a trip, and no write of so few bytes outlasts the youth of its file.
+  // Waiting for a write in progress costs a round trip on a network volume. Skip it there for a small file with an old
+  // ctime: a write of so few bytes has long finished.
   const awaits = volume.kind === "local" || isYoung || stat.sizeBytes > CHUNK_BYTES;
   const digest = async (sizeBytes: number, to: Sink | undefined, goesOn: typeof mayCount | undefined) => {
     if (awaits && file instanceof PosixHandle) await awaitWrites(file.fd);

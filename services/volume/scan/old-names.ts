@@ -8,9 +8,10 @@ const FORGET_MS_MAX = 3_000;
 const FORGET_STEP_MS = 20;
 
 /**
- * The names that a rename at another host has left in this host's cache (`Volume.keepsOldNames`). GlusterFS answers a
- * lookup by itself while it has fresh attributes of the file that the name once had, and each use of the new name keeps
- * those fresh. Listings lack the old names. An instance lists each directory once, so it serves one piece of work.
+ * Detects stale names that a rename on another host has left in this host's cache (`Volume.keepsOldNames`). The
+ * GlusterFS client answers a lookup from its cache while the inode's attributes are fresh, and each use of the new name
+ * refreshes them. Listings are correct, so a name that stat finds but no listing has is suspect. Listings are cached:
+ * use one instance per piece of work.
  */
 export class OldNames {
   private readonly listings = new Map<string, Promise<ReadonlySet<string> | undefined>>();
@@ -22,13 +23,13 @@ export class OldNames {
     return (await this.unlisted(path)) !== undefined;
   }
 
-  /** For a path at which a look has found something. True if that was by an old name, which this host has now forgotten. */
+  /** For a path that a stat has found. Returns true if the name was stale, and has now been evicted from the cache. */
   async drop(path: FilePath): Promise<boolean> {
     const old = await this.unlisted(path);
     if (old === undefined) return false;
     const untilMs = performance.now() + FORGET_MS_MAX;
     for (; performance.now() < untilMs; await sleep(FORGET_STEP_MS)) if (!(await this.isFound(old))) return true;
-    // The name is younger than the listing.
+    // The name really exists: it was created after the cached listing.
     this.listings.delete(parentOf(old));
     return false;
   }
@@ -42,8 +43,8 @@ export class OldNames {
   }
 
   /**
-   * Looks a name up past the kernel's cache, as Linux does for the target of a link. No link is made, because a directory
-   * cannot have one. Once such a lookup reaches the server, kernel and client drop the name.
+   * Forces a lookup that bypasses the kernel's cache, by using the name as the target of link(2). No link is created,
+   * because the source is a directory. Once the lookup reaches the server, kernel and client drop a stale name.
    */
   private async isFound(path: FilePath): Promise<boolean> {
     await using live = await unless(["ENOENT", "ENOTDIR"], this.volume.locate(path));

@@ -9,9 +9,9 @@ import type { FilePath } from "../../model/path.js";
 import { spelled } from "../../model/spelling.js";
 import { codeOf, type Stat } from "../volume.js";
 
-/** How often a file is read that changes meanwhile. */
+/** The number of attempts to read a file that keeps changing. */
 export const READS_MAX = 3;
-/** A listing brings the attributes of its first names along, so most directories take one trip. */
+/** A listing includes the stats of this many names, so most directories take one round trip. */
 export const STATS_MAX = 512;
 
 /** The file system has said that nothing has the name, or that no directory leads to it. */
@@ -28,21 +28,21 @@ export interface ScanObstacle {
   readonly code?: string | undefined;
 }
 
-/** Throws an error that has no errno. */
+/** Converts an errno to an obstacle. Rethrows any other error. */
 export function unreadable(error: unknown): ScanObstacle {
   const code = codeOf(error);
   if (code === undefined) throw error;
   return { is: "unreadable", code };
 }
 
-/** A state that an entry has had: all of it belongs to one instant. A file that grows ends at the size in `stat`. */
+/** A consistent state of an entry at one point in time. A growing file is cut off at the size in `stat`. */
 export interface ScannedEntry {
   readonly is: "entry";
   readonly stat: Stat;
   readonly extended: LiveAttributes;
-  /** Those of a directory. */
+  /** Set for a directory. */
   readonly rights?: DirectoryRights | undefined;
-  /** Of a file that was read. */
+  /** Set for a file that was read. */
   readonly sha256?: Uint8Array | undefined;
   /** The content of a file, if that was asked for, or the target of a link. */
   readonly bytes?: Uint8Array | undefined;
@@ -54,9 +54,12 @@ export type ProbeResult = Missing | ScanObstacle | ScannedEntry;
 
 export interface ListedDirectory {
   readonly is: "directory";
-  /** The spellings, sorted, with one character for each of their bytes, and a slash behind each. One string costs least memory and time. */
+  /**
+   * The escaped names (model/spelling.ts), sorted, as latin1 with one character per byte, each followed by a slash. A
+   * single string is smaller and faster than an array.
+   */
   readonly names: string;
-  /** Of the first STATS_MAX names, as `stats` gives them. */
+  /** The stats of the first STATS_MAX names, as `Scanner.stats` returns them. */
   readonly stats: readonly (Stat | undefined)[];
 }
 
@@ -64,7 +67,7 @@ export interface ProbeRequest {
   readonly path: FilePath;
   /** A file up to this size is read. -1 for none. */
   readonly bytesMax: number;
-  /** A file of exactly this size is read for its digest, if it is not too large for one trip. */
+  /** A file of exactly this size is hashed, unless it exceeds PROBE_BYTES_MAX. */
   readonly digestAt: number;
   /** Its size when it was listed. */
   readonly sizeBytes: number;
@@ -84,8 +87,8 @@ export interface Scanner {
   /** The attributes of names in a directory. Undefined for a mount, and after any failure: `probe` has the reason. */
   stats(directory: string, names: readonly string[]): Promise<(Stat | undefined)[]>;
   /**
-   * Looks at sorted paths. A file that has changed at `settledNs` or later may change again without a new change time,
-   * so it is read twice.
+   * Stats sorted paths, and reads them as requested. A file whose ctime is `settledNs` or later could change again
+   * within the same clock tick, so it is read twice.
    */
   probe(wanted: readonly ProbeRequest[], settledNs: bigint): Promise<ProbeResult[]>;
 }
@@ -103,11 +106,11 @@ export const hasGrown = (before: Stat, after: Stat | undefined): boolean =>
 export const isUnchangedOrGrown = (before: Stat, after: Stat | undefined): boolean =>
   isUnchanged(before, after) || hasGrown(before, after);
 
-/** From a name on the disk to its spelling, both with one character for each byte. */
+/** Escapes a name from the disk. Input and result are latin1, one character per byte. */
 export const keyOfName = (name: string): string =>
   /^[ -~]*$/.test(name) ? name : Buffer.from(spelled(Buffer.from(name, "latin1"))).toString("latin1");
 
-/** The text of a spelling that has one character for each byte. */
+/** Decodes such a latin1 name as UTF-8. */
 export const textOfSpelling = (name: string): string =>
   Buffer.byteLength(name) === name.length ? name : Buffer.from(name, "latin1").toString();
 

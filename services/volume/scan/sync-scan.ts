@@ -47,7 +47,7 @@ function statSync(fd: number, name: string): Stat | undefined {
 
 const missingIn = (directory: number): Missing => ({ is: "missing", sinceNs: statSync(directory, "")?.ctimeNs ?? 0n });
 
-/** Where the one call fails, it goes name by name to learn what is in the way. */
+/** Opens a directory with openat2. If that fails, it walks the components to find the obstacle. */
 function openDirectory(root: number, path: string): number | Missing | ScanObstacle {
   const fd = openBeneathSync(root, path || ".");
   if (fd !== undefined) return fd;
@@ -84,7 +84,7 @@ export function listDirectory(root: number, path: string) {
   const directory = openDirectory(root, path);
   if (typeof directory !== "number") return directory;
   try {
-    // A listing beside a rename may have a name twice.
+    // A listing during a rename may have a name twice.
     const names = namesSync(directory)
       .map(keyOfName)
       .sort()
@@ -189,7 +189,7 @@ function readOpen(
   try {
     const found = hasXattrsSync(fd) ? xattrsOfSync(fd) : NONE_FOUND;
     if (stat.type === "directory") {
-      // Its times change with every entry, and no revision has to follow them.
+      // Do not compare a directory's times: they change with every entry, which needs no new revision.
       const now = fs.fstatSync(fd);
       const rights = toRights(now, found);
       const isSame =

@@ -10,14 +10,14 @@ import type { ScanJob } from "./worker.js";
 
 /** One reads files while the other lists directories, or waits for the disk. */
 const THREADS_MAX = 2;
-/** Jobs that a thread has at once, so that it does not wait for the event loop between two of them. */
+/** Jobs queued per thread, so that a thread does not idle while the event loop sends the next one. */
 const JOBS_AHEAD_MAX = 16;
 
 const threads = new Threads({
   filename: new URL("./worker.js", import.meta.url).href,
   maxThreads: THREADS_MAX,
   concurrentTasksPerWorker: JOBS_AHEAD_MAX,
-  // Node has not opened the descriptors that it closes.
+  // The workers open descriptors through libc, so Node would warn when they close them.
   trackUnmanagedFds: false,
   resourceLimits: { maxYoungGenerationSizeMb: 8 },
 });
@@ -47,7 +47,8 @@ export class ThreadScanner implements Scanner {
   async probe(wanted: readonly ProbeRequest[], settledNs: bigint): Promise<ProbeResult[]> {
     const probed: ProbeResult[] = [];
     let pending = [...wanted.keys()];
-    // The wait for leases is here, so that the threads go on with other jobs, and all holders are asked at once.
+    // Retry files under a kernel lease (kernel-lease.ts) from here, so that the threads stay free for other jobs, and
+    // all leases are broken in parallel.
     await until(LEASE_BREAK, async () => {
       const some = pending.map((at) => wanted[at]!);
       const found = await run<ProbeResult[]>({ to: "look", root: this.root, wanted: some, settledNs });

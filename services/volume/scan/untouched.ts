@@ -1,4 +1,4 @@
-/** The kernel calls with which a scanner reads a local volume without a trace. */
+/** The kernel calls with which a scanner reads a local volume without updating access times. */
 import fs, { constants } from "node:fs";
 import { pastLease } from "../kernel-lease.js";
 import { callInPool, lastError, libc, OPEN_PLAIN } from "../native.js";
@@ -17,7 +17,7 @@ const SEEK_DATA = 3;
 const SEEK_HOLE = 4;
 const READ = constants.O_RDONLY | OPEN_PLAIN | O_CLOEXEC;
 
-/** Opens `name` for reading. Only its owner and root may leave the access time alone, so others get EPERM at first. */
+/** Opens `name` for reading, with O_NOATIME if permitted. Only the owner and root may use that flag. */
 export function openUntouchedSync(directory: number, name: string, flags = 0): number {
   let fd: number = openat(directory, cString(name), READ | flags | constants.O_NOATIME);
   if (fd < 0 && codeOf(lastError("openat")) === "EPERM") fd = openat(directory, cString(name), READ | flags);
@@ -33,9 +33,9 @@ export const openUntouched = (path: string): Promise<number> =>
   });
 
 /**
- * Waits for a write(2) that is under way. That call sets the file's times first and copies its bytes afterwards, so equal
- * times around a read do not prove that the read met no write. ext4, btrfs and tmpfs take the inode's lock to look for
- * data, and XFS takes it for every read. The answer does not matter.
+ * Waits for a write(2) that is under way. That call sets the file's times first and copies its bytes afterwards, so
+ * equal times around a read do not prove that the read met no write. ext4, btrfs and tmpfs take the inode's lock for
+ * SEEK_DATA, and XFS takes it for every read. The result of the seek does not matter.
  */
 export const awaitWritesSync = (fd: number): void => void lseek(fd, 0, SEEK_DATA);
 
@@ -44,7 +44,7 @@ export const awaitWrites = (fd: number): Promise<unknown> => callInPool(lseek, f
 /** Where the next data begins, from `position` on. Throws ENXIO if only a hole is left. */
 export const nextData = (fd: number, position: number): Promise<number> => callInPool(lseek, fd, position, SEEK_DATA);
 
-/** Likewise. The end of the file counts as a hole. */
+/** Where the next hole begins, from `position` on. The end of the file counts as a hole. */
 export const nextHole = (fd: number, position: number): Promise<number> => callInPool(lseek, fd, position, SEEK_HOLE);
 
 let entries: Buffer | undefined;

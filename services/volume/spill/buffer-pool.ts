@@ -2,12 +2,12 @@ import { yieldIfDue } from "../../model/event-loop.js";
 import { SPILL_LIMITS } from "./limits.js";
 import type { PageFile } from "./page-file.js";
 
-/** An eviction goes on down to this share of the limit, so that it is rare. */
+/** The low-water mark: eviction continues down to this fraction of the limit, so that it runs rarely. */
 const KEPT_SHARE = 3 / 4;
-/** `onHeld` hears of changes from this size on. */
+/** `onHeld` is called when the memory in use has changed by at least this much. */
 const REPORTED_BYTES = 64 * 1024;
 
-/** Values that are in memory as objects, and can move into pages. */
+/** A unit of eviction: decoded values in memory, which can be written out as compressed pages. */
 export interface Resident {
   heldBytes: number;
   usedAt: number;
@@ -29,8 +29,8 @@ export class BufferPool {
   ) {}
 
   /**
-   * Orders all moves between memory and pages, so that no reader meets values that are in neither. A move that has
-   * failed may have lost values, so all later ones fail, too.
+   * Serializes all evictions and loads, so that no reader sees values in transit between memory and pages. A failure
+   * may have lost values, so it is sticky: all later calls fail, too.
    */
   exclusive<Result>(move: () => Promise<Result>): Promise<Result> {
     const done = this.last.then(move);
@@ -56,14 +56,14 @@ export class BufferPool {
     resident.heldBytes = 0;
   }
 
-  /** Await this after `use`, outside of `exclusive`. */
+  /** Reports the memory in use, and evicts if it exceeds the limit. Await this after `use`, outside `exclusive`. */
   trim(): Promise<void> | undefined {
     const heldBytes = this.residentBytes + this.pages.memoryBytes;
     if (Math.abs(heldBytes - this.reportedBytes) >= REPORTED_BYTES) {
       try {
         this.onHeld(heldBytes);
       } catch (error) {
-        // It ends the whole work, also if this caller takes it for the failure of one item.
+        // Make the error sticky, so that the whole job fails even if this caller treats it as one item's failure.
         return this.exclusive(() => Promise.reject(error));
       }
       this.reportedBytes = heldBytes;

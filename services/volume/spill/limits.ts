@@ -3,14 +3,14 @@ const MIB = 1024 * KIB;
 
 /** The memory of one `Spill`. Tests lower these, so that a small tree spills. */
 export const SPILL_LIMITS = {
-  /** The values that all its collections hold as objects. */
+  /** The limit for decoded values, over all collections. */
   residentBytes: 16 * MIB,
-  /** The compressed pages that stay in memory. Only further ones need the file. */
+  /** The limit for compressed pages in memory. Further pages go to a temporary file. */
   compressedBytes: 4 * MIB,
-  /** A page of a list. Each reader holds one, and a merge one for each run. */
+  /** The decoded size of a list's page. A reader holds one page, and a merge one per sorted run. */
   listPageBytes: 128 * KIB,
-  /** A leaf of a map, which is read and written whole. */
+  /** The decoded size of a map's leaf, which is read and written whole. */
   leafBytes: 48 * KIB,
-  /** So many sorted runs are merged at once. */
+  /** The fan-in of the external merge sort. */
   mergedRuns: 32,
 };

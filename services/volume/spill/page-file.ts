@@ -11,7 +11,7 @@ const MIB = 1024 * 1024;
 const ZSTD = { params: { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 } };
 /** The file grows by this much between two checks of the free space. */
 const GROWTH_BYTES = 4 * MIB;
-/** The file leaves this much free, and a multiple of its own size: the work that it prepares needs the space more. */
+/** The file grows only while `bytes` plus `factor` times its size are free. The job's real output needs that space. */
 const LEFT_FREE = { bytes: 64 * MIB, factor: 4 };
 /** Slots are multiples of this, so that a freed one fits later pages. */
 const SLOT_BYTES = 1024;
@@ -22,8 +22,8 @@ export type SpillPage = Uint8Array | { readonly at: number; readonly sizeBytes: 
 const slotBytesOf = (sizeBytes: number): number => SLOT_BYTES * Math.ceil(sizeBytes / SLOT_BYTES);
 
 /**
- * Keeps compressed pages: the first in memory, and the others in a file without a name, which no kill leaves behind.
- * On a volume that is nearly full or read-only they stay in memory. The calls of `write` must not overlap.
+ * Stores compressed pages: in memory up to a limit, and then in an unlinked temporary file, which a crash cannot leak.
+ * If the volume is nearly full or read-only, they stay in memory. Calls of `write` must not overlap.
  */
 export class PageFile implements AsyncDisposable {
   memoryBytes = 0;
@@ -90,7 +90,7 @@ export class PageFile implements AsyncDisposable {
     const { volume } = this;
     const name = volume.control(inHistory(volume, `fenced/${ulid()}.spill`));
     this.handle = await volume.create(name);
-    // A sweep removes the name that a kill leaves here, and may come first.
+    // Compaction's sweep removes `.spill` files that a crash has left, and may have removed this one already.
     await unless(["ENOENT"], volume.unlink(name));
     return this.handle;
   }

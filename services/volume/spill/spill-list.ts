@@ -8,7 +8,7 @@ import { weightOf } from "./weight.js";
 
 export type Compare<Item> = (one: Item, other: Item) => number;
 
-/** A reader offers the event loop a turn after so many items. */
+/** A reader calls `yieldIfDue` once per this many items. */
 const SLICE_ITEMS = 16;
 
 /**
@@ -35,7 +35,8 @@ export class SpillList<Item> implements AsyncIterable<Item>, Disposable {
     this.length += 1;
     this.tail.push(item);
     this.pool.use(this.resident, weightOf(item));
-    // A list that has spilled gains nothing by a long tail, unless it sorts. Short-lived objects are cheaper for V8.
+    // Once an unsorted list has spilled, write each page as soon as it is full: short-lived objects are cheaper for V8.
+    // Only a sorted list benefits from a long tail, which makes longer runs.
     if (this.runs.length > 0 && !this.compare && this.resident.heldBytes >= SPILL_LIMITS.listPageBytes)
       return this.pool.exclusive(() => this.writeTail());
     return this.pool.trim();
@@ -107,7 +108,7 @@ export class SpillList<Item> implements AsyncIterable<Item>, Disposable {
     return pages;
   }
 
-  /** Yields a batch whenever a page is used up. */
+  /** A stable k-way merge of `runs`. Yields a batch whenever an input page is exhausted. */
   private async *merged(runs: readonly SpillPage[][]): AsyncGenerator<Item[]> {
     type Cursor = { readonly run: number; readonly page: number; readonly items: Item[]; at: number };
     /** In descending order, so that the last one has the next item. */

@@ -14,7 +14,7 @@ const bytesOf = (key: string, value: unknown): number =>
   value === undefined ? 0 : ENTRY_BYTES + weightOf(key) + weightOf(value);
 const byKey = (one: readonly [string, unknown], other: readonly [string, unknown]) => byText(one[0], other[0]);
 
-/** The entries from `firstKey` up to that of the next leaf. It has a page only while that holds just these entries. */
+/** The entries from `firstKey` up to the next leaf's. `page` is a clean copy of them, which any change discards. */
 class Leaf<Key extends string, Value> implements Resident {
   heldBytes = 0;
   usedAt = 0;
@@ -68,7 +68,8 @@ class Leaf<Key extends string, Value> implements Resident {
 
 /**
  * A map of any size: a B+ tree of two levels, whose root stays in memory with one key for some hundred entries. A key
- * near a recent one is found in memory, as in a pass over a tree. Any other may cost a page. Calls may overlap.
+ * near a recent one is found in memory, as in a walk of a directory tree. Any other key may cost a page read. Calls may
+ * overlap.
  */
 export class SpillMap<Key extends string, Value> implements AsyncIterable<[Key, Value]>, Disposable {
   size = 0;
@@ -108,7 +109,7 @@ export class SpillMap<Key extends string, Value> implements AsyncIterable<[Key, 
     return this.update(key, () => undefined);
   }
 
-  /** For entries in no order: it sorts them first. */
+  /** Inserts unordered entries. It sorts them first, to avoid a page read per entry. */
   async setAll(entries: Items<readonly [Key, Value]>): Promise<this> {
     using sorted = await new SpillList<readonly [Key, Value]>(this.pool, byKey).pushAll(entries);
     for await (const [key, value] of sorted) await this.set(key, value);

@@ -8,21 +8,21 @@ import { SpillMap, SpillSet } from "./spill-map.js";
 export type { SpillList, SpillMap, SpillSet };
 
 /**
- * Makes the lists, maps and sets of one piece of work whose size only a tree bounds. They share a fixed amount of
- * memory (limits.ts), and what exceeds it goes into compressed pages. Small work never encodes or writes anything.
+ * Makes the lists, maps and sets of one piece of work whose size grows with a directory tree. They share a fixed amount
+ * of memory (limits.ts), and what exceeds it goes into compressed pages. Small work never encodes or writes anything.
  *
- * Values are plain data, as `v8.serialize` takes it. All collections end with the spill. Disposing of one earlier
- * gives its pages to the others.
+ * Values are plain data, as `v8.serialize` takes it. Disposing of the spill invalidates all its collections. Disposing
+ * of a collection earlier frees its pages for reuse.
  */
 export class Spill implements AsyncDisposable {
   private readonly pool: BufferPool;
 
-  /** `onHeld` hears how many bytes are in memory, and throws if they are too many. */
+  /** `onHeld` receives the number of bytes in memory, and may throw to enforce a limit. */
   constructor(volume: Volume, onHeld: (bytes: number) => void = () => undefined) {
     this.pool = new BufferPool(new PageFile(volume), onHeld);
   }
 
-  /** What it takes of the history's disk until it ends. */
+  /** The size of the temporary file, which is on the history's file system. */
   get fileBytes(): number {
     return this.pool.pages.fileBytes;
   }
