@@ -4,6 +4,7 @@ import { promisify } from "node:util";
 import type { LiveAttributes } from "../model/file-metadata.js";
 import type { FilePath } from "../model/path.js";
 import { spelled } from "../model/spelling.js";
+import { onDisk } from "./on-disk.js";
 import { ABSENT_CODES } from "./pool.js";
 import { stallDetector } from "./stall-detector.js";
 import { toStat } from "./stat.js";
@@ -79,7 +80,7 @@ export class UnnamedEntry implements AsyncDisposable {
 
   /** Moves it to `target`. A directory may take the place of an empty directory. */
   async rename(target: Name): Promise<void> {
-    await stallDetector.watch(rename(this.at, target.at));
+    await stallDetector.watch(rename(this.at, onDisk(target.at)));
     await this.volume.syncDirectory(this.directory);
   }
 

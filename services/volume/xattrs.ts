@@ -65,7 +65,7 @@ export function tryXattrsOfSync(holder: XattrHolder): FoundXattrs | undefined {
 
 /** Whether new files get system attributes automatically, inferred from a directory that the service has made. */
 export const assignsXattrsIn = async (directory: number): Promise<boolean> =>
-  (await listXattrs(`/proc/self/holder/${directory}/`).catch(() => [])).some(isSystemXattr);
+  (await listXattrs(`/proc/self/fd/${directory}/`).catch(() => [])).some(isSystemXattr);
 
 function ignoring<T>(codes: readonly string[], call: () => T): T | undefined {
   try {

@@ -7,6 +7,7 @@ import { DoubtError, keepFound } from "../../storage/protocol/found.js";
 import { namesIn, removeTree } from "../../storage/protocol/names.js";
 import { inEachRoot } from "../../volume/history-root.js";
 import { unlessFull } from "../../volume/reserve-use.js";
+import { TemporaryFile } from "../../volume/spill/temporary-file.js";
 import { unless } from "../../volume/volume.js";
 import { TREES } from "../claims/work-dir.js";
 import { isClosed } from "../coordination/members.js";
@@ -60,8 +61,11 @@ export class Sweep {
     await this.removeJournals(manifest, redundancy);
     await this.removeObjects(manifest, redundancy);
     this.before = manifest;
-    for (const fenced of inEachRoot(this.dependencies.volume, "fenced"))
-      await this.remove(fenced, async (each) => each.endsWith(".spill") || (await this.isOfClosed(each.split(".")[0])));
+    const { volume } = this.dependencies;
+    for (const fenced of inEachRoot(volume, "fenced")) {
+      const isOrphan = (each: string) => TemporaryFile.isOrphan(volume, volume.control(`${fenced}/${each}`));
+      await this.remove(fenced, async (each) => (await isOrphan(each)) || (await this.isOfClosed(each.split(".")[0])));
+    }
     await this.remove(TREES, (each) => this.isDeadWorkDir(each));
     await this.forget(manifest, nowMs).catch(unlessFull);
     return manifests.known.manifest;

@@ -160,7 +160,7 @@ export class Completion {
    */
   private async committedOf(path: FilePath, missing: readonly Missing[]): Promise<Missing[]> {
     const { batons, heads } = this.history;
-    const revisionMin = Math.min(...missing.map(({ revision }) => revision));
+    const revisionMin = missing.reduce((least, { revision }) => Math.min(least, revision), Infinity);
     const wanted = new Map(missing.map((each) => [each.entry.operation, each]));
     const committed: Missing[] = [];
     try {

@@ -217,7 +217,7 @@ export class ReplayLog {
    * Being committed, it is reachable from the baton or a later record.
    */
   private async readBaton(path: FilePath, read: Map<OperationId, Change>): Promise<void> {
-    const lowest = Math.min(...[...read.values()].map(({ epoch }) => epoch));
+    const lowest = [...read.values()].reduce((least, { epoch }) => Math.min(least, epoch), Infinity);
     // All committed revisions up to the last one that retention has removed are packed. So a journal record in that
     // range did not commit (H11).
     const removed = (await this.journals.packed.gapsOf(path, "known")).at(-1)?.last ?? -1;

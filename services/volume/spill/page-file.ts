@@ -1,11 +1,11 @@
 import { deserialize, serialize } from "node:v8";
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
-import { ulid } from "ulid";
 import { isRefusal } from "../../errors/errno.js";
-import { historyOf, inHistory } from "../history-root.js";
+import { historyOf } from "../history-root.js";
 import { isFull } from "../reserve-use.js";
-import { codeOf, type Handle, unless, type Volume } from "../volume.js";
+import { codeOf, type Volume } from "../volume.js";
 import { SPILL_LIMITS } from "./limits.js";
+import { IV_BYTES, TemporaryFile } from "./temporary-file.js";
 
 const MIB = 1024 * 1024;
 const ZSTD = { params: { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 } };
@@ -19,10 +19,10 @@ const SLOT_BYTES = 1024;
 /** A compressed value: its bytes, or where the file has them. */
 export type SpillPage = Uint8Array | { readonly at: number; readonly sizeBytes: number };
 
-const slotBytesOf = (sizeBytes: number): number => SLOT_BYTES * Math.ceil(sizeBytes / SLOT_BYTES);
+const slotBytesOf = (sizeBytes: number): number => SLOT_BYTES * Math.ceil((IV_BYTES + sizeBytes) / SLOT_BYTES);
 
 /**
- * Stores compressed pages: in memory up to a limit, and then in an unlinked temporary file, which a crash cannot leak.
+ * Stores compressed pages: in memory up to a limit, and then in a temporary file.
  * If the volume is nearly full or read-only, they stay in memory. Calls of `write` must not overlap.
  */
 export class PageFile implements AsyncDisposable {
@@ -30,7 +30,7 @@ export class PageFile implements AsyncDisposable {
   fileBytes = 0;
   isVolumeFull = false;
   private allowedBytes = 0;
-  private handle: Handle | undefined;
+  private file: TemporaryFile | undefined;
   /** The positions of freed slots, by their size. */
   private readonly freeSlots = new Map<number, number[]>();
 
@@ -52,9 +52,7 @@ export class PageFile implements AsyncDisposable {
 
   async read<Value>(page: SpillPage): Promise<Value> {
     if (page instanceof Uint8Array) return deserialize(zstdDecompressSync(page));
-    const bytes = new Uint8Array(page.sizeBytes);
-    await this.handle?.read(bytes, page.at);
-    return await this.read(bytes);
+    return await this.read(await this.file!.read(page.sizeBytes, page.at));
   }
 
   free(page: SpillPage): void {
@@ -64,13 +62,15 @@ export class PageFile implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.handle?.[Symbol.asyncDispose]();
+    await this.file?.[Symbol.asyncDispose]();
   }
 
   private async store(bytes: Uint8Array): Promise<number | undefined> {
     const slotBytes = slotBytesOf(bytes.length);
     const at = this.freeSlots.get(slotBytes)?.pop() ?? (await this.grow(slotBytes));
-    if (at !== undefined) await (this.handle ?? (await this.create())).write(bytes, at);
+    if (at === undefined) return undefined;
+    this.file ??= await TemporaryFile.create(this.volume);
+    await this.file.write(bytes, at);
     return at;
   }
 
@@ -84,14 +84,5 @@ export class PageFile implements AsyncDisposable {
     }
     this.fileBytes += slotBytes;
     return at;
-  }
-
-  private async create(): Promise<Handle> {
-    const { volume } = this;
-    const name = volume.control(inHistory(volume, `fenced/${ulid()}.spill`));
-    this.handle = await volume.create(name);
-    // Compaction's sweep removes `.spill` files that a crash has left, and may have removed this one already.
-    await unless(["ENOENT"], volume.unlink(name));
-    return this.handle;
   }
 }

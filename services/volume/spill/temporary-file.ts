@@ -1,0 +1,61 @@
+import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import { constants, type FileHandle, open } from "node:fs/promises";
+import { ulid } from "ulid";
+import { historyOf, inHistory } from "../history-root.js";
+import { stallDetector } from "../stall-detector.js";
+import type { Name, Volume } from "../volume.js";
+
+const CIPHER = "aes-256-ctr";
+/** Each write takes this much more than its bytes. */
+export const IV_BYTES = 16;
+/** No job leaves its file untouched for so long. An earlier removal would give ESTALE to the host that has it open. */
+const ORPHAN_AGE_MS = 7 * 24 * 3_600_000;
+
+/**
+ * An unlinked file beside the history. It is encrypted with a key that only this process has, because it holds paths
+ * that encrypted packs or a purge must hide, and NFS keeps such a file under a hidden name if its host crashes.
+ * Unlike a `Handle`, it never ends the replica: no promise depends on its bytes.
+ */
+export class TemporaryFile implements AsyncDisposable {
+  private readonly key = randomBytes(32);
+
+  private constructor(private readonly handle: FileHandle) {}
+
+  static async create(volume: Volume): Promise<TemporaryFile> {
+    const name = volume.control(inHistory(volume, `fenced/${ulid()}.spill`));
+    await (await volume.create(name))[Symbol.asyncDispose]();
+    // Without O_DSYNC, a full network volume reports ENOSPC only after the caller has dropped the bytes.
+    const flags = constants.O_RDWR | (historyOf(volume).kind === "network" ? constants.O_DSYNC : 0);
+    const file = new TemporaryFile(await stallDetector.watch(open(name.at, flags)));
+    // A name that stays is removed later, as an orphan.
+    await volume.unlink(name).catch(() => undefined);
+    return file;
+  }
+
+  /** Whether `name` is such a file that a crash has left. */
+  static async isOrphan(volume: Volume, name: Name): Promise<boolean> {
+    const stat = /(\.spill|\/\.(nfs|fuse_hidden)[0-9a-f]+)$/.test(name.at) && (await volume.stat(name));
+    return !!stat && Date.now() - Number(stat.ctimeNs / 1_000_000n) > ORPHAN_AGE_MS;
+  }
+
+  async write(bytes: Uint8Array, at: number): Promise<void> {
+    const iv = randomBytes(IV_BYTES);
+    const stored = Buffer.concat([iv, createCipheriv(CIPHER, this.key, iv).update(bytes)]);
+    for (let done = 0; done < stored.length; )
+      done += (await stallDetector.watch(this.handle.write(stored, done, undefined, at + done))).bytesWritten;
+  }
+
+  async read(sizeBytes: number, at: number): Promise<Uint8Array> {
+    const stored = Buffer.alloc(IV_BYTES + sizeBytes);
+    for (let done = 0; done < stored.length; ) {
+      const { bytesRead } = await stallDetector.watch(this.handle.read(stored, done, stored.length - done, at + done));
+      if (bytesRead === 0) throw Object.assign(new Error("EIO: a temporary file has lost its end"), { code: "EIO" });
+      done += bytesRead;
+    }
+    return createDecipheriv(CIPHER, this.key, stored.subarray(0, IV_BYTES)).update(stored.subarray(IV_BYTES));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.handle.close().catch(() => undefined);
+  }
+}
