@@ -21,11 +21,14 @@ export function ignoreDamagedJob(error: unknown): undefined {
   return undefined;
 }
 
-/** A field that the file of this name has: a page of a plan, an entry of the log, or a job. */
+/** The JSON field that a file of this name must have. It identifies a plan page, a log entry or a job. */
 const fieldOf = (name: string): string =>
   name.includes("/plan.") ? "steps" : /^jobs\/.*\/\d+$/.test(name) ? "status" : "request";
 
-/** The files of one kind of job. Each holds JSON behind its SHA-256, is whole before it has its name, and never changes. */
+/**
+ * The files of one kind of job. Each holds a SHA-256 followed by JSON, is written in full before it gets its final
+ * name, and is never modified.
+ */
 export class JobFiles {
   private hasDirectories = false;
   private readonly top: string;
@@ -44,7 +47,7 @@ export class JobFiles {
   /** Makes the directories that all jobs share. */
   async prepare(): Promise<void> {
     const { volume } = this;
-    // Another program may have removed them, above all this one, which is mostly empty.
+    // Another program may have removed the directories. `active` is the most likely one, since it is usually empty.
     if (this.hasDirectories && (await volume.stat(this.at("active")))) return;
     await succeeded(volume.makeDirectory(volume.control(this.top)), ["EEXIST"]);
     for (const name of ["jobs", "active", "requests"]) await this.makeDirectory(name);
@@ -90,12 +93,12 @@ export class JobFiles {
     const bytes = await readWhole(this.volume, this.at(name));
     if (!bytes) return undefined;
     const value = JSON.parse(checkedText(bytes) ?? "{}");
-    // A sound file of another kind may have been put in its place.
+    // The checksum alone would accept an intact file of another kind that was copied over this one.
     if (!(fieldOf(name) in value)) throw new JobDamagedError(this.kind, name);
     return value as Value;
   }
 
-  /** Reads a file that must be there. `has` looks behind the cache of a network volume. */
+  /** Reads a file that must exist. After a miss, `has` bypasses the lookup cache of a network volume. */
   async read<Value>(name: string): Promise<Value> {
     const value = (await this.find<Value>(name)) ?? ((await this.has(name)) ? await this.find<Value>(name) : undefined);
     if (value === undefined) throw new JobDamagedError(this.kind, name);
@@ -110,7 +113,7 @@ export class JobFiles {
     return (await this.volume.list(this.at(directory))) ?? [];
   }
 
-  /** Makes an empty file. Its name needs `sync`. */
+  /** Creates an empty marker file. It is durable only after `sync` of its directory. */
   async mark(name: string): Promise<void> {
     await succeeded(this.volume.createWith(this.at(name), "", false), ["EEXIST"]);
   }

@@ -12,13 +12,15 @@ export interface JobLocks {
   readonly limits: { readonly lockWaitMs: number };
 }
 
-/** Leases trees for a job, under its caller's lock if it has one. Other changes in them come before the job or after it. */
+/**
+ * Leases trees for a job, under its caller's lock if it has one. Other changes in them come before the job or after it.
+ */
 export async function jobLease(
   { leases, clientLocks, limits }: JobLocks,
   { request, traceId }: Job<JobRequest & { readonly priority: number; readonly lockId?: LeaseId | undefined }>,
   trees: readonly (FilePath | "")[],
   signal: AbortSignal,
-  /** More trees, which it only reads. */
+  /** Further trees, which the job only reads. */
   read: readonly FilePath[] = [],
 ): Promise<TreeLease> {
   const { lockId, identity, priority } = request;

@@ -16,13 +16,16 @@ export interface JobAccess {
   readonly callers: Callers | undefined;
 }
 
-/** A step is tried in a transaction, then by itself, and then reported. So many failures of a job are known meanwhile. */
+/**
+ * How many failures of one job are remembered, to avoid duplicate audit entries. A step can fail three times for one
+ * cause: in a transaction, on its own, and when its result is reported.
+ */
 const RECORDED_MAX = 10_000;
 
 /** What the caller that started a job may do now. With `isTree`, the question is about all below `path`, too. */
 export interface JobRights {
   allows(job: Job, action: JobAction, path: string, isTree?: boolean): boolean;
-  /** Unless it may, records the refusal in the audit trail and throws PERMISSION_DENIED. */
+  /** If the action is not allowed, records the refusal in the audit trail and throws PERMISSION_DENIED. */
   demand(job: Job, action: JobAction, path: string, isTree?: boolean): void;
   /** Records in the audit trail that the job has failed, or its step at `path`. */
   failed(job: Job, error: StoredError, path?: string): void;
@@ -49,7 +52,7 @@ export function jobRights<Request extends JobRequest>(
     if (outcome === "NOT_COMMITTED") trail.failures.add(entry, "");
     else trail.record(entry);
   };
-  // The policies remember what they know of a caller by its object.
+  // The policies cache their decisions by the identity of the `Caller` object, so each job reuses one object.
   const starters = new WeakMap<Job, Caller>();
   const decide = (job: Job, action: JobAction, path: string, isTree: boolean) => {
     const { identity, labels } = job.request;
@@ -72,7 +75,7 @@ export function jobRights<Request extends JobRequest>(
   };
 }
 
-/** The rights of a job as its changes ask for them. */
+/** Adapts the permissions of a job to the interface with which the write pipeline checks symbolic links. */
 export const linkRightsOf = (rights: JobRights, job: Job): LinkRights => ({
   mayAdminister: () => rights.allows(job, "administer", ""),
   mayReadAll: (path) => rights.allows(job, "read", path, true),

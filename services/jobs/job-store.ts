@@ -10,7 +10,7 @@ export const KEPT_MS = 30 * 24 * 3_600_000;
 
 export const isJobId = (text: string): boolean => /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/.test(text);
 
-/** A key is a name in `requests/`, unless it names a directory of its own. */
+/** Where an idempotency key is stored: in `requests/`, unless the key has the form `directory/name`. */
 function locationOf(key: string): [directory: string, leaf: string] {
   const [first = "", second] = key.split("/");
   return second === undefined ? ["requests", first] : [first, second];
@@ -27,7 +27,7 @@ export class JobStore<Request, Entry extends JobLogEntry> {
     this.files = new JobFiles(volume, kind);
   }
 
-  /** Stores a new job. It counts only after `claimKey`. */
+  /** Stores a new job. It must not run before `claimKey` has ruled out that it is a duplicate. */
   async create(job: Job<Request>): Promise<void> {
     const { files } = this;
     await files.prepare();
@@ -35,7 +35,9 @@ export class JobStore<Request, Entry extends JobLogEntry> {
     await allOf([files.sync("active"), files.sync("jobs"), files.write(`jobs/${job.id}`, "job", job)]);
   }
 
-  /** Returns the job that owns the key of `job`. When that is another one, `job` is removed. */
+  /**
+   * Links `job` under its idempotency key, and returns the key's owner. If another job owns the key, `job` is removed.
+   */
   async claimKey(job: Job<Request>): Promise<Job<Request>> {
     if (job.key === undefined || (await this.files.link(`jobs/${job.id}/job`, ...locationOf(job.key)))) return job;
     const first = await this.files.read<Job<Request>>(locationOf(job.key).join("/"));
@@ -106,7 +108,7 @@ export class JobStore<Request, Entry extends JobLogEntry> {
     }
   }
 
-  /** The file `job` goes first: with a part of its log, a job would seem to run. */
+  /** Removes the file `job` first: a job whose log is partly deleted would appear to be still running. */
   async remove(id: string): Promise<void> {
     for (const name of [`jobs/${id}/job`, `active/${id}`, `jobs/${id}`]) await this.files.remove(name);
   }

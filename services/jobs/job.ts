@@ -18,7 +18,7 @@ export interface JobRequest {
 /** What a caller asks for. */
 export interface JobOrder<Request = JobRequest> {
   readonly request: Request;
-  /** The request as the API shows it. It also tells a repeated request from a reused id. */
+  /** The request as the API shows it. Comparing it distinguishes a retry from the reuse of a request id. */
   readonly asked: unknown;
   /** Empty when the caller gave none. */
   readonly requestId: string;
@@ -35,7 +35,7 @@ export interface Job<Request = JobRequest> extends JobOrder<Request> {
   readonly id: string;
   readonly createTimeMs: number;
   readonly creator: IncarnationId;
-  /** The name by which a repeated request finds the job; undefined without a request id. */
+  /** The idempotency key, by which a retried request finds the job; undefined without a request id. */
   readonly key: string | undefined;
 }
 
@@ -54,11 +54,11 @@ export interface JobStatus {
   readonly entry: number;
   readonly runner: IncarnationId;
   readonly takeovers: number;
-  /** How many runners have died since the job last got further. */
+  /** How many runners have crashed since the job last made progress. */
   readonly fruitless: number;
-  /** The runner is draining, so its end is not the fault of the job. */
+  /** The runner's replica is draining, so the next takeover does not count as a crash. */
   readonly isHandedOver?: boolean;
-  /** A runner whose work on the job has ended. If that is `runner`, any replica may go on at once. */
+  /** A runner that has stopped working on the job. If it equals `runner`, any replica may take over at once. */
   readonly releasedBy?: IncarnationId | undefined;
   readonly progress: { state: JobState; counting: boolean };
   readonly error?: StoredError | undefined;
@@ -75,7 +75,7 @@ export interface JobView<Request = JobRequest, Entry extends JobLogEntry = JobLo
   readonly status: Entry["status"];
 }
 
-/** Why a job that has ended has not done all. errors.proto lists the causes. */
+/** Why a job has ended with work left undone. errors.proto lists the causes. */
 export interface Incomplete {
   readonly cause:
     | "cancelled"
@@ -92,12 +92,16 @@ export interface Incomplete {
 
 /** How one kind of job differs from the others on the volume. */
 export interface JobKind<Request, Entry extends JobLogEntry> {
-  /** The name of its task, such as "restore". Its plural, with hyphens for spaces, is the directory below `.safefile/`. */
+  /**
+   * The name of its task, such as "restore". Its plural, with hyphens for spaces, is the directory below `.safefile/`.
+   */
   readonly noun: TaskName;
   /** The ErrorReason of its errors, and the key of the job's id in their metadata. */
   readonly reason: string;
   readonly idKey: string;
-  /** For errors: what stays of a job that cannot go on, how to make one smaller, and where to find ids. */
+  /**
+   * Phrases for error messages: what a stopped job leaves in place, how to make a job smaller, and where to find ids.
+   */
   readonly kept: string;
   readonly smaller: string;
   readonly whereIds: string;
@@ -119,12 +123,12 @@ export class JobError extends SafeOperationError {
   }
 }
 
-/** What the first status of every kind has. */
+/** The fields that the initial status of every kind of job shares. */
 export const begunBy = (runner: IncarnationId) => ({ entry: 0, runner, takeovers: 0, fruitless: 0 });
 
 export const hasEnded = ({ progress }: JobStatus): boolean => progress.state !== "RUNNING";
 
-/** Decides whether a job has done all. Undefined if it has, and while it runs. */
+/** Why a job has ended with work left undone. Undefined if it has completed its work, or is still running. */
 export function incompleteOf<Request, Entry extends JobLogEntry>(
   kind: JobKind<Request, Entry>,
   view: JobView<Request, Entry>,

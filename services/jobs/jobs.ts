@@ -45,10 +45,10 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
 
   constructor(
     private readonly parts: JobsDependencies<Request, Entry>,
-    /** The places for jobs of this kind in this replica. */
+    /** The quota of concurrent jobs of this kind in this replica, which callers share. */
     readonly shares: Shares,
   ) {
-    // Each runner listens.
+    // Every runner adds an abort listener, so disable Node's warning about too many listeners.
     setMaxListeners(0, this.draining.signal);
   }
 
@@ -67,7 +67,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     return undefined;
   }
 
-  /** Gives back what an ended job holds. Any replica repeats it until it works. */
+  /** Releases the resources of an ended job. Must be idempotent: any replica retries it until it succeeds. */
   protected async release(_job: Job<Request>): Promise<void> {}
 
   /** How many jobs run in this replica. */
@@ -91,7 +91,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   ): Promise<Started<Request, Entry>> {
     const { key, earlier } = await this.earlier(order);
     if (earlier) return await this.repeated(order, earlier);
-    // Not for a repeat, which gets its job even if the locks of its caller have ended since.
+    // Skipped for a retry, which gets its job even if its caller's locks have ended since.
     await assertNew?.();
     await this.admit(order.request);
     const { job, isNew } = await this.startAs(key, { ...order, spanId: activeSpanId() }, permit);
@@ -105,7 +105,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     permit: Permit,
   ): Promise<{ job: Job<Request>; isNew: boolean }> {
     const { jobs, incarnation } = this.parts;
-    // Other replicas take over the jobs of an incarnation that is not on the volume.
+    // Register this incarnation as a member first: other replicas take over the jobs of any non-member.
     await incarnation.enter();
     const own = this.running.filter(({ request }) => request.identity === permit.identity).length;
     this.shares.admit(permit, { total: this.active, own });
@@ -116,7 +116,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
       await jobs.create(job);
       first = await jobs.claimKey(job);
     } catch (error) {
-      // The caller hears that nothing was started, so no replica may take the job up.
+      // The caller gets an error, so no replica may find the job later and run it.
       await jobs.remove(job.id);
       throw error;
     } finally {
@@ -127,7 +127,10 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     return { job, isNew: true };
   }
 
-  /** The key after that of a job that answers no retries follows from that key. */
+  /**
+   * Finds the idempotency key of a request, and the job that has it. If that job is removed or fails `answersRetries`,
+   * the next key is the hash of the last one, so all replicas derive the same key.
+   */
   private async earlier({ request, requestId }: JobOrder<Request>) {
     const { jobs } = this.parts;
     if (requestId === "") return {};
@@ -193,7 +196,8 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     if (!job) return;
     const status = await jobs.status(job);
     if (hasEnded(status)) return await this.retire(job);
-    // This name goes last when an incarnation is ended. By then its operations are resolved, and it can begin no other.
+    // Another runner keeps its job while its member file exists. Recovery removes that file last, when the dead
+    // incarnation's operations are resolved and it can begin no new one.
     const isFree = status.runner === incarnation.id || status.runner === status.releasedBy;
     if (!isFree && (await isMember(volume, status.runner))) return;
     await incarnation.enter();
@@ -245,7 +249,10 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     this.runners.get(job.id)?.cancel();
   }
 
-  /** Yields the entries from number `from` on, then new ones, until the job has ended. Throws UNAVAILABLE after `signal`. */
+  /**
+   * Yields the entries from number `from` on, then new ones, until the job has ended. Throws UNAVAILABLE after
+   * `signal`.
+   */
   async *watch(job: Job<Request>, from: number, signal: AbortSignal): AsyncGenerator<Entry> {
     const { jobs } = this.parts;
     for (let number = from; !signal.aborted; ) {
@@ -258,7 +265,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
         yield entry;
         if (hasEnded(entry.status)) return;
       }
-      // The caller need not wait for the next `poll`, which also reports a failure.
+      // Try a takeover now, so that the watcher need not wait for the next `poll`. `poll` reports any failure.
       if (!next) await this.takeUp(job.id).catch(() => undefined);
       await (next ? waitFor(next, POLL_MS) : pause(POLL_MS));
     }

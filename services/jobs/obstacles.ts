@@ -1,4 +1,4 @@
-/** Which refusals of a change a job waits out. */
+/** Classifies the errors of a job's changes as transient or permanent. */
 import {
   BackupStorageError,
   LockEndedError,
@@ -7,13 +7,14 @@ import {
   SafeOperationError,
 } from "../errors/index.js";
 
-/** Whether the caller's lock has ended, under which the job acts. The job then ends, too. */
+/** Whether the client lock under which the job acts has ended. The job then ends, too. */
 export const isLockOver = (error: unknown): boolean =>
   error instanceof LockEndedError || error instanceof LockSupersededError;
 
 /**
- * How long to wait before the change is repeated; undefined for a final refusal. A failed backup counts as final,
- * because its usual cause is that the stored object is gone. So does an older replica: each link would hold up the job.
+ * The delay before a retry; undefined for a permanent error. `BackupStorageError` counts as permanent, because it
+ * usually means that the stored object is gone. So does `OlderReplicaError`: otherwise the job would wait at each link
+ * that an older replica prevents.
  */
 export const mayPassAfterMs = (error: unknown): number | undefined =>
   error instanceof SafeOperationError &&

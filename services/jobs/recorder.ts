@@ -18,13 +18,16 @@ export class Recorder<Request, Entry extends JobLogEntry> {
   constructor(
     private readonly jobs: { append(job: Job<Request>, entry: Entry): Promise<boolean> },
     readonly job: Job<Request>,
-    /** That of the newest entry. */
+    /** The status in the newest log entry. */
     public status: Entry["status"],
   ) {
     this.progress = { ...status.progress };
   }
 
-  /** Logs what is new, together with a change of the status. A failure loses nothing. Throws SupersededError. */
+  /**
+   * Appends an entry with the unlogged progress and `change`. After a failure, that progress stays for the next flush.
+   * Throws SupersededError.
+   */
   flush(change?: Partial<Entry["status"]>, ofProgress?: Partial<ProgressOf<Entry>>): Promise<void> {
     return this.writing.run(() => this.write(change, ofProgress));
   }
@@ -43,7 +46,7 @@ export class Recorder<Request, Entry extends JobLogEntry> {
     return !isDeepStrictEqual(this.progress, this.status.progress);
   }
 
-  /** The next entry. A job that has got further has killed no runner. */
+  /** Builds the next entry. Any progress resets `fruitless`, the count of crashes without progress. */
   protected entryOf(status: Entry["status"]): Entry {
     const isFurther = !isDeepStrictEqual(status.progress, this.status.progress);
     return { status: isFurther ? { ...status, fruitless: 0 } : status } as Entry;

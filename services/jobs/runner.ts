@@ -12,11 +12,14 @@ import { storedError } from "./stored-error.js";
 
 /** How often a runner looks for a cancellation, asks the policies and may write an entry. */
 const TICK_MS = 200;
-/** The time between two entries of the tick is this share of the run's age, so that a day makes about 1,000 files. */
+/** The interval between progress entries, as a fraction of the run's age. So a day makes about 1,000 files. */
 const ENTRY_SHARE = 0.01;
-/** Every job outlasts a failure of Redis for this long. By then the index moves, or the replica hands the job over. */
+/**
+ * Every job retries for this long when Redis fails. By then the index has failed over to another server, or the replica
+ * has handed the job over.
+ */
 const REDIS_MS_MAX = 6_000;
-/** A job that ends its replica, as by using up its memory, must not end one after the other. */
+/** A job that crashes its replica, for example by exhausting memory, must not crash every replica in turn. */
 export const CRASHES_WITHOUT_PROGRESS_MAX = 1;
 
 /** What a kind adds to the last entry. */
@@ -26,27 +29,35 @@ export interface Summary<Entry extends JobLogEntry> {
 }
 
 /**
- * Runs one job in this replica, from its start or from where its log ends:
+ * Runs one job in this replica, from its start or from the end of its log.
  *
- *     take over   an entry names this incarnation; only one replica can write it
- *     work        `attempt`, repeated as `retryAfterMs` says. A tick logs the progress, and halts a job that is not wanted
- *     hand over   when the replica drains or is cut off from Redis, an entry says so. The run ends with the work under
- *                 way, and a last entry releases the job
- *     wind down   after a cancellation or a failure, `windDown` says what the job has come to
- *     end         an entry has the final state
+ * Invariant: at most one runner commits changes for a job. Log entries are numbered files that are created by link(2),
+ * so an append is a compare-and-swap: a replica takes a job over by writing the next entry, and a runner that finds its
+ * number taken stops. Unless the job was released, a replica tries this only when the runner's member file is gone. By
+ * then recovery has resolved that runner's operations and removed its staging directory, so a frozen runner that wakes
+ * up can commit nothing.
  *
- * A run that ends earlier leaves the job to `Jobs.poll`, in this replica or another one. A kind supplies the protected methods.
+ * - Take over: append an entry that names this incarnation.
+ * - Work: call `attempt`, and retry as `retryAfterMs` says. A timer logs the progress, and halts the job if it is
+ *   cancelled or its caller loses permission.
+ * - Hand over: when the replica drains or loses Redis, an entry says so. The change in flight finishes, and a last
+ *   entry releases the job.
+ * - Wind down: after a cancellation or a failure, `windDown` determines the final state.
+ * - End: append an entry with the final state.
+ *
+ * A run that stops earlier leaves the job to `Jobs.poll`, in any replica. Each kind of job supplies the protected
+ * methods.
  */
 export abstract class Runner<Request extends JobRequest, Entry extends JobLogEntry> {
   readonly job: Job<Request>;
-  /** True before callers can see the end, so that they find room for their next job. */
+  /** Set before callers can see that the job has ended, so that its quota slot is free for their next job. */
   isEnding = false;
   private readonly halting = new AbortController();
   /** Aborted by a cancellation, a lost right or a failure of the log. It ends the change under way. */
   protected readonly halt: AbortSignal = this.halting.signal;
   /** Aborted when no further change may begin: by `halt`, or by a drain. */
   protected readonly stop: AbortSignal;
-  /** The longest time between two entries while the job gets further. */
+  /** The longest interval between two log entries while the job makes progress. */
   protected readonly entryMsMax: number = Number.POSITIVE_INFINITY;
   private isCancelled = false;
 
@@ -64,7 +75,7 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
 
   protected abstract summary(state: JobState): Summary<Entry> | Promise<Summary<Entry>>;
 
-  /** The wait before the next attempt, or undefined for none. The job has not got further for `stuckMs`. */
+  /** The delay before the next attempt, or undefined to give up. The job has made no progress for `stuckMs`. */
   protected retryAfterMs(_error: unknown, _stuckMs: number): number | undefined {
     return undefined;
   }
@@ -96,7 +107,7 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     await this.takeOver();
     const over = new AbortController();
     const beside = [this.tick(over.signal)];
-    // At once, since the change under way may outlast the drain.
+    // Log the handover at once, since the replica may exit before the change in flight finishes.
     const handOver = () => beside.push(this.announce({ isHandedOver: true }).catch(() => undefined));
     if (this.draining.aborted) handOver();
     else this.draining.addEventListener("abort", handOver, { signal: over.signal });
@@ -117,7 +128,7 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     throw failure;
   }
 
-  /** Writes an entry about the run itself. A job must change hands and end also on a full volume (I20). */
+  /** Logs a takeover, a handover or the end. These must work on a full volume, so they may use reserved space (I20). */
   private announce(change: Partial<JobLogEntry["status"]>, ofProgress?: Partial<ProgressOf<Entry>>): Promise<void> {
     return orFromReserve(() => this.recorder.flush(change as Partial<Entry["status"]>, ofProgress));
   }
@@ -162,7 +173,7 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     } catch (error) {
       return this.halting.abort(error);
     }
-    // The work itself meets a volume that does not answer.
+    // Ignore errors here: if the volume fails, the job's own work reports that.
     if (await jobs.isCancelled(this.job).catch(() => false)) this.cancel();
   }
 

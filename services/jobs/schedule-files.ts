@@ -1,6 +1,6 @@
 /**
- * Tells a schedule that a caller has removed from one that the volume has lost. A removal renames the file to a
- * tombstone, `<name>.removed`. Captures, the mirror and the repair share this.
+ * Distinguishes a capture schedule that a caller has removed from one whose file was lost. A removal renames the file
+ * to a tombstone, `<name>.removed`. Used by captures, the mirror and the repair.
  */
 import { ulid } from "ulid";
 import { checkedText } from "../model/checksummed.js";
@@ -16,7 +16,7 @@ import { KEPT_MS } from "./job-store.js";
 
 export const SCHEDULES = "captures/schedules";
 const REMOVED = ".removed";
-/** A tombstone outlasts the jobs of its schedule, which would otherwise point to a loss. */
+/** A tombstone must outlive the jobs of its schedule. Jobs without a schedule or tombstone would indicate a loss. */
 const TOMBSTONE_MS = 12 * KEPT_MS;
 
 /** `place` is a name below `.safefile/`. */
@@ -32,16 +32,16 @@ export const treeOf = (text: string | Buffer): string | undefined =>
 export class ScheduleFiles {
   constructor(private readonly volume: Volume) {}
 
-  /** Durably. It needs no free space. */
+  /** Durably renames a schedule to its tombstone. Needs no free space. */
   async remove(place: string): Promise<void> {
     const { volume } = this;
-    // A cleaner that goes by age must take the tombstone after the jobs.
+    // Refresh the timestamps, so that an external cleaner of old files does not delete the tombstone before the jobs.
     await succeeded(volume.touch(volume.control(place)), ["ENOENT"]);
     await succeeded(volume.rename(volume.control(place), volume.control(place + REMOVED)), ["ENOENT"]);
     await volume.syncDirectory(volume.control(SCHEDULES));
   }
 
-  /** For a schedule that is not on the volume, and must not count as lost. */
+  /** Writes a tombstone for a schedule that is absent from the volume and must not be reported as lost. */
   addTombstone({ place, text }: ScheduleFile): Promise<void> {
     return this.putBack({ place: place + REMOVED, text });
   }
@@ -64,7 +64,7 @@ export class ScheduleFiles {
     return !(await this.hadOlderReplica(knownMs));
   }
 
-  /** Those of the schedules of the time `knownMs` that are lost or damaged now. */
+  /** Of the schedules that existed at `knownMs`, those whose files are now lost or damaged. */
   async lostAmong(known: readonly ScheduleFile[], knownMs: number): Promise<ScheduleFile[]> {
     const lost = [];
     for (const file of known.filter(({ text }) => treeOf(text) !== undefined)) {
@@ -74,7 +74,9 @@ export class ScheduleFiles {
     return lost;
   }
 
-  /** Durably. It does not replace a sound file, which a caller may have stored meanwhile. */
+  /**
+   * Durably restores the file of a schedule. Never replaces an intact file, which a caller may have stored meanwhile.
+   */
   async putBack({ place, text }: ScheduleFile): Promise<void> {
     const { volume } = this;
     const draft = volume.control(`${SCHEDULES}/draft.${ulid()}`);
@@ -91,7 +93,10 @@ export class ScheduleFiles {
     await volume.syncDirectory(volume.control(SCHEDULES));
   }
 
-  /** Up to version 0.4.0, a removal leaves no tombstone. Those versions also lack `followsIndex`. */
+  /**
+   * Whether a replica of version 0.4.0 or older, which removes schedules without a tombstone, has run since `sinceMs`.
+   * Such a replica is recognized by the lack of `followsIndex`.
+   */
   private async hadOlderReplica(sinceMs: number): Promise<boolean> {
     const { volume } = this;
     const since = await membersLeft(volume);

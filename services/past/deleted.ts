@@ -14,7 +14,7 @@ import { FoundDirectories } from "./found-directories.js";
 import { ignoreUnknown } from "./past-tree.js";
 import { positionIn, type TreeWalk } from "./tree-walk.js";
 
-/** A page may end after so many live paths. */
+/** The scan yields a position at least once per this many readable paths, so a page can end even if none is deleted. */
 const WALKED_MAX = 256;
 
 export interface Deleted {
@@ -25,15 +25,15 @@ export interface Deleted {
   readonly deletion: RevisionInfo | undefined;
 }
 
-/** A path that the caller may read and that was looked at, so that a page may end behind it. */
+/** A scanned path that the caller may read. It can serve as the cursor of a page, even if it is not deleted. */
 export interface ScannedPath {
   readonly path: FilePath;
   readonly deleted: Deleted | undefined;
 }
 
 /**
- * Finds the paths that have a history and no live entry. It compares names, so it reads records only of what is gone, and
- * also finds what another program has deleted.
+ * Finds the paths that have a history and no live entry. It compares names, so it reads records only of what is gone,
+ * and also finds what another program has deleted.
  */
 export class DeletedPaths {
   constructor(
@@ -42,7 +42,7 @@ export class DeletedPaths {
     private readonly reader: Reader,
   ) {}
 
-  /** Goes on behind the path `after`. */
+  /** Resumes after the path `after`. */
   async *scan(isRecursive: boolean, after: FilePath | undefined): AsyncGenerator<ScannedPath> {
     const top = await this.walk.nodeAt(this.walk.tree);
     if (!top.hasBelow) {
@@ -65,7 +65,7 @@ export class DeletedPaths {
 
   private async probeOne(nodes: readonly Node[]): Promise<ScannedPath[]> {
     const gone = nodes.flatMap(({ path, live }) => (live ? [] : (path as FilePath)));
-    // After a failure each path reads its own records.
+    // If the batch read fails, each path reads its own records below.
     const changes = await this.newestChanges(gone).catch(() => undefined);
     // A file may have been made since its directory was read.
     const lives = await new FoundDirectories(this.parts).entriesAt(gone).catch(ignoreUnknown);

@@ -8,7 +8,7 @@ import type { Store } from "../storage/objects/store.js";
 import type { Volume } from "../volume/volume.js";
 import type { ManagedPaths } from "./managed-paths.js";
 
-/** What is needed to tell what a path held at a point. */
+/** The dependencies for determining what a path held at a point in history. */
 export interface PastParts {
   readonly volume: Volume;
   readonly archive: Archive;

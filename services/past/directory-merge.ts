@@ -14,15 +14,15 @@ export interface Node {
   readonly hasBelow: boolean;
   /** Whether the path itself may have revisions. */
   readonly isManaged: boolean;
-  /** Its row of the head tables, if the walk has come by one. */
+  /** The path's row in the head tables, if the walk has read one. */
   readonly row?: HeadRow | undefined;
 }
 
 /** A part of the tree that no walk can enter. */
 export interface WalkObstacle {
-  /** For people. */
+  /** For display only: it need not be a valid path. */
   readonly path: string;
-  /** Follows the path in a sentence. */
+  /** The reason, worded to follow the path in a message. */
   readonly why: string;
   /** The bytes of the path of an entry whose name is not valid; undefined for a directory that cannot be listed. */
   readonly bytes?: Buffer;
@@ -43,8 +43,8 @@ export const liveNode = (path: FilePath, live: EntryType): Node => ({
 });
 
 /**
- * Both inputs are runs, sorted by name, and so is the output. The live directory is asked first. Neither input is asked
- * for more before the caller has taken all that could be merged.
+ * A merge join of two streams of batches, each sorted by name. The live directory is read first. Neither input is
+ * advanced until the caller has consumed all that could be merged.
  */
 export async function* mergeDirectory(
   lives: AsyncIterator<readonly (Node | WalkObstacle)[]> | undefined,

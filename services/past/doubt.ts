@@ -5,7 +5,10 @@ import type { SourceRevision } from "./held.js";
 const BACKDATED =
   "Another program changed it after that point, and dated it earlier. It gets the last content that is known for certain.";
 
-/** Why dates may have chosen the wrong `source`, as a sentence. `outside` is the live entry of another program. */
+/**
+ * A warning if unreliable timestamps may have selected the wrong `source`. `outside` is the live entry, if another
+ * program wrote it.
+ */
 export function doubtOf(
   source: SourceRevision,
   outside: FileInfo | undefined,

@@ -27,7 +27,7 @@ export class UnknownThenError extends BackupError {
   }
 }
 
-/** A file without a revision changed between the look at it and its last byte. */
+/** A file without a revision changed between its stat and the end of the read. */
 export class OvertakenReadError extends ValidationError {
   constructor(path: string) {
     super(

@@ -7,10 +7,10 @@ import type { Files } from "../read/query/files.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import type { Volume } from "../volume/volume.js";
 
-/** More than the parents of all paths that a walk has under way. */
+/** The cache size. It exceeds the number of parents of the paths that a walk processes at once. */
 export const DIRECTORIES_MAX = 4096;
 
-/** Caches what a planner has found at the paths of directories. It does not look below a missing one. */
+/** Caches the stats of directories while a plan is made, and skips the stats of paths below a missing directory. */
 export class FoundDirectories {
   private readonly found = new LRUCache<FilePath, Promise<FileInfo | undefined>>(entriesAtMost(DIRECTORIES_MAX));
   private readonly files: Pick<Files, "peekAll">;
@@ -21,7 +21,7 @@ export class FoundDirectories {
     this.oldNames = volume.keepsOldNames ? new OldNames(volume) : undefined;
   }
 
-  /** Undefined for nothing; otherwise an entry of any type. */
+  /** The live entry at `path`, of any type; undefined if there is none. */
   at(path: FilePath): Promise<FileInfo | undefined> {
     const found = this.found.get(path) ?? this.statOf(path);
     this.found.set(path, found);
@@ -33,7 +33,7 @@ export class FoundDirectories {
     return directory === "" || (await this.at(directory as FilePath)) !== undefined;
   }
 
-  /** What is at each path. One look at a lost directory answers for all files in it. */
+  /** The live entry at each path. One stat of a missing directory answers for all paths in it. */
   async entriesAt(paths: readonly FilePath[]): Promise<Map<FilePath, FileInfo | undefined>> {
     if (paths.length === 0) return new Map();
     const byParent = [...Map.groupBy(paths, parentOf)];
@@ -47,7 +47,10 @@ export class FoundDirectories {
     return (await this.isThere(parentOf(path))) ? (await this.peekAll([path]))[0] : undefined;
   }
 
-  /** A restore must not take a file for present that another host has renamed, and then delete it by its new name. */
+  /**
+   * Filters out stale names of files that another host has renamed. Otherwise a restore would consider the old name
+   * present, and delete the file under its new name.
+   */
   private async peekAll(paths: readonly FilePath[]): Promise<(FileInfo | undefined)[]> {
     const { files, oldNames } = this;
     const lives = await files.peekAll(paths);

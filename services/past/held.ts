@@ -13,13 +13,13 @@ export type SourceRevision = Pick<RevisionInfo, "path" | "revision" | "timeMs" |
   readonly operation?: RevisionInfo["operation"];
   /** Set for a file that has no revision and is still at its path; see `liveStampOf`. */
   readonly stamp?: string;
-  /** Those of a directory, where a record has them. */
+  /** The owner, ACLs and attributes of a directory, if they were recorded. */
   readonly rights?: StoredRights;
-  /** As in `Content`. */
+  /** The file changed while it was captured (a fuzzy read). */
   readonly isUnsteady?: true | undefined;
-  /** The same for all names of one file. */
+  /** The same for all hard links of one file. */
   readonly hardLinkId?: string | undefined;
-  /** The place in the archive of an import. */
+  /** For an import: the entry's offset in the received archive's spool file. */
   readonly at?: number;
   /** The entry of an archive has attributes that an import leaves out. */
   readonly isStripped?: true | undefined;
@@ -27,14 +27,17 @@ export type SourceRevision = Pick<RevisionInfo, "path" | "revision" | "timeMs" |
 
 /** What a path held at a moment. Restores, undo and export all act on this answer. */
 export type Held =
-  /** This file, link or directory. `note` is a remark for the person who restores. `isDoubtful`: a snapshot left it out. */
+  /**
+   * A file, link or directory. `note` is a remark for the user. `isDoubtful`: the capture missed the path, so `source`
+   * may be stale.
+   */
   | {
       readonly is: "content";
       readonly source: SourceRevision;
       readonly note?: string | undefined;
       readonly isDoubtful?: true;
     }
-  /** The entry that is still there, and that no revision or archive can hold. `what` follows its path in a sentence. */
+  /** A live socket, pipe or device, which no revision or archive can hold. `what` follows its path in a message. */
   | { readonly is: "special"; readonly what: string }
   | { readonly is: "nothing" }
   /** `why` follows the path in a sentence. `error` is set when a failure is the cause, such as a removed revision. */
@@ -43,19 +46,24 @@ export type Held =
 export interface PastPath {
   readonly path: FilePath;
   readonly held: Held;
-  /** What is there now. Undefined also where a snapshot answers alone and nothing goes back in place. */
+  /**
+   * The live entry. Also undefined if it was not needed: a capture covers the path, and the restore is not in place.
+   */
   readonly live: FileInfo | undefined;
   /** The revision that `held` names, if its record was read. It keeps its whole record in memory. */
   readonly revision?: RevisionInfo | undefined;
-  /** Whether a complete capture has had the path. Then nothing means that not even a directory was there. */
+  /** Whether a complete capture covers the path. If so, "nothing" also rules out a directory. */
   readonly isCaptured?: boolean;
-  /** Another program seems to have made the live entry before the point, with no capture since. Only in place. */
+  /**
+   * Another program seems to have written the live entry between the last capture and the point. Set only for a restore
+   * in place.
+   */
   readonly isAhead?: boolean;
 }
 
 export const NOTHING: Held = { is: "nothing" };
 
-/** What a source has in the place of a file's fields, if it is a symbolic link. */
+/** The fields of `SourceRevision` that differ for a symbolic link; undefined for a file. */
 export const asLink = (link: Uint8Array | undefined) => link && { type: "symlink" as const, link, sizeBytes: 0 };
 
 /** The file or link of a revision; undefined when it left none. */
@@ -79,7 +87,7 @@ export function fileOf(info: RevisionInfo | undefined): SourceRevision | undefin
   };
 }
 
-/** What a live entry has of a source. */
+/** The fields of `SourceRevision` that a live entry supplies. */
 export const plainOf = ({
   path,
   revision,
@@ -103,7 +111,10 @@ export const plainOf = ({
   ...(isUnsteady && { isUnsteady }),
 });
 
-/** What the path held from this revision on. A change keeps what it finds as a revision, so this is also what the next one found. */
+/**
+ * What the path held from this revision until the next. External changes are saved as revisions, so this is also the
+ * state that the next change replaced.
+ */
 export function heldFrom(info: RevisionInfo): Held {
   const { path, revision, timeMs, kind } = info;
   const directory = { type: "directory" as const, path, revision, timeMs, sizeBytes: 0, mode: 0, sha256: undefined };

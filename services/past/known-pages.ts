@@ -4,11 +4,11 @@ import type { Archive } from "../history/store/archive.js";
 import type { FilePath } from "../model/path.js";
 import type { PastParts } from "./dependencies.js";
 
-/** Beside a damaged head table each page takes a pass over all packs, so pages are this large. */
+/** The page size while a head table is damaged. It is large because each page then costs a scan of all packs. */
 const PATHS_BESIDE_DAMAGE = 25_000;
 
 export interface KnownPath {
-  /** As in `HeadRow`. */
+  /** The path as a key of the head tables, which sorts in byte order. */
   readonly key: string;
   readonly path: FilePath;
   /** Undefined if no change of the path is packed. */
@@ -24,7 +24,7 @@ export interface KnownPage {
 /** Reads the paths of one tree that follow `after`: at least `count`, if there are so many. */
 export type Pager = (after: string, count: number) => Promise<KnownPage>;
 
-/** Lists the paths of the head tables. A whole snapshot has no others, so it needs no Redis. */
+/** Lists only the paths in the head tables. That suffices for a complete snapshot, and needs no Redis. */
 export async function packedPager(archive: Archive, tree: FilePath | ""): Promise<Pager> {
   await archive.refresh();
   return (after, count) => packedPage(archive, tree, after, count);
@@ -36,13 +36,13 @@ export async function managedPager({ archive, managed }: PastParts, tree: FilePa
   return async (after, count) => {
     const paths = (await indexedAfter(after, count)).map((path) => ({ key: headKeyOf(path), path }));
     const indexed = { paths, isLast: paths.length < count };
-    // The tables come after Redis: a path that has left Redis meanwhile was packed before.
+    // Read the tables after Redis: a path is packed before it leaves Redis, so none is missed.
     await archive.refresh();
     return archive.allows("headTables") ? union(indexed, await packedPage(archive, tree, after, count)) : indexed;
   };
 }
 
-/** Keeps all rows of the leaves that it has unpacked, so that the next page does not unpack them again. */
+/** Returns all rows of the leaf blocks that it has decoded, even beyond `count`, so that none is decoded twice. */
 function packedPage(archive: Archive, tree: string, after: string, count: number): Promise<KnownPage> {
   return archive.withManifestRetry(async (manifest) => {
     const paths: KnownPath[] = [];
@@ -55,7 +55,7 @@ function packedPage(archive: Archive, tree: string, after: string, count: number
   });
 }
 
-/** Ends with the page that ends first, because that list may have further paths before the end of the other. */
+/** Merges two pages up to the smaller of their last keys. Beyond that key, one source may have unread paths. */
 function union(indexed: KnownPage, packed: KnownPage): KnownPage {
   if (indexed.paths.length === 0) return packed;
   const [lastKey] = [indexed, packed].flatMap(({ paths, isLast }) => (isLast ? [] : paths.at(-1)!.key)).sort();

@@ -5,11 +5,11 @@ import type { KnownPage, KnownPath, Pager } from "./known-pages.js";
 
 const PATHS_MIN = 32;
 const PATHS_MAX = 1024;
-/** A look ahead must not push out the window in which the walk goes on. */
+/** Several pages are cached, so that a lookahead does not evict the page at the walk's position. */
 const WINDOWS_MAX = 4;
-/** Entries are handed on in runs, because a step of an asynchronous generator costs more than an entry. */
+/** Entries are yielded in batches, because a step of an async generator costs more than an entry. */
 const RUN_ENTRIES = 256;
-/** Hardly a name begins with this character, so a search from it passes over a whole directory. */
+/** The highest code point. Almost no name begins with it, so a seek to `directory/LAST` skips the whole subtree. */
 const LAST = headKeyOf("\u{10ffff}");
 const END = { key: "", path: "" as FilePath };
 
@@ -18,7 +18,7 @@ interface Window extends KnownPage {
   readonly after: string;
 }
 
-/** An entry of a directory by history. */
+/** An entry of a directory, according to the history. */
 export interface KnownEntry extends KnownPath {
   /** Whether history lists the path itself. If not, it is only the parent of such paths. */
   readonly isManaged: boolean;
@@ -27,13 +27,14 @@ export interface KnownEntry extends KnownPath {
 }
 
 /**
- * The paths of one tree that have revisions, by directory. History lists whole paths in byte order, so this class jumps
- * over what lies below an entry: a directory costs its entries, and not its subtree.
+ * Lists the paths that have revisions, one directory at a time. The history is a flat list of full paths in byte order,
+ * so this class seeks past the subtree of each entry (a skip scan). Listing a directory then costs time in proportion
+ * to its entries, not to its subtree.
  */
 export class KnownPaths {
   private windows: Window[] = [];
   private pager: Promise<Pager> | undefined;
-  /** How many answers the windows have given since the last read. A walk that jumps gets small windows. */
+  /** Recent cache hits, halved at each read. They size the next page, so a walk that mostly seeks reads small pages. */
   private hits = 0;
 
   constructor(private readonly openPager: () => Promise<Pager>) {}
@@ -43,21 +44,21 @@ export class KnownPaths {
     return (await this.following(prefix)).key.startsWith(prefix);
   }
 
-  /** Later answers include all paths that have revisions now. */
+  /** Drops the cache, so that later calls see all paths that have revisions now. */
   refresh(): void {
     this.windows = [];
     this.pager = undefined;
   }
 
-  /** The entries of `directory` behind the name `after`, in the byte order of their names. */
+  /** The entries of `directory` after the name `after`, in the byte order of their names. */
   async *entriesIn(directory: string, after: Buffer): AsyncGenerator<KnownEntry[]> {
     const prefix = directory === "" ? "" : `${headKeyOf(directory)}/`;
     const run: KnownEntry[] = [];
     let lastKey = prefix + after.toString("latin1");
-    // The name of a live entry need not be UTF-8. Its part before the first such byte sorts no later.
+    // `after` may be invalid UTF-8. Seek to its longest valid prefix, which sorts no later.
     for (let position = prefix + headKeyOf(after.toString().split("\ufffd", 1)[0]!); ; ) {
       let next = this.cached(position);
-      // A walk enters the directories of the run before the next read, while their paths are still in a window.
+      // Yield before the next read, so that the caller descends into these directories while their paths are cached.
       if (run.length >= (next ? RUN_ENTRIES : 1)) yield run.splice(0);
       next ??= await this.following(position);
       if (next === END || !next.key.startsWith(prefix)) return yield run;
@@ -65,7 +66,8 @@ export class KnownPaths {
       const key = slash < 0 ? next.key : next.key.slice(0, slash);
       position = slash < 0 || next.key.startsWith(LAST, slash + 1) ? next.key : `${key}/${LAST}`;
       if (key <= lastKey) continue;
-      // `a.txt` sorts before `a/b`, but behind the directory `a`. So each such start of the name may be a directory.
+      // The key `a.txt` sorts before `a/b`, but the directory `a` must be listed first. So check each prefix of the
+      // name that is followed by a byte below "/": it may be a directory.
       for (let end = prefix.length + 1; end <= key.length; end++) {
         if (end < key.length && (key[end]! >= "/" || lastKey.startsWith(key.slice(0, end)))) continue;
         const below = `${key.slice(0, end)}/`;
@@ -78,7 +80,7 @@ export class KnownPaths {
     }
   }
 
-  /** The first path behind `key`, or END. Undefined if no window has the answer. */
+  /** The first path after `key`, or END. Undefined if no cached page covers `key`. */
   private cached(key: string): KnownPath | undefined {
     for (const { after, paths, isLast } of this.windows) {
       if (key < after || (!isLast && key >= paths.at(-1)!.key)) continue;
@@ -88,7 +90,10 @@ export class KnownPaths {
     return undefined;
   }
 
-  /** `following` for a key that may lie far ahead of `current`. It reads little there: the walk comes by later. */
+  /**
+   * Like `following`, for a key that may lie far ahead of `current`. Reads a minimal page, since the walk gets there
+   * later.
+   */
   private async ahead(key: string, current: string): Promise<KnownPath> {
     await this.following(current);
     return this.cached(key) ?? (await this.read(key, 1));

@@ -1,26 +1,26 @@
-/** Which captures the state at a point rests on, what it is known to lack, and what its readers say about that. */
+/** Finds the captures on which the state at a point is based and the paths that they missed, and words the warnings. */
 import type { CapturedTree, Lacking } from "../model/captured-state.js";
 import { isWithin } from "../model/path.js";
 import { isWhole } from "../model/snapshot.js";
 import { type LastCapture, PointCaptures } from "../read/query/point-captures.js";
 import type { Point } from "../read/query/timeline.js";
 
-/** Completes a point at which `tree` is read. */
+/** Adds to `point` the captures that determine the state of `tree` at that time. */
 export async function withCaptures(point: Point, tree: string, trees: readonly CapturedTree[]): Promise<Point> {
   if (point.snapshot || trees.length === 0) return point;
   const captures = await PointCaptures.at(trees, tree, point);
   return { ...point, timeMs: captures.timeMs, captures };
 }
 
-/** Follows a path in a sentence. */
+/** The warning for a path that was not captured, worded to follow the path. */
 export const uncapturedAt = (point: Point | undefined): string =>
   `could not be captured, so ${point?.snapshot ? "the snapshot" : "that state"} has only what was recorded of it before`;
 
-/** Whether the history alone has the tree of `point`. Otherwise only the live tree can name what it lacks. */
+/** Whether the history covers the whole tree at `point`. If not, only a walk of the live tree finds the other paths. */
 export const isWholeAt = (point: Point | undefined): boolean =>
   isWhole(point?.snapshot) || point?.captures?.isWhole === true;
 
-/** The paths in `tree` that were not captured. That is the tree itself if it lies in one. */
+/** The paths in `tree` that were not captured; `tree` itself if it lies below such a path. */
 export async function uncapturedIn(tree: string, point: Point | undefined): Promise<string[]> {
   const { snapshot, captures } = point ?? {};
   const near = ({ uncaptured }: Lacking): string[] =>
@@ -31,11 +31,14 @@ export async function uncapturedIn(tree: string, point: Point | undefined): Prom
   return [...paths];
 }
 
-/** As `uncapturedIn`, for an answer that is incomplete because of them. Without a capture, the caller has chosen that. */
+/**
+ * The uncaptured paths that make a result incomplete. Empty for a snapshot that was deliberately made without a
+ * capture.
+ */
 export const leftOutIn = async (tree: string, point: Point | undefined): Promise<string[]> =>
   point?.snapshot?.hasCapture === false ? [] : await uncapturedIn(tree, point);
 
-/** One line about a whole answer; empty if there is nothing to say. It names no path, so any reader may have it. */
+/** A one-line caveat for the whole result, or "". It names no path, so it needs no permission check. */
 export function noteOn(point: Point | undefined): string {
   const { snapshot, captures } = point ?? {};
   // Version 0.3.0 only counted the names that it could not store.

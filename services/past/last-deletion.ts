@@ -3,7 +3,7 @@
  * part from files that were deleted on purpose, so the caller decides.
  */
 
-/** If captures have found no file deleted for so long, what went before is another deletion. */
+/** Deletions that are separated by this long a time, in which captures found none, count as unrelated. */
 const QUIET_MS = 3_600_000;
 const POINTS_MAX = 5;
 
@@ -23,7 +23,10 @@ interface Capture {
   readonly lastMs: number;
 }
 
-/** What a restore of `path` to `pointMs` lacks. `deletions` are newest first, and `captures` oldest first. */
+/**
+ * Counts the files that were deleted before `pointMs`, which a restore of `path` to that time lacks, and suggests
+ * earlier points that have them. `deletions` are newest first, and `captures` oldest first.
+ */
 export function deletedBefore(
   path: string,
   pointMs: number,
@@ -31,7 +34,8 @@ export function deletedBefore(
   captures: readonly Capture[],
 ): { files: number; pointsMs: number[] } {
   const captureAt = (ms: number) => captures.findLast(({ timeMs }) => timeMs <= ms);
-  // A point between two captures gives the earlier one, which still has what the later one found deleted.
+  // A point between two captures resolves to the earlier capture, which still has the files that the later found
+  // deleted.
   const isBefore = ({ lastMs, isOutside }: Deletion, ms: number) =>
     lastMs <= (isOutside ? (captureAt(ms)?.timeMs ?? ms) : ms);
   const earlier = deletions.filter((each) => each.files > 0 && isBefore(each, pointMs));
@@ -43,7 +47,7 @@ export function deletedBefore(
     if (capture && capture.path.length <= path.length && capture.lastMs - deletion.lastMs > QUIET_MS) break;
     pointsMs.push(deletion.lastMs - 1);
   }
-  // The oldest point has all that was there before the first part.
+  // When shortening the list, keep the oldest point: it precedes the whole deletion.
   pointsMs.splice(POINTS_MAX - 1, Math.max(0, pointsMs.length - POINTS_MAX));
   return { files: earlier.reduce((sum, { files }) => sum + files, 0), pointsMs };
 }

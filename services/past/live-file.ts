@@ -5,14 +5,19 @@ import { outsideEtagOf } from "../storage/protocol/heads.js";
 import { isStale } from "../volume/stale-names.js";
 import { type Stat, unless, type Volume } from "../volume/volume.js";
 
-/** Names one state of a file that has no revision. Its etag is not enough: a program can set the modification time back. */
+/**
+ * Names one state of a file that has no revision. Its etag is not enough: a program can set the modification time back.
+ */
 export const liveStampOf = (etag: string, ctimeNs: bigint): string => `${etag}${ctimeNs}`;
 
 const hasStamp = (stat: Stat, stamp: string): boolean =>
-  // Losing its last name sets the change time of an open file, too.
+  // Unlinking an open file changes its ctime but not its bytes, so then compare only the etag.
   stat.links === 0 ? stamp.startsWith(outsideEtagOf(stat)) : stamp === liveStampOf(outsideEtagOf(stat), stat.ctimeNs);
 
-/** The attributes and bytes of a file, or the target of a link, that has no revision. Throws `changed()` once it no longer has `stamp`. */
+/**
+ * The attributes and bytes of a file, or the target of a link, that has no revision. Throws `changed()` once it no
+ * longer has `stamp`.
+ */
 export async function liveFile(volume: Volume, path: FilePath, stamp: string, changed: () => Error) {
   const locate = () => unless(["ENOENT", "ENOTDIR"], volume.locate(path));
   await using name = await locate();

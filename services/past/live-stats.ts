@@ -6,14 +6,14 @@ import { ignoreNotPlain, type Stat, unless, type Volume } from "../volume/volume
 import type { Node } from "./directory-merge.js";
 
 const PARALLEL = 32;
-/** Paths of one trip to the volume's thread. Changes wait behind it, for about a millisecond. */
+/** Paths per round trip to the volume's I/O thread. Writes queue behind one for about a millisecond. */
 const TRIP_PATHS = 256;
 
-/** What is at `path`; undefined for nothing, also behind a link or a file. */
+/** The stat of `path`; undefined if it does not exist, or an ancestor is a link or a file. */
 export const statOf = (volume: Volume, path: FilePath): Promise<Stat | undefined> =>
   unless(["ENOENT", "ENOTDIR"], volume.peek(path)).catch(ignoreNotPlain);
 
-/** `statOf` for a few hundred paths, in one trip where the volume can. */
+/** `statOf` for a few hundred paths, in one round trip if the volume supports that. */
 export async function statsOf(volume: Volume, paths: readonly FilePath[]): Promise<Map<FilePath, Stat | undefined>> {
   const surveyed = paths.length > 0 ? await volume.survey?.(paths, []) : undefined;
   const stats = new Map(paths.map((path, at) => [path, surveyed?.[at]?.stat]));
@@ -22,7 +22,9 @@ export async function statsOf(volume: Volume, paths: readonly FilePath[]): Promi
   return stats;
 }
 
-/** The nodes that still hold what their heads have left, each with its attributes; undefined for a deleted path. */
+/**
+ * The nodes whose live entry still matches their newest revision, each with its stat (undefined for a deleted path).
+ */
 export async function untouchedAmong(
   volume: Volume,
   heads: ReadonlyMap<Node, HeadEntry>,
@@ -30,7 +32,7 @@ export async function untouchedAmong(
   isListed = true,
 ): Promise<Map<Node, Stat | undefined>> {
   const untouched = new Map<Node, Stat | undefined>();
-  // What a network volume shows at the first look may come from a cache.
+  // A stat on a network volume may come from a stale cache, and so proves nothing.
   if (volume.kind !== "local") return untouched;
   const captured: [Node, HeadEntry][] = [];
   for (const [node, head] of heads) {

@@ -10,9 +10,8 @@ import { isDamage } from "../storage/protocol/heads.js";
 const PAGE = 500;
 
 /**
- * Lists all paths of a tree that have revisions, deleted ones too. The index has such a list, together with the head
- * tables, and it hears of a change a moment after the caller was answered.
- * So the latest paths are read from the journals.
+ * Lists all paths of a tree that have revisions, including deleted ones. The Redis index and the head tables have that
+ * list, but the index is updated only after a change is acknowledged. So the latest paths are read from the journals.
  */
 export class ManagedPaths {
   constructor(
@@ -51,7 +50,7 @@ export class ManagedPaths {
     return await (await this.pager(tree))(after, count);
   }
 
-  /** `page` for many calls, which share one look at the journals. Paths that come later may be missing. */
+  /** `page` for repeated calls, which share one scan of the journals. Paths that are created later may be missing. */
   async pager(
     tree: FilePath | "",
     { withPacked = true } = {},

@@ -32,7 +32,7 @@ export class MovedDirectories {
   }
 
   private statOf(path: string): Promise<Stat | undefined> {
-    // The look at the entry itself reports what is wrong with its directories.
+    // Ignore errors: the caller's stat of the entry itself reports any problem with its ancestors.
     const stat = this.stats.get(path) ?? this.volume.peek((path || ".") as FilePath).catch(() => undefined);
     this.stats.set(path, stat);
     return stat;

@@ -16,12 +16,13 @@ import { isPackedBy } from "./snapshot-states.js";
 const OPERATIONS_MAX = 10_000;
 /** On a network volume, each block that is not cached is a round trip. */
 const PARALLEL = 8;
-/** No page can end within a pass, so it gives up well within the deadline of a call. */
+/** A listing cannot end its page during `heldNothingBelow`, so that scan gives up well before the call's deadline. */
 const PASS_MS_MAX = 10_000;
 
 /**
- * Tells from the head tables alone that a path needs no closer look at a point. An entry costs a few microseconds, and a
- * record a block of a pack. In any doubt the answer is no, and `PastTree` decides.
+ * A fast path that answers questions about a point from the head tables alone. A head entry costs a few microseconds,
+ * whereas a record costs the read of a pack block. Answers are conservative: in any doubt they are negative, and
+ * `PastTree` decides from the records.
  */
 export class PackedHeads {
   private unpacked: Promise<ReadonlySet<FilePath>> | undefined;
@@ -30,26 +31,29 @@ export class PackedHeads {
 
   constructor(private readonly parts: Pick<PastDependencies, "archive" | "journals">) {}
 
-  /** Precedes a walk whose rows go to `validAt`. `points` are all that it compares; undefined is the live tree. */
+  /** Call this before the walk whose nodes go to `validAt`. In `points`, undefined stands for the live tree. */
   async prepare(points: readonly (Point | undefined)[]): Promise<void> {
-    // A snapshot has only what is packed.
+    // A snapshot contains only packed changes, so the journals do not matter for it.
     if (!points.every((point) => point?.snapshot) && this.parts.archive.allows("headTables"))
       await this.unpackedPaths();
   }
 
-  /** The entries of those nodes whose packed head is their revision at all `points`, or their newest for undefined. */
+  /**
+   * The head entries of the nodes whose packed head is their revision at all `points`. An undefined point means now.
+   */
   async validAt(nodes: readonly Node[], points: readonly (Point | undefined)[]): Promise<Map<Node, HeadEntry>> {
     const unpacked = await this.unpacked;
     const heads = new Map<Node, HeadEntry>();
-    // The volume has got its head tables during the walk.
+    // The volume had no head tables at `prepare`, so the paths with unpacked changes are unknown.
     if (!unpacked && !points.every((point) => point?.snapshot)) return heads;
     await forEachInSlices(nodes, (node) => {
       const entry = node.row && fromRow(node.row);
-      // The service makes and removes parents without a revision.
+      // A path with descendants may have become an implicit parent directory, which no revision records.
       if (entry && !unpacked?.has(entry.path) && (entry.type === "directory" || !node.hasBelow)) heads.set(node, entry);
     });
     for (const point of points.filter((each) => each !== undefined)) {
-      // A snapshot has all changes of an operation or none. At a time, the last capture of each path counts, too.
+      // A snapshot has all changes of an operation or none, so one check per operation suffices. For a time, the answer
+      // also depends on each path's last capture.
       const groups = Map.groupBy(heads, ([, { operation, path }]) => (point.snapshot ? operation : path));
       await eachOf(groups.values(), PARALLEL, async (group) => {
         if (!(await this.isOf(group[0]![1], point))) for (const [node] of group) heads.delete(node);
@@ -58,13 +62,18 @@ export class PackedHeads {
     return heads;
   }
 
-  /** Call it before the head tables are read: what leaves the journals meanwhile is in the tables by then. */
+  /**
+   * The paths with changes in the journals. Call it before reading the head tables, so that a concurrent compaction
+   * hides none.
+   */
   private unpackedPaths(): Promise<ReadonlySet<FilePath>> {
     this.unpacked ??= this.parts.journals.unpacked.paths().then((paths) => new Set(paths));
     return this.unpacked;
   }
 
-  /** The newest change of `path` when this object was first asked, or a later one; undefined unless that is packed. */
+  /**
+   * The head of `path`, no older than this object's scan of the journals; undefined if the path has unpacked changes.
+   */
   private async entryOf(path: FilePath | ""): Promise<HeadEntry | undefined> {
     const { archive } = this.parts;
     if (path === "" || !archive.allows("headTables")) return undefined;
@@ -85,7 +94,9 @@ export class PackedHeads {
     return entry !== undefined && !(live && entry.type === "nothing") && (await this.leftNothing(entry, point));
   }
 
-  /** Whether nothing lay below a directory at `point`, by one pass over the tables. It ends at the first doubt. */
+  /**
+   * Whether a directory was provably empty at `point`. Scans the head tables, and stops at the first entry in doubt.
+   */
   async heldNothingBelow({ path, live }: Node, point: Point, signal: AbortSignal): Promise<boolean> {
     const { archive, journals } = this.parts;
     // Only a walk finds live files without a history.
@@ -98,7 +109,7 @@ export class PackedHeads {
       return true;
     };
     if (!(await isEmpty().catch(ignoreDamage))) return false;
-    // A snapshot has only what is packed.
+    // A snapshot contains only packed changes, so the journals do not matter for it.
     if (point.snapshot) return true;
     const isUnpacked = (await journals.unpacked.paths()).some((each) => isBelow(each, path));
     return !isUnpacked && archive.generation === generation;
@@ -113,7 +124,7 @@ export class PackedHeads {
       return (
         isCaptured(snapshot, entry.path) && (await this.isIn(entry, snapshot.generation).catch(ignoreDamage)) === false
       );
-    // A captured file is dated by its change time, and may have replaced another one.
+    // Only a file that the service created proves earlier absence. A captured file may have replaced an unrecorded one.
     const isOwn = entry.type !== "directory" && entry.ctimeNs === 0n && entry.firstTimeMs === entry.timeMs;
     return isOwn && timeMs < entry.timeMs && entry.timeMs <= askedMs && entry.operation !== operation?.operation;
   }

@@ -10,43 +10,45 @@ import { PastTree } from "./past-tree.js";
 import { directoryState, isEntry, type PastState, pastStateOf, ROOT } from "./state.js";
 import { type Child, positionIn, type TreeWalk } from "./tree-walk.js";
 
-/** The first entry of a directory mostly proves that it was there, so a search begins with few. */
+/** The first entry usually proves that its directory existed, so a search for such proof starts with a small batch. */
 const BATCH_MIN = 4;
 const BATCH_MAX = 128;
-/** After a path that history does not know, a search looks at so many more before it calls the directory unknown. */
+/** After a path with an unknown state, a search checks this many more before it reports the directory as unknown. */
 const DOUBTS_MAX = 1_000;
 const IN_DOUBT = "may have been a directory then, but history does not know what lay in it";
 
-/** Where a listing goes on. */
+/** The cursor from which a listing resumes. */
 export interface ListingPosition {
-  /** The last path that is done, with all below it. With a slash at its end, the entries of that directory come next. */
+  /**
+   * The last path that is done, with all below it. With a slash at its end, the entries of that directory come next.
+   */
   readonly after: Buffer;
   /** The directories above `after` from this depth on are not listed yet. */
   readonly openDepth: number;
-  /** Up to this depth, they lie above a path that history does not know. */
+  /** The ancestors of `after` up to this depth contain a path whose state is unknown. */
   readonly doubtDepth: number;
 }
 
-/** What the look at one path adds to the listing. A page may end behind it if it has a position. */
+/** The entries that one visited path adds to the listing. A page may end after it if `position` is set. */
 export interface ListingStep {
   readonly states: readonly PastState[];
   readonly position: ListingPosition | undefined;
 }
 
-/** A path with others below it, of which only those can tell whether it was a directory. */
+/** A path that was a directory at the point only if one of its descendants turns out to have existed then. */
 interface Open {
   readonly path: FilePath;
   readonly depth: number;
-  /** What it held if they do not. */
+  /** The state to list if no descendant existed. */
   readonly own: PastState | undefined;
-  /** How many paths were looked at since one was not known; undefined before that. */
+  /** How many paths were visited since the first descendant with an unknown state; undefined if there was none. */
   doubts: number | undefined;
 }
 
 /**
- * Lists a tree as it was at a point. `PastTree` answers for each path. But the service makes parent directories without
- * a revision, so such a directory stays *open* until an entry below it proves that it was there. Beyond `depthMax` the
- * walk goes on only for that proof, and ends at the first.
+ * Lists a tree as it was at a point. `PastTree` gives the state of each path. But implicit parent directories have no
+ * revision, so such a directory stays *open* (undecided) until a descendant proves that it existed. Below `depthMax`,
+ * the walk only searches for that proof, and stops at the first.
  */
 export class PastListing {
   private readonly open: Open[] = [];
@@ -72,7 +74,10 @@ export class PastListing {
     return undefined;
   }
 
-  /** The top of the walk and what lay below it. Throws PATH_NOT_FOUND at the end if the top held nothing, unless that `isInDoubt`. */
+  /**
+   * The top of the walk and what lay below it. Throws PATH_NOT_FOUND at the end if the top held nothing, unless that
+   * `isInDoubt`.
+   */
   async *steps(from?: ListingPosition, isInDoubt = false): AsyncGenerator<ListingStep> {
     const { walk } = this;
     this.from = from;
@@ -110,7 +115,7 @@ export class PastListing {
       yield* this.entries(node, depth + 1, inside);
     if (this.open.at(-1) !== open) return;
     this.open.pop();
-    // Where the entries are listed, they say themselves that they are not known.
+    // Report the directory as unknown only at the top or the depth limit. Elsewhere its unknown entries are listed.
     const saysDoubt = open.doubts !== undefined && (depth === this.depthMax || depth === 0);
     yield await this.step(node.path, own ?? (saysDoubt ? { path: node.path, why: IN_DOUBT } : undefined), depth, false);
   }
@@ -141,7 +146,7 @@ export class PastListing {
     return { states, position: bytes && this.positionAt(bytes) };
   }
 
-  /** Lists `own`, after the open directories that it proves. */
+  /** Lists the state `own`, preceded by the open ancestors whose existence it proves. */
   private async step(path: string, own: PastState | undefined, depth: number, enters: boolean): Promise<ListingStep> {
     const proven = isEntry(own) ? this.open.splice(0) : [];
     if (isEntry(own)) this.searched = 0;
@@ -162,7 +167,9 @@ export class PastListing {
     return { after, openDepth, doubtDepth: this.open.findLast(({ doubts }) => doubts !== undefined)?.depth ?? -1 };
   }
 
-  /** Whether a newer file has taken the place of a directory above. No revision tells when another program deletes. */
+  /**
+   * Whether a newer file has replaced an ancestor directory. Another program's deletion of `state` may be unrecorded.
+   */
   private isCovered(state: PastState | undefined): boolean {
     return isEntry(state) && this.open.some(({ own }) => isEntry(own) && own.timeMs >= state.timeMs);
   }
@@ -171,10 +178,11 @@ export class PastListing {
     return node.path === "" ? ROOT : (await this.ownsOf([node], false))[0];
   }
 
-  /** What each path held by itself. Undefined also for one that the caller may not read. */
+  /** The state of each path, regardless of its descendants. Undefined also for a path that the caller may not read. */
   private async ownsOf(found: readonly (Node | WalkObstacle)[], isSearch: boolean): Promise<(PastState | undefined)[]> {
     const nodes = found.filter((each): each is Node => !isObstacle(each) && this.reader.rights.mayRead(each.path));
-    // A search that takes long is in a tree which came later, or was gone by then.
+    // A long search suggests that the tree did not exist at the point. Then the head tables rule paths out more
+    // cheaply.
     this.searched = isSearch ? this.searched + nodes.length : 0;
     const isLong = this.searched > 2 * BATCH_MAX;
     const empty = isLong ? await allOf(nodes.map((node) => this.heads.heldNothing(node, this.point))) : [];

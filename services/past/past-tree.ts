@@ -43,7 +43,7 @@ type Whole = Lacking | LastCapture;
 
 export type { PastPath };
 
-/** A path of a walk, with its answer if that needs no record, and the states that were read for its window. */
+/** A walked path, with its answer if no record is needed, and the snapshot states that were prefetched with it. */
 interface Prepared {
   readonly found: Node | WalkObstacle;
   readonly answer: PastPath | undefined;
@@ -51,28 +51,30 @@ interface Prepared {
 }
 
 /**
- * Answers what the paths of a tree held at a point. Where a snapshot or a complete capture has had a path, that is its
- * revision of the point, or nothing. Elsewhere the first of these that applies is the answer:
+ * Determines what the paths of a tree held at a point: a content, nothing, or unknown. Restores, exports, listings and
+ * diffs all use it. A path that another program may have overwritten is unknown, so that a restore leaves it alone.
  *
- *     the entry that is there    no revision followed the point, and the entry's change time is not after it
- *     the newest revision        of that point, if it left a file or a directory
- *     not known                  another program wrote the path after the point; it may have replaced something
- *     nothing
+ * If a snapshot or a complete capture covers a path, the answer is its revision at the point, or nothing. Otherwise it
+ * is the first of these that applies:
  *
- * Only the kernel sets a change time. A modification time proves nothing: `cp -p`, `tar` and `rsync` set it.
+ * - The live entry, if no revision follows the point and the entry's ctime is not after it. This never applies to a
+ *   path that a snapshot or a capture has missed.
+ * - The newest revision at the point, if that left a file or a directory.
+ * - Unknown, if another program wrote the path after the point, since it may have replaced something.
+ * - Nothing.
  *
- * To what a snapshot or a capture has left out, the first answer never applies.
+ * The ctime is used because only the kernel sets it. An mtime proves nothing: `cp -p`, `tar` and `rsync` set it.
  */
 export class PastTree {
   private readonly moved: MovedDirectories;
-  /** What was left out in the tree of `within`. */
+  /** The paths that captures have missed in the tree that `within` walks. */
   private leftOut: readonly string[] = [];
 
   constructor(
     private readonly parts: PastParts,
-    /** Undefined for the tree as it is. */
+    /** Undefined for the live tree. */
     private readonly point: Point | undefined,
-    /** Whether the answers go back to their own paths. Then a directory that is there needs no description. */
+    /** Whether this serves a restore in place. The rights of existing directories then need not be read. */
     private readonly isInPlace: boolean,
     private readonly directories = new FoundDirectories(parts),
   ) {
@@ -83,7 +85,7 @@ export class PastTree {
     return this.point?.snapshot;
   }
 
-  /** Follows a path that was left out in a sentence. */
+  /** The warning for a path that was not captured, worded to follow the path. */
   get uncaptured(): string {
     return uncapturedAt(this.point);
   }
@@ -100,7 +102,10 @@ export class PastTree {
     yield* mapBatches(this.prepared(walk), (batch) => this.answersFor(batch));
   }
 
-  /** Compares a window of paths with the head tables, and reads what a snapshot has of those that differ. */
+  /**
+   * For each batch of paths, answers the unchanged ones from the head tables, and prefetches snapshot states for the
+   * rest.
+   */
   private async *prepared(walk: ScopeWalk): AsyncGenerator<Prepared[]> {
     const { parts, point, snapshot } = this;
     const heads = this.isInPlace && (snapshot || point?.captures) ? new PackedHeads(parts) : undefined;
@@ -148,8 +153,9 @@ export class PastTree {
   }
 
   /**
-   * Without a lease the files are looked at first: if a change replaces one meanwhile, the history then has both. The
-   * other order is faster, because the looks find their records in the cache.
+   * The states of `paths`. Without a lease, the live files must be examined before the history: if a change replaces
+   * one in between, the history has both versions. `isHistoryFirst` is faster, since it caches the records for that
+   * examination.
    */
   async of(paths: readonly FilePath[], isHistoryFirst: boolean, packed?: States): Promise<PastPath[]> {
     const early = isHistoryFirst ? await this.recent(paths, packed) : undefined;
@@ -158,7 +164,7 @@ export class PastTree {
     const hasCaptured = (path: FilePath, whole = wholes.get(path)): boolean => !!whole && this.hasSeen(whole, path);
     // What was captured can be read whatever has become of the live tree, even if the service is locked out.
     const needsLive = (path: FilePath): boolean => this.isInPlace || !hasCaptured(path);
-    // After a failure each path has a look of its own, so that it fails only that one.
+    // If the batch fails, each path is examined separately, so that an error affects only its own path.
     const lives = await this.directories.entriesAt(paths.filter(needsLive)).catch(() => undefined);
     const needsHistory = (live: FileInfo | undefined): boolean =>
       live && hasContent(live.type)
@@ -188,13 +194,19 @@ export class PastTree {
     return this.snapshot ?? (await this.point?.captures?.of(path));
   }
 
-  /** Version 0.3.0 passed over some names in silence. Its snapshots read as they did, but must not have those deleted. */
+  /**
+   * Whether `whole` covers `path`. Version 0.3.0 silently skipped some names, so a restore in place must not take their
+   * absence from its snapshots as a reason to delete them.
+   */
   private hasSeen(whole: Whole, path: string): boolean {
     const mayLackNames = this.isInPlace && this.snapshot && !this.snapshot.hasAllNames;
     return isCaptured(whole, path) && !(mayLackNames && needsExactTrees(path));
   }
 
-  /** A capture of long ago must not take back all that other programs have done between it and the point. */
+  /**
+   * Whether another program wrote `live` between the last capture and the point. A restore must not revert such a file
+   * to the older, captured state.
+   */
   private async isAhead(live: FileInfo, { head, next }: Then, whole: Whole | undefined): Promise<boolean> {
     const { point } = this;
     if (point?.isRebuild) return false;
@@ -205,7 +217,10 @@ export class PastTree {
     );
   }
 
-  /** After a failure each path goes back by itself, so that damage fails only the files that it concerns. */
+  /**
+   * Reads the history of many paths in bulk. After a failure the caller reads each alone, so damage affects only its
+   * own paths.
+   */
   private async recent(paths: readonly FilePath[], packed?: States): Promise<Map<FilePath, Then | undefined>> {
     const { point, parts, snapshot } = this;
     const seen = snapshot ? paths.filter((path) => this.hasSeen(snapshot, path)) : [];
@@ -240,7 +255,7 @@ export class PastTree {
         return { is: "unknown", why: `may not have been there then: another program has moved or changed ${moved}` };
     }
     const source = fileOf(revision) ?? (await this.directory(path, live, then, false));
-    // The capture has left out this path, or a directory that stands for many.
+    // The capture has missed this path or an ancestor. `isListed`: this very path is named as missed.
     const hasLeftOut = whole !== undefined && this.snapshot?.hasCapture !== false && !this.hasSeen(whole, path);
     const isListed = hasLeftOut && (whole.uncaptured.includes(path) || this.leftOut.includes(path));
     if (source && isListed) return { is: "content", source, note: `It ${this.uncaptured}.`, isDoubtful: true };
@@ -262,7 +277,7 @@ export class PastTree {
     return source ? { is: "content", source } : NOTHING;
   }
 
-  /** Since when an entry without a revision has been as it is; undefined unless that is the point or earlier. */
+  /** The time since which an entry without a revision is unchanged; undefined unless that is at or before the point. */
   private async sinceMs(live: FileInfo, { head }: Then): Promise<number | undefined> {
     if (!this.point) return 0;
     if (this.point.isRebuild && head && !(await this.point.captures?.excludes(live.path))) return undefined;
@@ -301,9 +316,9 @@ export class PastTree {
   }
 
   /**
-   * Whether a directory had the rights of its revision at the point. Administrators set rights by hand after
-   * MakeDirectory, which a restore must not take back. So that revision counts only if the directory's last change, which
-   * followed the point, was not one of its entries.
+   * Whether to assume that a directory had its recorded rights at the point. Administrators often set rights by hand
+   * after MakeDirectory, and a restore must not revert that. So the rights from a MakeDirectory apply only if a capture
+   * confirms them, or the directory's last change was one of metadata (its ctime differs from its mtime).
    */
   private async hadRecordedRights(live: FileInfo, { revision }: Then): Promise<boolean> {
     const made = revision && changeOf(revision.record, revision.path);
@@ -327,7 +342,7 @@ const unknownAt = ({ path, why, error }: WalkObstacle): PastPath => ({
   live: undefined,
 });
 
-/** Whether the service has made `revision` after a capture, so that it counts whatever that one saw. */
+/** Whether the service wrote `revision` after the capture `whole`, so that it takes precedence over that capture. */
 const isWrittenSince = (revision: RevisionInfo | undefined, whole: Whole): boolean =>
   "foundMs" in whole && revision !== undefined && !isOutside(revision) && revision.timeMs > whole.foundMs;
 

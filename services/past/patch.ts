@@ -18,7 +18,7 @@ const NO_BLOB = "0".repeat(40);
 const GIT_DIRECTORY = /(^|[/\\])(\.git|git~1)[. ]*($|[/\\:])/i;
 const GIT_MODULES = /(^|[/\\])(\.gitmodules|gitmod~[1-4])[. ]*($|[/\\:])/i;
 
-/** A side as git knows it. */
+/** One side of a difference, as a git blob. */
 interface Blob {
   readonly side: Side;
   readonly mode: "100644" | "100755" | "120000";
@@ -73,7 +73,7 @@ export class Patch {
 
   private async *linesOf(name: string, older: Blob | undefined, newer: Blob | undefined): AsyncGenerator<Uint8Array> {
     if (older?.id === newer?.id && older?.mode === newer?.mode) return;
-    // Git has no change of type.
+    // A git patch expresses a change between file and link as a deletion and a creation.
     if (older && newer && !older.side.link !== !newer.side.link) {
       yield* this.linesOf(name, older, undefined);
       return yield* this.linesOf(name, undefined, newer);
@@ -94,11 +94,11 @@ export class Patch {
       yield* literalHunk(blob?.side.sizeBytes ?? 0, blob?.bytes ? [blob.bytes] : (blob?.side.read() ?? []));
   }
 
-  /** Undefined where hunks of lines cannot say all: a side is large or no UTF-8, or they would have over a megabyte. */
+  /** Text hunks; undefined if a side is large, binary or not UTF-8, or the hunks would exceed a megabyte. */
   private async hunksOf(older: Blob | undefined, newer: Blob | undefined): Promise<string | undefined> {
     if ([older, newer].some((blob) => blob && !(blob.bytes && isUtf8(blob.bytes) && !blob.bytes.includes(0))))
       return undefined;
-    // Copies, since a thread takes the buffers away.
+    // Copy the buffers, because the transfer to a worker thread detaches them.
     const [base, target] = [older, newer].map((blob) => blob?.bytes && new Uint8Array(blob.bytes));
     const pair = { path: "-", base, target, contextLines: this.contextLines };
     const sizeBytes = (base?.length ?? 0) + (target?.length ?? 0);

@@ -10,10 +10,12 @@ import { type OperationId, partsOf } from "../model/operation.js";
 import type { OperationRecord } from "../model/record.js";
 import { decodeOperation } from "../storage/journal/record.js";
 
-/** A place between operations is a whole minute, so that it does not tell when another caller changed something. */
+/**
+ * A cursor without an operation is rounded to a minute, so that it does not leak when another caller changed something.
+ */
 const MINUTE_MS = 60_000;
 
-/** A place in the log. Without an operation it lies behind all operations of that time. */
+/** A position in the log. Without `operation`, it follows all operations of that time. */
 export interface Dated {
   readonly timeMs: number;
   readonly operation?: OperationId | undefined;
@@ -28,16 +30,16 @@ export function newestFirst(left: Dated, right: Dated): number {
   return byText(other.incarnation, one.incarnation) || other.sequence - one.sequence;
 }
 
-/** The first `count` operations behind a place, out of any number that are offered in any order. */
+/** A top-k selection: keeps the newest `count` operations after the cursor `after`, from items added in any order. */
 export class NewestOperations<Item extends Dated> {
   private items: Item[] = [];
-  /** The last of `count` items at the last sorting. */
+  /** The cutoff: the oldest of the `count` items that the last sort kept. */
   private bar: Item | undefined;
 
   constructor(
     private readonly count: number,
     readonly after: Dated | undefined,
-    /** Makes one item of two of the same operation. */
+    /** Merges two items of the same operation. */
     private readonly join: (one: Item, other: Item) => Item,
   ) {}
 
@@ -45,7 +47,7 @@ export class NewestOperations<Item extends Dated> {
     return (!this.after || newestFirst(this.after, dated) < 0) && (!this.bar || newestFirst(dated, this.bar) <= 0);
   }
 
-  /** Whether it may want an operation between these times. */
+  /** Whether an operation in this time range could enter the selection. */
   wantsAny({ earliestMs, latestMs }: Times): boolean {
     if (this.items.length >= this.count) this.sorted();
     return earliestMs <= (this.after?.timeMs ?? earliestMs) && latestMs >= (this.bar?.timeMs ?? latestMs);
@@ -68,24 +70,26 @@ export class NewestOperations<Item extends Dated> {
 export interface Search<Item extends Dated> {
   readonly tree: string;
   readonly newest: NewestOperations<Item>;
-  /** Undefined for an operation that does not count. */
+  /** Undefined for an operation that the search should skip. */
   itemOf(receipt: OperationRecord): Item | undefined;
-  /** By `performance.now()`. */
+  /** The deadline, on the clock of `performance.now()`. */
   readonly untilMs: number;
   readonly signal: AbortSignal;
   onDamage(): void;
 }
 
 /**
- * Searches the receipts of packs by time. The manifest has the times of each pack, and this class remembers those of the
- * blocks that it has read. So a page of the log reads only what lies near it in time.
+ * Searches the receipts of packs by time. The manifest has the times of each pack, and this class remembers those of
+ * the blocks that it has read. So a page of the log reads only what lies near it in time.
  */
 export class Receipts {
   private readonly times = new Cache<string, Times>("receiptTimes");
 
   constructor(private readonly archive: Archive) {}
 
-  /** Offers the packed operations. If time runs out, it returns the place up to which it has offered all. */
+  /**
+   * Adds the packed operations to `search.newest`. At the deadline, returns the position up to which that is complete.
+   */
   async search<Item extends Dated>(search: Search<Item>): Promise<Dated | undefined> {
     const { archive } = this;
     await archive.refresh();
@@ -127,7 +131,7 @@ export class Receipts {
       signal.throwIfAborted();
       const raw = await file.read(block).catch(onDamage);
       isWhole &&= raw !== undefined;
-      // A receipt has its paths as they are, so a search of the bytes spares decoding those of other trees.
+      // Receipts store paths verbatim, so a byte search skips the blocks of other trees without decoding them.
       if (!raw || (isDated && !raw.includes(tree))) continue;
       for (const { value } of entriesInBlock(raw)) {
         const { record } = fromReceipt(decodeOperation(Buffer.from(value)));

@@ -5,12 +5,12 @@ import { type Revisions, revisionsOf } from "../read/query/revisions.js";
 import { isFound, isPossible, type Point, type Then } from "../read/query/timeline.js";
 import type { Head } from "../storage/protocol/heads.js";
 
-/** How many changes it goes back. For more, the index spares `Timeline` the walk from record to record. */
+/** How many changes are followed back from a head. For more, `Timeline` is faster, because it uses the index. */
 const CHANGES_MAX = 4;
 
-/** A path on its way back to the point. */
+/** The state of one path while its changes are followed back to the point. */
 interface Walk {
-  /** Its place among the paths. */
+  /** The index in `paths`. */
   readonly at: number;
   readonly head: Head;
   /** The number of its revision in the snapshot, if the point is one. */
@@ -20,8 +20,9 @@ interface Walk {
 }
 
 /**
- * `Timeline.at` for many paths, which go back together, one change at a time. It answers the usual case: the path is at
- * rest, has changed a few times at most since the point, and its dates are possible. Ask `Timeline` for the others.
+ * A batched `Timeline.at`: follows all paths back together, one change per round. It handles the usual case: no change
+ * is in flight, few changes follow the point, and their timestamps are plausible. For other paths it returns undefined;
+ * ask `Timeline` for those.
  */
 export async function recentPast(
   revisions: Pick<Revisions, "headsOf" | "basesOf" | "numberIn">,
@@ -53,7 +54,10 @@ export async function recentPast(
   }
 }
 
-/** Goes back over the revisions of one change. Undefined at an impossible date. */
+/**
+ * Searches the revisions of one change. Returns "older" if all follow the point, and undefined at an implausible
+ * timestamp.
+ */
 function passed(walk: Walk, from: Head, point: Point): Then | "older" | undefined {
   const { head, named, foundMs } = walk;
   for (const revision of revisionsOf(from.change.path, from).reverse()) {

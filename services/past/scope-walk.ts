@@ -20,7 +20,7 @@ const UNLISTED = "could not be listed";
 
 export interface ScopeRequest {
   readonly scope: PathScope & { readonly path: FilePath | "" };
-  /** Undefined for the tree as it is. */
+  /** Undefined for the live tree. */
   readonly point: Point | undefined;
   readonly isInPlace: boolean;
   /** What the captures of the point have left out. These paths are reported, also if nothing is there any more. */
@@ -37,7 +37,7 @@ export interface ScopeRequest {
 export class ScopeWalk {
   private readonly known: KnownPaths | undefined;
   private readonly globs: readonly TreeGlobs[];
-  /** The part of `leftOut` that lies ahead, the nearest path last. */
+  /** The paths of `leftOut` that the walk has not reached yet, in reverse order. */
   private readonly unmet: string[];
   private readonly run: (Node | WalkObstacle)[] = [];
 
@@ -76,7 +76,8 @@ export class ScopeWalk {
           await this.add(each);
           continue;
         }
-        // Without a listing, `live` proves nothing. A node without a row is examined in full.
+        // If the listing failed, an unset `live` does not prove absence. Dropping `row` disables the fast path for the
+        // node.
         if (each.live || each.isManaged) await this.add(isListed ? each : { ...each, row: undefined });
         if ((each.hasBelow || each.live === "directory") && (await this.enters(each.path)))
           yield* this.below(each, isListed);
@@ -102,7 +103,7 @@ export class ScopeWalk {
           }
           const name = Buffer.from(each.name).toString();
           const path = directory === "" ? name : `${directory}/${name}`;
-          // Snapshots and the like belong to the file system.
+          // Reserved names, such as the file system's own snapshot directories, are not reported in a restore in place.
           if (!(isInPlace && isReserved(name)) && (await this.selects(path)))
             run.push({ path, why: `has a path that ${each.problem}` });
         }
@@ -119,13 +120,14 @@ export class ScopeWalk {
     const { scope, leftOut } = this.request;
     const isGone = error instanceof PathNotFoundError || error instanceof PathNotPlainError;
     if (path === scope.path || !(isGone || isDenied(error))) return [{ path, why: UNLISTED, error }];
-    // The node of the directory reports it if the state lacks it.
+    // A directory that the capture has missed, too, is already reported through its own node.
     return isGone || (leftOut.includes(path) && (await this.selects(path))) ? [] : [{ path, why: UNREADABLE }];
   }
 
   /**
-   * A copy takes no lease. If the service deletes a file without a history during the walk, the listing lacks the file,
-   * and so do the paths that were read from history before. So those are read again after a directory that has changed.
+   * Drops the cached history paths after listing a recently changed directory. An export or a restore to another path
+   * holds no lease on its source. If the service deletes a file without a history during the walk, both the listing and
+   * the cached paths would lack it.
    */
   private async refreshAfterListing(directory: string): Promise<void> {
     const { point, isInPlace } = this.request;
@@ -155,7 +157,7 @@ export class ScopeWalk {
 
   private async selects(path: string): Promise<boolean> {
     for (const globs of this.globs) {
-      // Without patterns the answer is no promise, and an `await` would cost more than the rest of this path.
+      // Without patterns the answer is synchronous. Skip the `await`, which would dominate the cost per path.
       const answer = globs.selects(path);
       if (answer !== true && !(await answer)) return false;
     }

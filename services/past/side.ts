@@ -38,7 +38,7 @@ export async function sideOf({ volume, revisions, store }: PastDependencies, ent
   };
 }
 
-/** The bytes of a stored content. Damage is reported as that of the revision. */
+/** The bytes of a stored content. Corruption is rethrown as RevisionCorruptError, which names the revision. */
 export async function* readStoredContent(
   store: Store,
   content: Content,

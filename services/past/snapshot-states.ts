@@ -12,16 +12,16 @@ import { revisionsOf } from "../read/query/revisions.js";
 import type { Then } from "../read/query/timeline.js";
 import type { Head } from "../storage/protocol/heads.js";
 
-/** How many changes it goes back from a head. Beyond that, a search of the packs is faster (revision-at.ts). */
+/** How many changes are followed back from a head. Beyond that, a search of the packs is faster (revision-at.ts). */
 const CHANGES_MAX = 4;
 
-/** The change that a snapshot has of a path. Undefined where only `Timeline` can tell, or name the damage. */
+/** A path's newest change in a snapshot. Undefined if the caller must ask `Timeline`, which also reports damage. */
 export type SnapshotState = Head | "none" | undefined;
 export type States = ReadonlyMap<FilePath, SnapshotState>;
 
 /**
- * Reads what a snapshot has of many paths. A snapshot has only what is packed, so this needs no baton, no journal and no
- * Redis. The paths go back from their packed heads together, one change at a time.
+ * Reads the states of many paths in a snapshot. A snapshot contains only packed changes, so this needs no baton,
+ * journal or Redis. All paths are followed back from their packed heads together, one change per round.
  */
 export class SnapshotStates {
   constructor(
@@ -29,7 +29,10 @@ export class SnapshotStates {
     private readonly snapshot: Pick<Snapshot, "generation">,
   ) {}
 
-  /** For up to `WINDOW` paths. `rows` are those of the head tables that the caller has read since the snapshot. */
+  /**
+   * For up to `WINDOW` paths. `rows` are their rows of the head tables, if the caller has read them after the snapshot
+   * was made.
+   */
   async of(paths: readonly FilePath[], rows: readonly (HeadRow | undefined)[] = []): Promise<States> {
     const { archive, snapshot } = this;
     if (archive.generation < snapshot.generation) await archive.refresh();
@@ -47,7 +50,7 @@ export class SnapshotStates {
     for (let [open, changes] = [heads, 0]; open.length > 0 && changes < CHANGES_MAX; changes++) {
       const bases: RevisionId[] = [];
       for (const [at, found] of (await readWindow(this.archive, open)).entries()) {
-        // With another number, the record has come back after its successor was numbered without it.
+        // The numbers differ if the record was lost while its successor was numbered, and was recovered later.
         if (!found || found.change.revision !== open[at]!.revision) continue;
         const { path, baseOperation: operation, baseRevision: revision } = found.change;
         if ((found.generation ?? 0) <= this.snapshot.generation) states.set(path, found);
@@ -60,19 +63,22 @@ export class SnapshotStates {
   }
 }
 
-/** For a path that the snapshot's capture has seen, so that later changes tell nothing more of it. */
+/**
+ * Converts a state to the result of `Timeline.at`. Valid only for a captured path, for which later changes do not
+ * matter.
+ */
 export function thenIn(state: SnapshotState): Then | undefined {
   if (!state) return undefined;
   if (state === "none") return { revision: undefined, next: undefined, undated: undefined };
   const { path, kind, captured } = state.change;
-  // Only its removal has seen the time of a directory that the service has made.
+  // The mtime of a directory that the service created is recorded only by its later removal, which `Timeline` finds.
   if (kind === "MAKE_DIRECTORY" && !captured) return undefined;
   return { revision: revisionsOf(path, state).at(-1), next: undefined, undated: undefined };
 }
 
-/** Whether the names of its packs prove that `generation` had an operation. After a later merge they do not. */
+/** Whether pack names alone prove that `operation` was packed by `generation`. False if its packs were merged since. */
 export function isPackedBy(manifest: Manifest, operation: OperationId, generation: number): boolean {
   const packs = packsOf(manifest, operation);
-  // A pack is named after the generation before the one in which it first counted.
+  // A pack's name has the generation before that of the first manifest to list it.
   return packs.length > 0 && packs.every(({ name }) => numberOf(name) < generation);
 }

@@ -19,11 +19,11 @@ export interface PastEntry {
   readonly isDated: boolean;
   /** Undefined for a directory, and for the live entry. */
   readonly revision?: RevisionInfo | undefined;
-  /** What is known of a directory; undefined when only its entries are. */
+  /** The attributes of a directory; undefined if its existence is only inferred from its entries. */
   readonly directory?: SourceRevision | undefined;
   /** For a live file without a revision; see `liveStampOf`. */
   readonly stamp?: string | undefined;
-  /** A doubt, as a sentence. */
+  /** A warning for the user that this state may be wrong. */
   readonly note?: string | undefined;
 }
 
@@ -60,7 +60,9 @@ export function directoryState(path: FilePath | "", directory: SourceRevision | 
 
 export const ROOT = directoryState("", undefined);
 
-/** Throws a failure that says nothing about this path, such as that of the volume. */
+/**
+ * Converts an answer of `PastTree`. Rethrows errors that are not specific to the path, such as a failure of the volume.
+ */
 export function pastStateOf({ path, held, live, revision }: PastPath): PastState | undefined {
   if (held.is === "nothing") return undefined;
   if (held.is === "unknown") {
@@ -76,7 +78,7 @@ export function pastStateOf({ path, held, live, revision }: PastPath): PastState
   return { path, file: fileOf(revision), timeMs, isDated: revision.mtimeNs !== undefined, revision, note };
 }
 
-/** The live entry that a revision with content was. */
+/** Describes a revision with content as the live entry that it once was. */
 function fileOf({
   path,
   revision,

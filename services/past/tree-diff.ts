@@ -46,7 +46,7 @@ export function whyUnread(error: unknown): string {
 export class TreeDiff {
   private readonly walk: TreeWalk;
   private readonly heads: PackedHeads;
-  /** What either side has left out and the walk has not met yet, with the reason. */
+  /** The paths that the captures of either side have missed and the walk has not reached yet, with the reason. */
   private readonly leftOut = new Map<string, string>();
 
   constructor(
@@ -72,11 +72,11 @@ export class TreeDiff {
         if (this.reader.rights.mayRead(each)) this.leftOut.set(each, uncapturedAt(point));
     if (top.path !== "") yield (await this.compareAll([top])).filter((each) => each !== undefined);
     if (walk.hasEntries(top)) yield* mapBatches(this.candidates(top), (batch) => this.compareAll(batch));
-    // These have no history, and are gone by now.
+    // The remaining uncaptured paths were not walked: they have no history, and no longer exist.
     yield [...this.leftOut].map(([path, why]) => ({ path, kind: "UNKNOWN", why }));
   }
 
-  /** The paths below `top` that may differ, in batches. An empty batch lets the results before it go out. */
+  /** The paths below `top` that may differ, in batches. Empty batches are yielded too, to flush pending results. */
   private async *candidates(top: Node): AsyncGenerator<(Node | WalkObstacle)[]> {
     for await (const walked of rebatched(this.walk.below(top), WALKED_MAX)) {
       const same = await this.sameAmong(this.readable(walked));
@@ -111,9 +111,9 @@ export class TreeDiff {
     const { parts, points } = this;
     const heads = await this.heads.validAt(nodes, points);
     if (points.every((point) => point?.snapshot)) return heads;
-    // At a time, the live entry also shows that no later record of the path is lost (I18).
+    // Unless both points are snapshots, the live entry must match too, to rule out a lost later record (I18).
     const same = new Set((await untouchedAmong(parts.volume, heads, this.walk.isLive)).keys());
-    // The entry of a file that the service wrote has no change time. The look that listings take decides then.
+    // The head entry of a file that the service wrote has no ctime, so use the full check that listings use.
     const written = nodes.filter((node) => node.live && !same.has(node) && heads.get(node)?.sha256.length);
     const lives = await parts.files.peekAll(written.map(pathOf)).catch(() => []);
     for (const [at, node] of written.entries()) if (lives[at]?.revision === heads.get(node)?.revision) same.add(node);
@@ -149,7 +149,7 @@ export class TreeDiff {
       const kind = await this.kindOf(sides.base, sides.target);
       return kind && { ...sides, kind };
     } catch (error) {
-      // A log that keeps growing needs no reading.
+      // The file changed during the read, as a growing log does, but the sizes already prove a difference.
       if (error instanceof OvertakenReadError && sides.base.file.sizeBytes !== sides.target.file.sizeBytes)
         return { ...sides, kind: "MODIFIED" };
       return { ...sides, kind: "UNKNOWN", why: whyUnread(error) };

@@ -13,7 +13,7 @@ import { type Dated, NewestOperations, newestFirst, type Receipts } from "./rece
 
 /** How many revisions an entry names. */
 export const NAMED_MAX = 5;
-/** How many of an operation's paths are tried for those, since retention and purges remove revisions. */
+/** How many of an operation's paths are tried to find revisions to name, since retention and purges remove some. */
 const TRIED_MAX = 100;
 const PARALLEL = 16;
 /** A page ends after this time, well within the deadline of a call. */
@@ -61,7 +61,10 @@ export class TreeLog {
     this.shows = (path) => isWithin(path, tree) && (isFree || rights.mayRead(path));
   }
 
-  /** Up to `count` entries behind `after`, while `fits` takes them. `next` is undefined at the end of the log. */
+  /**
+   * Up to `count` entries after the cursor `after`, while `fits` accepts them. `next` is undefined at the end of the
+   * log.
+   */
   async page(
     after: Dated | undefined,
     count: number,
@@ -90,13 +93,13 @@ export class TreeLog {
     }
   }
 
-  /** The next operations that name a path of the tree. `end` is set if no more follow, or time has run out there. */
+  /** The next operations on the tree. `end` is "log" if no more follow, or the position at which time ran out. */
   private async candidates(after: Dated | undefined, count: number, untilMs: number) {
     const newest = new NewestOperations<Candidate>(count, after, (one, other) => ({
       ...one,
       summaries: new Map([...one.summaries, ...other.summaries]),
     }));
-    // The journals first: what leaves them meanwhile is in the packs by then.
+    // Read the journals before the packs, so that a concurrent compaction hides no operation.
     for (const [operation, timeMs] of await this.parts.journals.unpacked.operations(this.shows))
       if (newest.wants({ operation, timeMs })) newest.add({ operation, timeMs, summaries: new Map() });
     const itemOf = (record: OperationRecord): Candidate | undefined => {
@@ -135,7 +138,7 @@ export class TreeLog {
     }
     const [first] = revisions;
     if (!first && !(known && summary.paths > TRIED_MAX)) return undefined;
-    // An old receipt has lost its labels, and the record of each change has kept them.
+    // Compaction strips the labels from old receipts, so take them from the record of a change.
     const { labels = {}, traceId } = first?.record ?? {};
     const capture = first?.isCaptured ? JSON.stringify([traceId || operation, summary.identity, labels]) : undefined;
     return { operation, timeMs, identity: summary.identity, labels, kinds: summary.kinds, revisions, capture };
@@ -149,7 +152,7 @@ export class TreeLog {
     const { archive, revisions } = this.parts;
     const record = archive.mayHave(operation) ? await archive.find(operation, path, revision) : undefined;
     const change = record && changeOf(record, path);
-    // Only the chain of its path tells whether a record in a journal has committed.
+    // A journal record may be uncommitted. Only the path's chain of revisions shows whether it has committed.
     const info = change ? revisionsOf(path, { record, change }).at(-1) : await revisions.find(path, revision);
     if (info?.operation !== operation) return undefined;
     const own = changeOf(info.record, path) as PathChange;
@@ -181,7 +184,10 @@ function sumOf(parts: readonly Summary[]): Summary {
   return { identity: parts[0]!.identity, kinds, first, paths: parts.reduce((sum, { paths }) => sum + paths, 0) };
 }
 
-/** Adds an earlier operation of the same capture. The entry keeps the id of the last, after which all of it counts. */
+/**
+ * Merges an earlier operation of the same capture. The entry keeps the id of the last one, as of which the capture is
+ * complete.
+ */
 function join(capture: Logged, earlier: Logged): void {
   addKinds(capture.kinds, earlier.kinds);
   const all = [...earlier.revisions, ...capture.revisions];

@@ -27,11 +27,14 @@ export interface UsageRequest {
   readonly depth: number;
   /** Whether files get rows, too. */
   readonly hasFiles: boolean;
-  /** Hears how many rows are in memory, and throws if they are too many. */
+  /** Called with the number of rows in memory. Throws if they are too many. */
   readonly onSize?: (count: number) => void;
 }
 
-/** Adds up the live files and the history of one tree, by path. It keeps the rows in memory, and the shares of one pack. */
+/**
+ * Sums the space of a tree's live files and history, by path. It keeps all rows in memory, and processes one pack at a
+ * time.
+ */
 export class TreeUsage {
   /** How many live entries could not be counted. */
   leftOut = 0;
@@ -123,7 +126,7 @@ export class TreeUsage {
       }
   }
 
-  /** What a content takes before it is packed. Objects may be hard links of each other. */
+  /** The space of a content that is not packed yet. Hard-linked object files share their size equally. */
   private async bytesOf(content: Content | undefined): Promise<number> {
     if (!content) return 0;
     const { body } = content;

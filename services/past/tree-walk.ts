@@ -16,15 +16,17 @@ import { statOf } from "./live-stats.js";
 
 const NO_NAME = Buffer.alloc(0);
 
-/** An entry of a directory. `inside` is set for the one in which the page before has ended: it has the rest of that place. */
+/**
+ * An entry of a directory. If the previous page ended below it, `inside` has the remaining components of the cursor.
+ */
 export interface Child {
   readonly found: Node | WalkObstacle;
   readonly inside?: readonly Buffer[];
 }
 
 /**
- * Walks the live tree beside the paths that have revisions, in the order of listings. It holds only the directories above
- * its place in memory, and passes over those in which the caller may read nothing.
+ * Walks the union of the live tree and the paths that have revisions, in listing order. It holds only the ancestors of
+ * its position in memory, and skips directories in which the caller may read nothing.
  */
 export class TreeWalk {
   private readonly known: KnownPaths | undefined;
@@ -35,8 +37,10 @@ export class TreeWalk {
   constructor(
     private readonly parts: PastDependencies,
     readonly tree: FilePath | "",
-    /** The points that the walk is for; undefined is the live tree. It leaves out what a snapshot excludes. Without any,
-     * it walks only the live tree. */
+    /**
+     * The points that the walk is for; undefined is the live tree. It leaves out what a snapshot excludes. Without any,
+     * it walks only the live tree.
+     */
     points: readonly (Point | undefined)[],
     private readonly reader: Reader,
     /** As in `Listing.page`. */
@@ -62,8 +66,8 @@ export class TreeWalk {
   }
 
   /**
-   * All below `directory` in runs, each directory right before its entries. `position` is as in `children`. It leaves out
-   * the entries of the directories that `enters` refuses.
+   * All descendants of `directory` in pre-order, in batches. `position` is as in `children`. It descends only into the
+   * directories that `enters` accepts.
    */
   async *below(
     directory: Node,
@@ -84,7 +88,9 @@ export class TreeWalk {
     }
   }
 
-  /** The entries of `directory` behind a place, which is given by the names that lead there. */
+  /**
+   * The entries of `directory` from a cursor on. `position` has the cursor's path components, relative to `directory`.
+   */
   async *children(directory: Node, position: readonly Buffer[] = []): AsyncGenerator<Child> {
     const resumed = await this.resumedIn(directory, position);
     if (resumed) yield { found: resumed, inside: position.slice(1) };
@@ -124,7 +130,7 @@ export class TreeWalk {
         yield run;
       }
     } catch (error) {
-      // It has gone meanwhile.
+      // The directory was removed or replaced during the walk.
       if (error instanceof PathNotFoundError || error instanceof PathNotPlainError) return;
       if (!isDenied(error)) throw error;
       const why = "is a directory that the service may not list";
@@ -134,7 +140,7 @@ export class TreeWalk {
 
   private async shows({ directory, name }: LeftOut): Promise<boolean> {
     const text = Buffer.from(name).toString();
-    // Snapshots and the like belong to the file system.
+    // Reserved names, such as the file system's own snapshot directories, are not reported.
     if (isReserved(text) || !this.reader.rights.mayReadUnnamed(directory)) return false;
     return await this.selects(directory === "" ? text : `${directory}/${text}`);
   }

@@ -7,14 +7,14 @@ import { NOTHING, type PastPath } from "./held.js";
 import { untouchedAmong } from "./live-stats.js";
 
 /**
- * Answers for the paths that a restore in place finds as they were, without a record or a baton. `heads` has the
- * entries that are the revisions of `point`, of paths that a complete capture has seen.
+ * The fast path of a restore in place: finds the paths that are unchanged since `point`, without reading a record or a
+ * baton. `heads` has the head entries that are valid at `point`, for paths that a complete capture covers.
  *
- * A capture has compared the file with that revision, and has noted its change time in the entry. Each later change of
- * bytes, mode, owner, extended attributes, times or hard links sets the change time, and no program can set it back. So
- * a file with the same inode and change time still is the revision, and `lstat` gives the mode that the entry lacks.
+ * A capture has compared the file with its revision, and stored its ctime in the entry. Any later change of bytes,
+ * mode, owner, extended attributes, times or hard links updates the ctime, and no program can set it back. So a file
+ * with the same inode and ctime still equals the revision, and `lstat` supplies the mode that the entry lacks.
  *
- * Only a record has the rights of a directory, the target of a link, and the group of a hard link.
+ * Directories, symbolic links and hard links are excluded, because only their records describe them fully.
  */
 export async function unchangedAmong(
   volume: Volume,
@@ -25,7 +25,7 @@ export async function unchangedAmong(
   for (const [node, stat] of await untouchedAmong(volume, heads)) {
     const head = heads.get(node)!;
     if (stat && isPlainFile(head, stat) && hasTimeOf(point, head)) answers.set(node, fileAnswer(head, stat));
-    // At a time, only the baton would show that the record of a later file is lost (I18).
+    // Only for a snapshot. For a time, a later revision may have been lost, which only the baton would show (I18).
     if (!stat && point.snapshot)
       answers.set(node, { path: head.path, held: NOTHING, live: undefined, isCaptured: true });
   }
@@ -35,7 +35,10 @@ export async function unchangedAmong(
 const isPlainFile = ({ type, isLinked, isUnsteady }: HeadEntry, { links }: Stat): boolean =>
   type === "file" && links === 1 && !isLinked && !isUnsteady;
 
-/** Without the feature `exact-trees`, a capture notes a new modification time in the entry and makes no revision. */
+/**
+ * Whether the entry's mtime was also that at the point. Without the feature `exact-trees`, a capture updates the mtime
+ * in the entry without making a revision.
+ */
 const hasTimeOf = ({ snapshot, timeMs }: Point, { ctimeNs }: HeadEntry): boolean =>
   snapshot?.hasAllNames === true || Number(ctimeNs / 1_000_000n) < timeMs;
 

@@ -1,4 +1,4 @@
-/** What is found out about a request before it becomes a job. */
+/** Checks and lookups for a restore request, before it becomes a job. */
 import { ArgumentInvalidError, IndexUnavailableError, NoHistoryError } from "../errors/index.js";
 import { isOperationId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
@@ -54,7 +54,7 @@ export async function isKnown(dependencies: RestoreDependencies, path: FilePath)
   return isManaged || (await hasBelow(dependencies, path));
 }
 
-/** Whether any path below `path` has revisions. True without an index, for which the restore itself then fails. */
+/** Whether any path below `path` has revisions. True if the index is unavailable: the job then reports that error. */
 async function hasBelow(dependencies: RestoreDependencies, path: FilePath): Promise<boolean> {
   try {
     for await (const each of dependencies.managed.within(path)) if (each !== path) return true;

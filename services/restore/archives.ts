@@ -10,9 +10,9 @@ export interface ArchiveEntry {
   readonly mtimeNs: bigint;
   readonly link?: Uint8Array | undefined;
   readonly sha256?: Uint8Array | undefined;
-  /** The same for all names of one file. */
+  /** The same for all hard links of one file. */
   readonly hardLinkId?: string | undefined;
-  /** Its place in the archive. */
+  /** The entry's offset in the spool file that holds the received archive. */
   readonly at: number;
   /** It has attributes that an import leaves out. */
   readonly isStripped?: true | undefined;
@@ -22,7 +22,7 @@ export interface ArchiveEntry {
 export interface Archives {
   /** Yields each target once. */
   select(request: RestoreRequest): AsyncIterable<ArchiveEntry>;
-  /** The change that makes one entry. It is good for one attempt. */
+  /** The change that creates one entry. Each attempt needs a new one. */
   intent(request: RestoreRequest, target: FilePath, at: number): Promise<Intent>;
   /** The owner and the extended attributes of that change. Reads no content. */
   attributes(request: RestoreRequest, at: number): Promise<Pick<Intent, "owner" | "xattrs">>;

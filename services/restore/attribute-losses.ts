@@ -5,14 +5,14 @@ import { rightsOf } from "../past/stored-rights.js";
 import type { Volume } from "../volume/volume.js";
 import { type Step, unowned } from "./step.js";
 
-/** A step that is done, marked with what its entry has not got. */
+/** Marks a completed step if its entry could not be given its owner or all of its attributes. */
 export async function withLosses(volume: Pick<Volume, "rights">, step: Step, receipt: Receipt): Promise<Step> {
   const done = receipt.unowned?.has(step.path) ? unowned(step) : step;
   const isStripped = receipt.stripped?.has(step.path) || (await hasOtherAttributes(volume, step));
   return isStripped ? { ...done, isStripped: true } : done;
 }
 
-/** A directory gets some of its rights only after the commit, so no receipt tells whether the volume took them. */
+/** Reads a directory's attributes back. Some are set only after the commit, so the receipt cannot report their loss. */
 async function hasOtherAttributes(volume: Pick<Volume, "rights">, { path, change }: Step): Promise<boolean> {
   const wanted = rightsOf(change?.rights);
   if (!wanted || !(change?.keepsDirectory || hasExtendedAttributes(wanted))) return false;

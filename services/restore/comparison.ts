@@ -45,7 +45,7 @@ export class RestoreComparison {
   ) {}
 
   async stepsOf(batch: readonly Selected[]): Promise<Step[]> {
-    // After a failure each path has a look of its own, so that it fails only that one.
+    // If the batch fails, each path is examined separately, so that an error affects only its own path.
     const unseen = batch.flatMap(({ target, found, left }) => (found || left ? [] : target));
     const lives = await this.directories.entriesAt(unseen).catch(() => undefined);
     return await allOf(batch.map((selected) => this.stepOf(selected, lives)));
@@ -61,7 +61,8 @@ export class RestoreComparison {
       const live = found ? found.live : (lives ?? (await this.directories.entriesAt([path]))).get(path);
       const step = await this.decide(selected, live, { ...idle, revision: live?.revision ?? 0, seen: stateOf(live) });
       if (step.change && (await this.isChangedSinceStart(path, live))) return left(step, SINCE_START);
-      // Before anything is removed or made for a file that is then rejected. An archive is read only once, later.
+      // Apply the rules for links and contents now, so that nothing is removed or created for a file that they reject.
+      // The entries of an archive are checked later, so that they are read only once.
       if (
         step.change?.kind === "RESTORE" &&
         (type === "symlink" || (step.change.operation && this.dependencies.contents))
@@ -113,7 +114,7 @@ export class RestoreComparison {
     return { ...idle, type: live.type, action: "DELETED", change: { kind } };
   }
 
-  /** Whether the live file has got a name since the point that was another file then, or none. */
+  /** Whether the live file is now hard-linked with a path that was a different file at the point, or did not exist. */
   private async isJoined({ source, knowsHardLinks }: Selected, live: FileInfo | undefined): Promise<boolean> {
     if (!live?.hardLinkId || this.job.request.overwrite !== "always") return false;
     return source?.hardLinkId
@@ -121,7 +122,9 @@ export class RestoreComparison {
       : knowsHardLinks === true;
   }
 
-  /** A directory that is there gets back the rights that its own history has. A copy or an import leaves it alone. */
+  /**
+   * Restores the recorded rights of an existing directory. An import or a restore to another path leaves them alone.
+   */
   private async withRights({ mode, rights }: SourceRevision, live: FileInfo, idle: Step): Promise<Step> {
     const { overwrite, target, archive } = this.job.request;
     if (target !== undefined || archive || !rights) return idle;
@@ -149,7 +152,8 @@ export class RestoreComparison {
   ): Promise<"RESTORED" | "UNCHANGED" | "unowned" | "KEPT"> {
     const { overwrite } = this.job.request;
     if (overwrite === "never") return "KEPT";
-    // A comparison would tell a caller that may only write the target whether it has guessed its content, or its time.
+    // Do not compare without read permission: the result would let a write-only caller test guesses of content or
+    // mtime.
     const mayRead = this.dependencies.rights.allows(this.job, "read", live.path);
     if (!mayRead && overwrite === "if-newer") this.dependencies.rights.demand(this.job, "read", live.path);
     if (!mayRead) return "RESTORED";
@@ -177,7 +181,7 @@ export class RestoreComparison {
     const { content: now } = await this.intents.revision(live.path as FilePath, live.revision, live.operation);
     if (!then || !now) return false;
     const found = completedBy(now, NO_ATTRIBUTES);
-    // Privileges come back only at the file's own path, and only for its own user and group.
+    // Privileges such as setuid bits are restored only at the file's original path, and only for its original owner.
     const restored = source.path === live.path ? allowedForOwner(then, now.owner) : withoutPrivileges(then);
     const has = (wanted: FileMetadata) => sameMetadata(found, wanted, "owner") && !lacksAttributes(found, wanted);
     if (isGroupLost(then.owner, now.owner) && has(withoutGroup(restored))) return "unowned";
@@ -208,7 +212,10 @@ export class RestoreComparison {
     return await digestOf(handle, sizeBytes, this.stop);
   }
 
-  /** Asked after the look at the live file, so that each change meets either this or the precondition of the step. */
+  /**
+   * Call this after the stat of the live file, so that either this check or the step's precondition catches each
+   * change.
+   */
   private async isChangedSinceStart(path: FilePath, live: FileInfo | undefined): Promise<boolean> {
     const { request, createTimeMs } = this.job;
     if (!request.allowWriters) return false;

@@ -1,4 +1,4 @@
-/** Resolves what the histories of single paths say against each other. Both passes need the paths in listing order. */
+/** Resolves contradictions between the histories of individual paths. Both passes need the paths in listing order. */
 import { hasContent } from "../model/link.js";
 import { isWithin } from "../model/path.js";
 import type { Items } from "../model/sequences.js";
@@ -13,8 +13,8 @@ export interface Compared {
 }
 
 /**
- * A path was a file at the point, and others below it existed, too. Another program changed one of the two unnoticed.
- * Only the newer one is restored.
+ * The history may show both a file and paths below it at the point, if another program replaced one by the other
+ * unnoticed. Keeps only the newer side.
  */
 export async function* withoutCovered(spill: Spill, compared: Items<Compared>): AsyncGenerator<Compared> {
   let file: Compared | undefined;
@@ -43,7 +43,7 @@ async function* newerOf(spill: Spill, file: Compared, list: SpillList<Compared>)
   if (!isFileNewer || newestMs < 0) yield* withoutCovered(spill, below);
 }
 
-/** Keeps each directory in which something lay at the point. As the parent of a new file it had no revision itself. */
+/** Drops the removal of each directory that had entries at the point. An implicit parent has no revision of its own. */
 export async function* withoutNeeded(compared: Items<Compared>): AsyncGenerator<Compared> {
   /** The removals of directories above the present path, the nearest last. */
   let removals: Compared[] = [];

@@ -1,4 +1,7 @@
-/** SQLite applies the log beside a database to whatever file it finds there. So a log that stays can undo a restore, or corrupt it. */
+/**
+ * SQLite applies a WAL or rollback journal to whichever database file lies beside it. So a log that is not restored
+ * with its database can revert or corrupt it. This file produces the warnings for that.
+ */
 import { sameBytes } from "../model/content.js";
 import { allOf } from "../model/each.js";
 import type { FileInfo } from "../model/file-info.js";
@@ -28,13 +31,15 @@ const hasEntries = (live: FileInfo | undefined): live is FileInfo => live?.type 
 const warningOf = (log: string): string =>
   `${log} stays as it is now, and a database would apply it to this file. Before you open the database, restore that file too, or move it away.`;
 
-/** What keeps a log from being seen also keeps its database from being restored, and is reported there. */
+/**
+ * The non-empty files among `logs`. Errors are ignored: they also fail the restore of the database, which reports them.
+ */
 async function found(files: Pick<Files, "peekAll">, logs: readonly FilePath[]): Promise<FileInfo[]> {
   const oneByOne = async () => (await allOf(logs.map((log) => files.peekAll([log]).catch(() => [])))).flat();
   return (await files.peekAll(logs).catch(oneByOne)).filter(hasEntries);
 }
 
-/** The warnings for a file that has gone back by itself. */
+/** The warnings for a database that was restored without its WAL or journal. */
 export async function logsBeside(
   files: Pick<Files, "peekAll">,
   path: FilePath,
@@ -43,7 +48,7 @@ export async function logsBeside(
   return (await found(files, logsOf(path).filter(mayRead))).map((log) => warningOf(log.path));
 }
 
-/** Finds the logs that a restore does not select. `Selection` names those that it selects and leaves. */
+/** Warns of logs outside a restore's selection. `Selection` reports the logs inside it that stay. */
 export class DatabaseLogs {
   private readonly globs: readonly TreeGlobs[];
 
@@ -60,7 +65,7 @@ export class DatabaseLogs {
     ];
   }
 
-  /** Also a file that needs nothing gets the note: all newer changes may lie in its log. */
+  /** Adds the warnings. An unchanged database gets one too, since all its newer changes may be in its log. */
   async noted<T extends Noted>(batch: readonly T[]): Promise<T[]> {
     if (this.request.tree && this.globs.length === 0) return [...batch];
     const outside: FilePath[] = [];

@@ -51,7 +51,7 @@ export interface RestoreDependencies extends JobsDependencies<RestoreRequest, Re
   readonly large: {
     /** Whether the volume has the format for large transactions. */
     isReady(): Promise<boolean>;
-    /** The receipt of the one that has carried out `request`. */
+    /** The receipt of the large transaction that has committed `request`, if any. */
     earlier(request: RequestName & { readonly isRepeatable: boolean }): Promise<OperationRecord | undefined>;
   };
   /** Takes a lease on a tree. */

@@ -16,8 +16,8 @@ const OUT_OF_REACH = ["ENOENT", "ENOTDIR", "EACCES", "EPERM"];
 const UNDATED_NAMED = 3;
 
 /**
- * The present states of the `touched` directories, to which it adds the parents of missing ones. Without `withTimes`,
- * only of those that are missing.
+ * Records the current states of the `touched` directories for a later undo, and adds the parents of missing ones to
+ * `touched`. Without `withTimes`, records only the missing directories.
  */
 export async function statesBefore(
   dependencies: RestoreDependencies,
@@ -70,7 +70,7 @@ async function namesIn({ volume }: RestoreDependencies, path: FilePath): Promise
   return names && hash("sha256", names.join("/"), "base64url");
 }
 
-/** Gives directories the times of `states`. Tells for which of them the service lacks the right. */
+/** Sets the mtimes of the directories in `states`. Reports those for which the service lacks permission. */
 export async function dateDirectories(
   dependencies: RestoreDependencies,
   states: Items<DirectoryState>,

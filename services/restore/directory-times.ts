@@ -9,8 +9,9 @@ import type { RestoreJob } from "./job.js";
 import type { DirectoryState, Step } from "./step.js";
 
 /**
- * The times that directories get at the end of a job with `keepTimes`. One that the job makes gets its time. One that is
- * there does only within the job's tree, and with the policy "always". `timeOf` answers for those that `times` lacks.
+ * The mtimes to set on directories at the end of a job with `keepTimes`. A directory that the job creates always gets
+ * its old mtime. An existing one does only within the job's tree, and with the overwrite policy "always". `timeOf`
+ * supplies the mtimes that `times` lacks.
  */
 export async function timesAfter(
   { rights }: RestoreDependencies,

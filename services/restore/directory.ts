@@ -28,8 +28,9 @@ export async function hasRights(
 }
 
 /**
- * Why a directory that is there cannot get its rights back; undefined if it can. That revision needs format 3, and a job
- * about plain files must neither bring about an upgrade that cannot be taken back, nor fail beside an older replica.
+ * Why the rights of an existing directory cannot be restored; undefined if they can. Recording that change needs
+ * storage format 3. A restore must neither trigger that irreversible upgrade, nor fail because an older replica blocks
+ * it.
  */
 export function whyNotInPlace({ journals }: Pick<RestoreDependencies, "journals">, mode = 0): string | undefined {
   if (journals.packed.allows("directoryRights")) return undefined;

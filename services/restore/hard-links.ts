@@ -8,28 +8,28 @@ import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreJob } from "./job.js";
 import type { Step, StepChange } from "./step.js";
 
-/** A path that is to be one of several names of a file. */
+/** A path that should be one of several hard links to a file. */
 interface Name {
   readonly path: FilePath;
-  /** Set when it holds the right content already: which live file that is. */
+  /** Identifies the live file, if the path already has the right content. */
   readonly liveId?: string | undefined;
-  /** What would write it again; undefined if it must stay. */
+  /** The change that would rewrite the path; undefined if the path must not be changed. */
   readonly change?: StepChange | undefined;
 }
 
-/** With the `hardLinkId` of its file. */
+/** `id` is the `hardLinkId` that the file had at the point. */
 type FileName = Name & { readonly id: string };
 
 /**
- * Finds the names of one file among the paths of a plan. One of them is right already, or is restored as usual. The others
- * come in a later wave, and become hard links of it.
+ * Groups the paths of a plan that were hard links to one file. One path of each group is already correct, or is
+ * restored as usual. The others are linked to it in a later wave of steps.
  */
 export class HardLinks {
-  /** The names that hold the right content, and from `applyTo` on also those that get it. */
+  /** The paths that already have the right content. `applyTo` adds those that the plan restores. */
   private readonly names: SpillList<FileName>;
-  /** The names that need a change. They count only if the plan keeps their steps. */
+  /** The paths that need a change. They join their group only if the plan keeps their steps. */
   private readonly changing: SpillMap<FilePath, FileName>;
-  /** By the id of a live file with several names: the id of the one file of the point that it may stay. */
+  /** Maps the id of a hard-linked live file to the id of the one past file that it may represent. */
   private readonly claims: SpillMap<string, string>;
 
   constructor(private readonly spill: Spill) {
@@ -38,7 +38,7 @@ export class HardLinks {
     this.claims = spill.map();
   }
 
-  /** False if the live file stands for another file of the point already. */
+  /** Assigns a live file to the past file `id`. False if it already represents a different one. */
   async claim(liveId: string, id: string): Promise<boolean> {
     return ((await this.claims.update(liveId, (first = id) => first)) ?? id) === id;
   }
@@ -49,7 +49,9 @@ export class HardLinks {
       : this.names.push({ ...name, id }));
   }
 
-  /** For an undo, which meets only the paths that have changed: adds the names in its tree that have stayed as they were. */
+  /**
+   * Adds an unchanged hard link of each file, to link to. An undo needs this, since it visits only the changed paths.
+   */
   async addSurvivors(
     { archive, files, revisions, rights }: RestoreDependencies,
     job: RestoreJob,
@@ -72,7 +74,7 @@ export class HardLinks {
     }
   }
 
-  /** Ends the search. The result reads `steps`. */
+  /** Returns `steps` with the linking changes. Call it once, after all `add`s. The result reads `steps` lazily. */
   async applyTo(steps: Items<Step>): Promise<Items<Step>> {
     using names = this.names;
     using changing = this.changing;
@@ -89,7 +91,7 @@ export class HardLinks {
   }
 }
 
-/** A live file that has other names comes first, since some of them may lie outside of the plan. */
+/** Prefers a live file that has further hard links as the link target, since some may lie outside the plan. */
 const rankOf = ({ path, liveId }: Name): number => (liveId === undefined ? 2 : Number(liveId === path));
 
 const byFile = (one: FileName, other: FileName): number =>

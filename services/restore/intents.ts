@@ -42,7 +42,7 @@ export class RestoreIntents {
     else dependencies.rights.demand(job, isWrite ? "write" : "restore", serves);
   }
 
-  /** `permit` as a question. */
+  /** Like `permit`, but returns false instead of throwing. */
   allows(step: Step): boolean {
     try {
       this.permit(step);
@@ -53,8 +53,8 @@ export class RestoreIntents {
   }
 
   /**
-   * The intent of a file whose step says all but its content; undefined for any other step. It reads no record: a
-   * transaction finds that together with the head of the path.
+   * Builds a file's intent from its step alone; undefined if the step lacks the metadata. This avoids a read here: the
+   * transaction later reads the record together with the path's head.
    */
   planned({ path, type, sizeBytes, sourceRevision: revision, change }: Step): Intent | undefined {
     if (!change?.operation || type !== "file" || change.mode === undefined) return undefined;
@@ -70,7 +70,7 @@ export class RestoreIntents {
     return { path, kind, source, isLink: false, mode, mtimeNs, hardLink, precondition };
   }
 
-  /** The changes that made the sources of steps, as far as they can be read together. */
+  /** Reads the records of the steps' source revisions in one batch. Some results may be missing. */
   sourcesOf(steps: readonly Step[]): Promise<(Head | undefined)[]> {
     return this.dependencies.heads.headsAt(
       steps.map(
@@ -142,7 +142,7 @@ export class RestoreIntents {
   async revision(path: FilePath, revision: number, operation: OperationId | undefined): Promise<RevisionInfo> {
     const made = operation && (await this.dependencies.heads.headAt(path, operation, revision).catch(() => undefined));
     const found = revisionIn(made, revision) ?? (await this.dependencies.revisions.find(path, revision));
-    // The path was forgotten since the plan was made, and a new file has that number.
+    // The path's history was purged after planning, and a new file has reused the revision number.
     if (operation && found.record.operation !== operation) throw new BackupVersionError({ path, revision });
     return found;
   }

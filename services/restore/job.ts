@@ -28,7 +28,7 @@ const NO_COUNTS = {
   bytesPerSecond: 0,
 };
 
-/** What a plan says beside its steps. */
+/** The findings of the planner that belong to no single step. */
 export interface Remarks {
   /** How many files did not exist at the point, and stay. */
   filesExtra?: number | undefined;
@@ -51,9 +51,9 @@ export type RestoreProgress = typeof NO_COUNTS &
     filesUnsteady?: number;
     hardLinksNotKept?: number;
     directoryTimesNotKept?: number;
-    /** A few of them. */
+    /** Examples of the directories that `directoryTimesNotKept` counts. */
     undatedPaths?: readonly string[];
-    /** The most that was done or staged at any time. */
+    /** High-water marks of the work that is done or staged. They do not fall when a transaction fails. */
     filesProcessed?: number;
     bytesProcessed?: number;
     remainingMs?: number | undefined;
@@ -64,14 +64,14 @@ export interface RestoreStatus extends jobs.JobStatus {
   readonly progress: RestoreProgress;
   /** The files of the plan; undefined until it is complete. Nothing is changed before that. */
   readonly plan?: { readonly name: string; readonly pages: number };
-  /** The entries that hold the first failed items. */
+  /** The numbers of the log entries that hold the first `FAILURES_MAX` failed items. */
   readonly failedIn: readonly number[];
 }
 
 /** One entry of a job's log: what was done since the entry before, and the status after it. */
 export interface RestoreLogEntry {
   readonly status: RestoreStatus;
-  /** The places of those steps in the plan. */
+  /** The positions in the plan of the steps that were completed. */
   readonly done: readonly number[];
   readonly items: readonly RestoreItem[];
   readonly drops?: readonly Drop[];
@@ -96,7 +96,10 @@ export const RESTORES: jobs.JobKind<RestoreRequest, RestoreLogEntry> = {
   incomplete,
 };
 
-/** Owners and times of directories do not count: without root, no second run could restore them. */
+/**
+ * Why the job is incomplete, if it is. Unrestored owners and directory mtimes are no reason: without root, a second run
+ * could not restore them either.
+ */
 function incomplete({ job, status }: RestoreView): jobs.Incomplete | undefined {
   const { filesTotal, filesFailed, filesLeft, hardLinksNotKept = 0, room } = status.progress;
   if (room && !fits(room)) return { cause: "no_room", sentence: noSpaceForRestore(job.request, room).message };
@@ -126,9 +129,11 @@ function incomplete({ job, status }: RestoreView): jobs.Incomplete | undefined {
   return { cause: "nothing_selected", sentence };
 }
 
-/** The request ids of a job's changes begin with this. The place of the step or the transaction in the plan follows. */
+/** The prefix of the request ids of a job's changes. The position of the step or transaction in the plan follows. */
 export const requestPrefixOf = (id: string): string => `${id}:`;
 export const requestIdOf = ({ id }: RestoreJob, position: number): string => `${requestPrefixOf(id)}${position}`;
-/** The job that a change with this request id is a part of. Callers choose their request ids, so this proves nothing. */
+/**
+ * The job that a change with this request id is a part of. Callers choose their request ids, so this proves nothing.
+ */
 export const restoreIdIn = (requestId: string): string | undefined => /^([0-9A-Z]{26}):\d+\+?$/.exec(requestId)?.[1];
 export const transactionIdOf = (job: RestoreJob, transaction: number): string => `${requestIdOf(job, transaction)}+`;

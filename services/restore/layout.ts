@@ -14,14 +14,14 @@ import { waveOf } from "./waves.js";
 
 export const NOT_EMPTY = "it holds entries that stay";
 const OTHER_TYPE = "move it away, or restore in place with --delete-extra, which replaces an entry of another type";
-/** The parents of so many steps are looked at side by side. */
+/** The parents of this many steps are prefetched together. */
 const LOOK_AHEAD = 1_000;
 
-/** What a kind of job may do to make room. */
+/** How a kind of job treats entries that are in its way, and missing parents. */
 export interface LayoutRules {
   /** Whether a file or link may replace a directory, and the reverse. */
   readonly mayReplace: boolean;
-  /** The revision that an undo names for a path that it only clears; see `StepChange.undoTo`. */
+  /** The value of `StepChange.undoTo` for a path that an undo removes only because it is in the way. */
   clearedAt?(path: FilePath): Promise<number>;
   /** Whether an empty directory stays, although the job would remove the one around it. */
   mustStay?(directory: FilePath): Promise<boolean>;
@@ -39,7 +39,7 @@ export class TreeLayout {
   /** The type that a path has after the steps so far; "" for nothing. */
   private readonly types: SpillMap<FilePath, string>;
   private readonly steps: SpillList<Step>;
-  /** What the rules say of the missing parents of the next steps, where that could be found out beforehand. */
+  /** The prefetched results of `rules.parentOf` for the missing parents of the current batch. */
   private readonly parents = new Map<FilePath, Parent>();
 
   constructor(
@@ -53,7 +53,7 @@ export class TreeLayout {
     this.steps = spill.list(byWave);
   }
 
-  /** Returns all steps, in the order of their waves. A layout does this once. */
+  /** Returns all steps, sorted by wave (see waves.ts). Call it only once. */
   async arrange(wanted: Items<Step>, stop: AbortSignal): Promise<SpillList<Step>> {
     using _types = this.types;
     using sorted = await this.spill.listOf(wanted, byWave);
@@ -73,7 +73,7 @@ export class TreeLayout {
     if (step.change) await this.types.set(step.path, step.action === "DELETED" ? "" : step.type);
   }
 
-  /** Looks at the parents of new entries side by side, since the steps are fitted one after the other. */
+  /** Stats the parents of new entries in parallel, because `fit` handles the steps sequentially. */
   private async prefetch(wanted: readonly Step[]): Promise<void> {
     this.parents.clear();
     const over = new Set<FilePath>();
@@ -81,13 +81,13 @@ export class TreeLayout {
       if (change && seen === "" && !over.has(parentOf(path) as FilePath))
         for (const at of ancestorsOf(path)) over.add(at);
     });
-    // A directory with a step of its own has its rights there. If that step fails, `withParents` asks for them.
+    // Skip directories whose own step carries their rights. If that step fails, `withParents` looks the rights up.
     await forEachInSlices(wanted, ({ path, change }) => change?.kind === "MAKE_DIRECTORY" && over.delete(path));
     const probe = async (path: FilePath): Promise<void> => {
       if ((await this.types.has(path)) || (await this.directories.at(path))) return;
       this.parents.set(path, (await this.rules.parentOf?.(path)) ?? {});
     };
-    // The step that needs an answer meets the same error, and reports it.
+    // Ignore errors: the step that needs the parent repeats the lookup, and reports them.
     await eachOf(over, BATCH, (path) => probe(path).catch(() => undefined));
   }
 

@@ -7,7 +7,9 @@ const WORD_BITS = 30;
 
 const groupOf = (step: Step) => (step.group === undefined ? waveOf(step) : `transaction ${step.group}`);
 
-/** The steps of a plan that are not done, in its order. It keeps one bit for each step, and reads the plan again. */
+/**
+ * The unfinished steps of a plan, in order. Keeps one bit per step in memory, and rereads the plan on each iteration.
+ */
 export class OpenSteps implements AsyncIterable<Placed> {
   private readonly done: number[] = [];
 
@@ -33,7 +35,9 @@ export class OpenSteps implements AsyncIterable<Placed> {
     return found;
   }
 
-  /** Each transaction whole, and the steps that run by themselves by waves, in parts of at most the same size. */
+  /**
+   * Yields the steps of one transaction at a time. Steps outside transactions come by wave, up to `BULK.steps` at once.
+   */
   async *groups(): AsyncGenerator<Placed[]> {
     const group: Placed[] = [];
     for await (const each of this) {

@@ -9,7 +9,10 @@ import { blank, type Step } from "./step.js";
 const UNREAD =
   "Its history at that point cannot be read, so this directory does not get the rights or the time that it had. See `safefile verify`, and set them by hand.";
 
-/** What the directories above the restored entries were at the point. A restore needs that also where it selects none of them. */
+/**
+ * Finds the attributes that the ancestors of restored entries had at the point, even if the restore does not select
+ * them.
+ */
 export class Parents {
   private readonly unread: SpillSet<FilePath>;
 
@@ -24,7 +27,7 @@ export class Parents {
   /** `directory` is a path of the target. Undefined when nothing is known of it. */
   async at(directory: FilePath): Promise<SourceRevision | undefined> {
     const { path, target = path } = this.request;
-    // The directories above another target stand for none of the source.
+    // In a restore to another path, the ancestors of the target correspond to no source directory.
     if (this.request.target !== undefined && directory.length < target.length) return undefined;
     const source = (target === path ? directory : `${path}${directory.slice(target.length)}`) as FilePath;
     let isUnread = false;
@@ -35,12 +38,12 @@ export class Parents {
     return found;
   }
 
-  /** Its time. A failure costs only that. */
+  /** The directory's mtime at the point. An error is noted for `leftBeside`, and does not fail the restore. */
   async timeOf(directory: FilePath): Promise<bigint | undefined> {
     return (await this.at(directory).catch(async () => void (await this.unread.add(directory))))?.mtimeNs;
   }
 
-  /** An item for each directory whose history was asked for in vain, unless one of `steps` reports it already. */
+  /** A LEFT step for each directory whose history was unreadable, unless one of `steps` already reports it. */
   async leftBeside(steps: Items<Step>): Promise<Items<Step>> {
     if (this.unread.size === 0) return [];
     for await (const { path, action } of steps)

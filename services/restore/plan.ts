@@ -31,17 +31,21 @@ import { Undo } from "./undo.js";
 
 type Outline = Omit<RestorePlan, "before">;
 
-/** So many files that need nothing get a step, and so an item. Further ones are only counted. */
+/** At most this many unchanged files get a step, and so appear in the job's results. Further ones are only counted. */
 export const UNCHANGED_LISTED = { filesMax: 10_000 };
 
 /**
- * Makes the plan of one job. Changes nothing but the modes of closed directories (`Reopening`). All that grows with the
- * tree is in collections of `spill`, so the plan reads only as long as that lasts.
+ * Makes the plan of one job. A restore, an undo and an import differ only in how they find what each path should hold.
+ * `TreeLayout` turns that into steps of one path each. A step records the etag that the planner saw, for use as its
+ * precondition.
+ *
+ * Planning changes nothing but the modes of inaccessible directories (`Reopening`). All data that grows with the tree
+ * lives in collections of `spill`, which overflow to disk. So the plan is readable only until `spill` is disposed of.
  */
 export class Planner {
   /** Complete once `run` has returned. */
   remarks: Remarks = {};
-  /** The files that need nothing and have no step. */
+  /** The unchanged files beyond `UNCHANGED_LISTED`, which have no step. */
   unlisted = { files: 0, bytes: 0 };
   private examined = 0;
   private readonly intents: RestoreIntents;
@@ -57,7 +61,7 @@ export class Planner {
     private readonly job: RestoreJob,
     private readonly spill: Spill,
     private readonly stop: AbortSignal,
-    /** Gets the number of paths that it has looked at. */
+    /** Called with the number of paths examined so far. */
     private readonly onExamined: (count: number) => void,
   ) {
     this.intents = new RestoreIntents(dependencies, job);
@@ -84,11 +88,12 @@ export class Planner {
       hasHardLinks ||= step.change?.hardLink !== undefined;
       return directoriesOf(step);
     });
-    // Beside an older replica the links become copies, and each says so.
+    // If an older replica blocks this feature, hard links are restored as copies, each with a note.
     if (hasHardLinks) await history.tryExactTrees(this.stop);
-    // A job must not bring about the upgrade to format 3, which cannot be taken back.
+    // Transactions need storage format 3, and a job must not trigger that irreversible upgrade for them.
     const hasTransactions = !allowWriters && (await large.isReady());
-    // An undo leases each path, an import holds its small files in memory, and on a network volume progress would stand still.
+    // Use smaller transactions for an undo, which leases each path; for an import, which holds its small files in
+    // memory; and on a network volume, where progress would stall for minutes.
     const isBulk = tree && !undo && !archive && volume.kind === "local";
     const grouped = repeatable(() => withTransactions(spill, steps, limits.restoreGroupMin, isBulk));
     return {
@@ -99,13 +104,18 @@ export class Planner {
     };
   }
 
-  /** A plan tells of each path of its tree, and may be made long after the call. An undo by an id asks for each path. */
+  /**
+   * Checks read permission again, since a plan reveals each path of its tree and may be made long after the call. An
+   * undo by id checks each path instead.
+   */
   private demandRead(): void {
     const { path, tree, undo } = this.job.request;
     if (!undo || undo.by === "labels") this.dependencies.rights.demand(this.job, "read", path, tree);
   }
 
-  /** Each round opens one level of directories. A stored plan gets no new steps from that. */
+  /**
+   * Plans again after each level of inaccessible directories is opened. An applied dry run keeps its original steps.
+   */
   private async reopened(reopening: Reopening): Promise<Outline> {
     const first = await this.outline();
     let last = first;
@@ -224,6 +234,9 @@ export class Planner {
   }
 }
 
-/** `HardLinks` may still give a name a change, and `Reopening` a directory its result. */
+/**
+ * Whether a step can be omitted. Hard links and directories cannot: `HardLinks` and `Reopening` may still alter their
+ * steps.
+ */
 const needsNothing = ({ step: { action, type, note, isUnowned }, source }: Compared): boolean =>
   action === "UNCHANGED" && type !== "directory" && !note && !isUnowned && !source?.hardLinkId;

@@ -1,4 +1,7 @@
-/** The missing directories above an entry that comes back without a point in time: by a rollback or an undo. */
+/**
+ * Recreates missing parent directories for a rollback or an undo, which have no point in time to take their rights
+ * from.
+ */
 
 import { AlreadyExistsError } from "../errors/index.js";
 import type { DirectoryRights } from "../model/acl.js";
@@ -10,7 +13,7 @@ import type { Revisions } from "../read/query/revisions.js";
 
 /** The rights are nearly always in one of the two newest revisions. More follow if a file has had the name since. */
 const REVISIONS_MAX = 64;
-/** Each attempt that fails has met a parent that another call has made meanwhile. */
+/** An attempt is repeated when a concurrent call has created one of the parents. */
 const ATTEMPTS_MAX = 16;
 const precondition = { etag: undefined, ifRevision: undefined };
 
@@ -29,7 +32,10 @@ export async function lastRightsOf(
   return undefined;
 }
 
-/** Calls `submit` with `intents`, and with those that make the missing parents of their rollbacks as they last were. */
+/**
+ * Calls `submit` with `intents`, plus intents that recreate the missing parents of rollbacks with their last recorded
+ * rights.
+ */
 export async function withRecordedParents<Result>(
   files: Pick<Files, "peek">,
   revisions: Pick<Revisions, "head" | "back">,

@@ -4,11 +4,14 @@ import { FAILURES_MAX, type RestoreLogEntry, type RestoreProgress, type RestoreS
 import type { RestoreRequest } from "./request.js";
 import { type Drop, itemOf, type RestoreItem, type Step } from "./step.js";
 
-/** A runner waits for the log when it is this many steps ahead. That bounds what its successor has to find out. */
+/** A runner waits when this many completed steps are unlogged. That bounds the lookups after a takeover. */
 export const UNLOGGED_MAX = 1_000;
-/** In one entry. Watchers get them in one message, and the audit trail in one entry. */
+/**
+ * The most drops (contents that `--make-room` discards) per log entry. They must fit one watch message and one audit
+ * entry.
+ */
 const DROPS_MAX = 500;
-/** For the estimate, the change of a file takes as long as writing this much. */
+/** The fixed cost of changing a file, in equivalent bytes written, for the estimate of the remaining time. */
 const FILE_BYTES = 128 * 1024;
 
 /** How long a step takes, in bytes written. */
@@ -62,12 +65,15 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
     this.drops.push(drop);
   }
 
-  /** Waits until the log has all drops, but for `leftMax`. */
+  /** Flushes until at most `leftMax` drops are unlogged. */
   async flushDrops(leftMax = 0): Promise<void> {
     while (this.drops.length > leftMax) await this.flush();
   }
 
-  /** Notes how much the transaction under way has staged. If it fails, the counts stay until its steps catch up. */
+  /**
+   * Records how much the running transaction has staged. If it fails, the counts hold until its retried steps pass
+   * them.
+   */
   staged(files: number, bytes: number): void {
     const { progress } = this;
     progress.filesProcessed = Math.max(progress.filesProcessed ?? 0, progress.filesDone + files);
@@ -76,12 +82,12 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
 
   /** Waits while the log is too far behind. */
   async keepUp(): Promise<void> {
-    // Early, so that the runner need not wait. A failure that lasts shows with a later entry.
+    // Start flushing early, so that the runner rarely waits. A persistent error surfaces in a later flush.
     if (2 * this.done.length >= UNLOGGED_MAX) this.catchUp().catch(() => undefined);
     while (this.done.length >= UNLOGGED_MAX) await this.catchUp();
   }
 
-  /** One entry for all steps that ask meanwhile. With one for each, the log would get many that are nearly empty. */
+  /** Concurrent callers share one flush (group commit). Otherwise the log would get many nearly empty entries. */
   private catchUp(): Promise<void> {
     return this.catchingUp.run(() => this.flush());
   }
@@ -91,7 +97,7 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
     return this.done.length + this.drops.length > 0 || hasMoved("filesExamined") || hasMoved("filesProcessed");
   }
 
-  /** Drops go first. A successor finds the drop of an open step again, and would miss that of a logged one. */
+  /** Logs each drop no later than its step. After a takeover, only the drops of unlogged steps are rediscovered. */
   protected override entryOf(status: RestoreStatus): RestoreLogEntry {
     if (this.drops.length === 0) return this.stepsEntryOf(status);
     const drops = this.drops.slice(0, DROPS_MAX);
@@ -106,7 +112,10 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
     return { ...entry, drops, status: { ...entry.status, progress: counted } };
   }
 
-  /** Only a step takes the job further: each runner examines the files anew. */
+  /**
+   * Only a completed step resets the crash count `fruitless`. Planning is no progress, since each runner starts it
+   * over.
+   */
   private stepsEntryOf(status: RestoreStatus): RestoreLogEntry {
     const { done, items, status: before } = this;
     const progress = { ...status.progress, ...this.rates(), ...(status.endTimeMs && { remainingMs: undefined }) };

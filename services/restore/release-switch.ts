@@ -1,4 +1,7 @@
-/** The last steps in the restore of a deployed path. They lie outside the job's tree, and so outside its lease. */
+/**
+ * The restore of a deployed path ends by switching its symbolic link to the restored release. These steps lie outside
+ * the job's tree, and so outside its lease.
+ */
 import { hash } from "node:crypto";
 import type { Intent } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
@@ -11,7 +14,9 @@ import { blank, left, type Step, stateOf } from "./step.js";
 
 const INCOMPLETE = "The release has not come back whole, so the link was not switched to it.";
 
-/** The steps that serve the release which `steps` restore. */
+/**
+ * The steps that point the link to the release that `steps` restore, and recreate its metadata file if that is missing.
+ */
 export async function switchSteps(
   { files }: RestoreDependencies,
   request: RestoreRequest,
@@ -39,7 +44,7 @@ async function isWhole(steps: Items<Step>): Promise<boolean> {
   return hasSteps;
 }
 
-/** The result of a step of the switch after an earlier step has not worked. Undefined for a step that may run. */
+/** Returns a switch step as LEFT if an earlier step failed or was left. Undefined if the step may run. */
 export const withheldSwitch = (step: Step, done: { filesFailed: number; filesLeft: number }): Step | undefined =>
   step.change?.switchText && done.filesFailed + done.filesLeft > 0 ? left(step, INCOMPLETE) : undefined;
 

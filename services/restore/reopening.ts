@@ -10,13 +10,18 @@ import type { Restoring } from "./restoring.js";
 import { itemOf, left, type Step } from "./step.js";
 
 const LIST_AND_ENTER = 0o500;
-/** The request ids of these steps have a number that no place in a plan reaches. */
+/**
+ * Request ids contain a step's position in the plan. These steps precede the plan, so they use numbers beyond any
+ * position.
+ */
 const POSITION_MIN = 2 ** 48;
 
 export const REOPENED =
   "The service may not look into it, so a dry run cannot list what is below. The restore gives it its mode first.";
 
-/** Whether the mode `wanted` lets the service into a directory of its own user that `mode` has closed. */
+/**
+ * Whether changing `mode` to `wanted` lets the service list and enter a directory that it owns but cannot access now.
+ */
 export const reopens = (mode: number, uid: number | undefined, wanted: number): boolean =>
   !hasCapability("DAC_OVERRIDE") &&
   uid === volumeUser().uid &&
@@ -33,8 +38,8 @@ export async function withoutListingErrors(spill: Spill, steps: Items<Step>): Pr
 }
 
 /**
- * Gives closed directories their modes back, as after `chmod -R 644`. No plan sees what is in them, so this comes
- * before the plan counts, one level at a time.
+ * Restores the modes of directories that the service cannot enter, as after `chmod -R 644`. The planner cannot see
+ * their contents, so this runs before the plan is stored, one directory level per round.
  */
 export class Reopening {
   private readonly results: SpillMap<FilePath, Step>;
@@ -47,7 +52,7 @@ export class Reopening {
     this.results = spill.map();
   }
 
-  /** Carries out those of `steps` that open a directory. False if there was none that it had not tried. */
+  /** Runs the steps that make a directory accessible. Returns false if all of them were tried before. */
   async run(steps: Items<Step>): Promise<boolean> {
     using closed = this.spill.list<Step>();
     for await (const step of steps)
@@ -63,7 +68,7 @@ export class Reopening {
     return closed.length > 0;
   }
 
-  /** `steps`, in which those directories have their results and need no further change. */
+  /** Replaces the steps of the reopened directories by their results, so that they do not run again. */
   applyTo(steps: Items<Step>): Items<Step> {
     if (this.results.size === 0) return steps;
     return mapped(steps, async (step) => {

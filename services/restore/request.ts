@@ -8,7 +8,10 @@ export type Overwrite = "always" | "never" | "if-changed" | "if-newer";
 export type Cause =
   | { readonly by: "restore"; readonly id: string; readonly identity: string }
   | { readonly by: "operation"; readonly id: string }
-  /** Never stored: the plan makes it of an operation. All records of the capture have `mark`, and none is from before `sinceMs`. */
+  /**
+   * Never stored: the planner derives it from an operation of a capture. All records of that capture have the trace id
+   * `mark`, and none is older than `sinceMs`.
+   */
   | { readonly by: "capture"; readonly id: string; readonly mark: string; readonly sinceMs: number }
   | {
       readonly by: "labels";
@@ -35,7 +38,7 @@ export interface RestoreRequest {
   readonly archive?: { readonly name: string; readonly sha256: string; readonly keepOwners: boolean };
   /** `path` is this release of a deployed path, and the job ends by pointing the link to it. */
   readonly switchTo?: { readonly link: FilePath; readonly release: number } | undefined;
-  /** The snapshot has only the link of a deployed path, and not this release, to which it leads. */
+  /** The release to which a deployed path's link points, if the snapshot contains only the link. */
   readonly missingRelease?: FilePath | undefined;
   /** The directory of the volume on the host that took the request, for excludes that begin with it. */
   readonly hostRoot?: string;
@@ -57,6 +60,6 @@ export interface RestoreRequest {
   readonly dryRun: boolean;
   readonly priority: number;
   readonly labels: Readonly<Record<string, string>>;
-  /** Who asks for it; empty for a caller without a name. To all others, the id of the restore is unknown. */
+  /** The caller that asks for the restore; empty if anonymous. Only this caller and administrators see the job. */
   readonly identity: string;
 }

@@ -8,11 +8,11 @@ import { noSpaceForRestore } from "./space/refusal.js";
 import type { Drop, RestoreItem, RestorePlan } from "./step.js";
 import { StoredPlan } from "./stored-plan.js";
 
-/** A job that makes room has to run on a full volume (I20). Any other would only use up the reserve. */
+/** Only a job with `makeRoom` may write to reserved space, since it must run on a full volume (I20). */
 const withReserve = <T>({ request }: RestoreJob, write: () => Promise<T>): Promise<T> =>
   request.makeRoom ? orFromReserve(write) : write();
 
-/** For a write without which the job changes nothing. */
+/** Wraps a write that precedes the job's first change, and reports a full volume as a refusal of the restore. */
 const beforeChanges = <T>(job: RestoreJob, write: () => Promise<T>): Promise<T> =>
   withReserve(job, write).catch((error: unknown) =>
     Promise.reject(isFull(error) ? noSpaceForRestore(job.request, undefined, error) : error),
@@ -22,7 +22,9 @@ const beforeChanges = <T>(job: RestoreJob, write: () => Promise<T>): Promise<T> 
 export class RestoreStore extends JobStore<RestoreRequest, RestoreLogEntry> {
   constructor(
     volume: Volume,
-    /** Audits drops before the log has them. After a kill in between, they are audited twice. */
+    /**
+     * Audits the contents that `--make-room` has dropped, before they are logged. A crash in between audits them twice.
+     */
     private readonly onDrops: (job: RestoreJob, drops: readonly Drop[]) => Promise<void> = async () => undefined,
   ) {
     super(volume, RESTORES);
@@ -50,7 +52,7 @@ export class RestoreStore extends JobStore<RestoreRequest, RestoreLogEntry> {
     return found.slice(0, FAILURES_MAX);
   }
 
-  /** The plan counts once an entry names it. */
+  /** Stores a plan. It takes effect only when a log entry references it. */
   writePlan(job: RestoreJob, plan: RestorePlan, stop: AbortSignal): Promise<StoredPlan> {
     return beforeChanges(job, () => StoredPlan.write(this.files, job.id, plan, stop));
   }

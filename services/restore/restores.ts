@@ -44,7 +44,7 @@ export class Restores extends Jobs<RestoreRequest, RestoreLogEntry> {
   }
 
   protected newRunner(view: RestoreView, isResumed: boolean): RestoreRunner {
-    // Jobs leave most operations of a replica to its callers.
+    // All restores together use at most a quarter of the replica's concurrent operations.
     const share = () => Math.ceil(this.dependencies.limits.operationsMax / 4 / this.runners.size);
     return new RestoreRunner(this.dependencies, view, isResumed, this.draining.signal, share);
   }
@@ -53,7 +53,10 @@ export class Restores extends Jobs<RestoreRequest, RestoreLogEntry> {
     return this.dependencies.checkLock(request);
   }
 
-  /** A job that failed before it had a plan, as during a rebuild of the index, has changed nothing. */
+  /**
+   * A job that failed before it had a plan, as during a rebuild of the index, has changed nothing. A retry starts a new
+   * one.
+   */
   protected override answersRetries({ error, plan }: RestoreStatus): boolean {
     return !error || plan !== undefined;
   }

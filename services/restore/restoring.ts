@@ -20,7 +20,7 @@ import { failed, isFileState, left, type Step, type StepChange, stateOf } from "
 import { inTransaction } from "./transactions.js";
 import { DROPPED, UNDO_TO } from "./undo-history.js";
 
-/** How long changes are repeated while every one is refused for a reason that may pass, such as a silent Redis. */
+/** How long changes are retried while all of them fail with transient errors, such as an unresponsive Redis. */
 const AGAIN_MS_MAX = 60_000;
 const CONFLICTS = ["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND"];
 const SINCE_PLAN =
@@ -28,14 +28,17 @@ const SINCE_PLAN =
 
 const SOURCE_CHANGED = "Its source has no revision, and was changed after the plan was made. It was not copied.";
 
-/** Carries out steps by ordinary operations. So each file is as it was or as it should become (I16). */
+/** Runs each step as one atomic operation, so each file is either unchanged or fully restored (I16). */
 export class Restoring {
   readonly intents: RestoreIntents;
-  /** Since when every change has been refused; undefined after one that was not. */
+  /** The start of the current series of transient errors; undefined after any other result. */
   private refusedSinceMs: number | undefined;
-  /** Why the way to a path could not be cleared. */
+  /** By path: the unsuccessful step that should have removed an entry in its way. */
   private readonly blocked: SpillMap<FilePath, Step>;
-  /** Whether a change depends on the state that the plan saw. Only a plain restore replaces whatever it finds. */
+  /**
+   * Whether changes require the state that the planner saw, as a precondition. Otherwise they replace whatever they
+   * find.
+   */
   readonly isGuarded: boolean;
 
   constructor(
@@ -51,7 +54,9 @@ export class Restoring {
     this.isGuarded = Boolean(isResumed || undo || planId || allowWriters || overwrite !== "always");
   }
 
-  /** Returns what became of a step. Throws when `signal` or a lost lease kept it from an end, so that it stays open. */
+  /**
+   * Returns the result of a step. Throws if `signal` or a lost lease interrupts it; the step then remains unfinished.
+   */
   async carryOut(step: Step, position: number, signal: AbortSignal): Promise<Step> {
     const obstacle = await this.blocked.get(step.serves ?? step.path);
     if (obstacle) return { ...step, action: obstacle.action, error: obstacle.error, note: obstacle.note };
@@ -77,7 +82,10 @@ export class Restoring {
     return signal.aborted || this.standing?.lost.aborted || isLockOver(error);
   }
 
-  /** The intents of those steps that may begin, by their paths. Any other step meets its obstacle again by itself. */
+  /**
+   * The intents of the steps that can join a transaction, by path. The other steps later run alone, and report their
+   * errors.
+   */
   async readyIntents(steps: readonly Step[]): Promise<Map<FilePath, TreeIntent>> {
     const { intents } = this;
     const ready = new Map<FilePath, TreeIntent>();
@@ -103,7 +111,7 @@ export class Restoring {
     return ready;
   }
 
-  /** An old name of a moved file that the job has not restored. */
+  /** For the undo of a move: an old path that must be restored before this step, and has not been. */
   private async awaitedBy({ after = [] }: Step): Promise<FilePath | undefined> {
     const { dependencies, job } = this;
     for (const origin of after)
@@ -113,8 +121,8 @@ export class Restoring {
   }
 
   /**
-   * A capture changes the etag of the file that it stores. That is no change since the plan, and the file is kept
-   * now.
+   * Retries a step whose precondition failed only because a capture stored the file, which changes its etag. The file
+   * is now a revision, so it is no longer discarded.
    */
   private async afterConflict(step: Step, position: number, signal: AbortSignal): Promise<Step> {
     const { volume, revisions } = this.dependencies;
@@ -133,9 +141,9 @@ export class Restoring {
   }
 
   /**
-   * Repeats an attempt after refusals that may pass, so that a short failure, as of Redis, does not leave files out. An
-   * unknown outcome stays unknown until an attempt has looked up the request id, as one has that meets a conflict.
-   * Without `isPatient`, only such an outcome is worth a repetition.
+   * Retries after transient errors, so that a short outage, as of Redis, does not leave files out. After an unknown
+   * outcome, that error is reported instead of later ones, except for a conflict: a conflict proves that the request id
+   * was looked up and had not committed. Without `isPatient`, it retries only after an unknown outcome.
    */
   async withRetries<Result>(attempt: () => Promise<Result>, signal: AbortSignal, isPatient = true): Promise<Result> {
     for (let doubt: unknown; ; ) {
@@ -147,7 +155,7 @@ export class Restoring {
         if (isInDoubt(error)) doubt = error;
         if (!doubt && !isPatient) throw error;
         const afterMs = mayPassAfterMs(error);
-        // A final refusal also proves that the service answers again, so the time starts anew.
+        // A permanent error also proves that the service responds again, so it resets the timer.
         this.refusedSinceMs = afterMs === undefined ? undefined : (this.refusedSinceMs ?? performance.now());
         const isOver = signal.aborted || this.standing?.lost.aborted;
         if (afterMs === undefined || isOver || performance.now() > (this.refusedSinceMs ?? 0) + AGAIN_MS_MAX)
@@ -176,7 +184,7 @@ export class Restoring {
         ...(step.discards && {
           large: { intents: [{ ...inTransaction(only, undefined), discards: true }], yields: !standing },
         }),
-        // The same for each runner, so that no step is made twice (I5).
+        // Identical for every runner, which makes the step idempotent across takeovers (I5).
         asked: [requestId, path],
         labels: this.labelsOf(step),
       });
@@ -185,7 +193,7 @@ export class Restoring {
     };
     if (change.switchText) return await submit(intent, undefined);
     if (change.kind !== "REMOVE_DIRECTORY") return await submit(this.guarded(intent, step), this.standing);
-    // No precondition says "empty", so a lease keeps writers out between the look and the removal.
+    // There is no precondition for "empty", so a lease keeps writers out between the listing and the removal.
     using lease = this.standing ? undefined : await dependencies.claim(job, path, signal);
     const live = await dependencies.files.peek(path);
     if (live && live.type !== "directory") return await this.conflict(step);

@@ -38,12 +38,16 @@ const SMALL_FILES = 32;
 const PARALLEL_MAX = 512;
 
 /**
- * The work of a restore:
+ * Runs a restore, an undo or an import: stores the plan (or reads it after a takeover), runs its steps in transactions
+ * or individually, and logs those that are done.
  *
- *     plan        the plan is stored, and an entry names it; or it is read, and what the last runner did is logged
- *     carry out   by transactions and waves; entries log the steps that are done
+ * Invariant: each step commits at most once and is logged once, across any number of takeovers. The plan is durable
+ * before its first step runs, and request ids derive from positions in it, so steps and transactions are idempotent.
+ * Steps begin in order, and the runner stays a bounded number of steps ahead of its log. So a successor (`reconcile`)
+ * looks up only the first unfinished steps: first their transactions, whose receipts list the committed paths, and then
+ * their own request ids.
  *
- * It makes one attempt. After an obstacle a new runner takes it up, which finds out what this one has done.
+ * A runner that loses its lease or cannot write the log stops, and a new runner resumes the job in the same way.
  */
 export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
   declare readonly recorder: RestoreRecorder;
@@ -54,9 +58,12 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
   private open = new OpenSteps([]);
   /** For the estimate of the time: the sum of `workOf` for the open steps. */
   private openWork = 0;
-  /** For what the run itself collects. The planner has its own, which is gone before the first change. */
+  /** Holds the runner's own collections. The planner has a separate one, which is disposed of before the steps run. */
   private readonly spill: Spill;
-  /** Only planning is refused for lack of memory. A job under way holds little, and goes on. */
+  /**
+   * This memory is accounted for but never refused: a running job holds little. Only planning can fail for lack of
+   * memory.
+   */
   private readonly spillMemory = memory.draw("plans", 0);
 
   constructor(
@@ -115,18 +122,22 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       );
       return state;
     }
-    // The caller of a job that has just begun hears of an obstacle at once. A job that was under way outlasts it.
+    // A new job without a plan fails at once, so its caller sees the error. A job with a plan is resumed, and so is one
+    // that was taken over and met a transient error.
     return plan || (this.isResumed && mayPassAfterMs(error) !== undefined) ? "RUNNING" : "FAILED";
   }
 
   protected async summary(): Promise<Summary<RestoreLogEntry>> {
     await this.recorder.flushDrops();
-    // Before callers see the end. `Restores` repeats it until it works.
+    // Release the retention hold before callers see the end. If this fails, `Restores.release` retries it.
     await this.dependencies.history.release(this.job.id).catch(() => undefined);
     return { progress: { currentPath: "" } };
   }
 
-  /** After a failed file, the revisions whose space no step has needed stay. All files are back without this. */
+  /**
+   * Erases the remaining revisions that `--make-room` chose, unless a file has failed. An error here is only logged,
+   * since all files are restored.
+   */
   private async eraseRest(): Promise<void> {
     if (this.recorder.progress.filesFailed > 0) return;
     await this.reclaiming.erase().catch((error: unknown) => {
@@ -135,13 +146,17 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     });
   }
 
-  /** Without the hold, a file fails if retention removes its revision meanwhile. That is no reason to restore none. */
+  /**
+   * Keeps retention from removing the source revisions. Best effort: without the hold, only files that lose theirs
+   * fail.
+   */
   private async hold(): Promise<void> {
     const { id, request } = this.job;
     const { history, warn } = this.dependencies;
     if (request.dryRun || request.archive) return;
     await history.hold(id, request.path, request.snapshot ?? request.asOfMs).catch((error: unknown) => {
-      // Its deleted paths may be forgotten by now, and would be left out unnoticed. A plan has them already.
+      // The snapshot is deleted, so the tombstones of its paths may have expired, and a new plan would silently omit
+      // them.
       if (error instanceof SnapshotNotFoundError && !this.plan && !request.planId) throw error;
       warn("a restore goes on without a hold on its revisions", id, error);
     });
@@ -195,7 +210,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     return stored;
   }
 
-  /** It reads each page, so a damaged plan fails before the next change. */
+  /** Loads the plan and replays the log. Reads every page, so that a damaged plan fails before the next change. */
   private async readPlan(): Promise<void> {
     const { jobs } = this.dependencies;
     const plan = await jobs.readPlan(this.job.id);
@@ -212,8 +227,8 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
   }
 
   /**
-   * Closes the steps that committed without reaching the log. Steps begin in order, except within a transaction, so they are among
-   * the first open ones.
+   * Marks as done the steps that committed but were not logged. Steps begin in order, except within a transaction, so
+   * only the first unfinished ones need a lookup.
    */
   private async reconcile(): Promise<void> {
     const { dependencies, job } = this;
@@ -222,7 +237,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     const byTransactions = new Map<number, Map<FilePath, number> | undefined>();
     const find = async (transaction: number, path: FilePath) => {
       const request = { identity, requestId: transactionIdOf(job, transaction), isRepeatable: true };
-      // Version 0.2.0 has made ordinary transactions, of which the index may not have heard.
+      // Version 0.2.0 used ordinary transactions, which may be missing from the index.
       const record = (await dependencies.large.earlier(request)) ?? (await dependencies.outcomes.find(request, path));
       return record && (await revisionsBy(dependencies, record));
     };
@@ -236,7 +251,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       }
     await eachOf(await firstOpen(USUAL.steps), BATCH, async ([position, step]) => {
       if (!step.change) return;
-      // A step with a damaged record stays open, and fails by itself.
+      // If the record is damaged, the step stays unfinished, and reports the error when it runs.
       const request = { identity, requestId: requestIdOf(job, position), isRepeatable: true };
       const search = step.discards
         ? dependencies.large.earlier(request)
@@ -297,7 +312,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     });
   }
 
-  /** A job that ends early still fills the paths that it has cleared for an entry of another type (I16). */
+  /** A job that ends early still restores each path whose old entry it has already removed for a replacement (I16). */
   private async fillCleared(lockId: LeaseId | undefined): Promise<void> {
     const steps = this.job.request.dryRun ? [] : (this.plan?.steps ?? []);
     using cleared = this.spill.set<FilePath>();
@@ -324,7 +339,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     await this.recorder.keepUp();
   }
 
-  /** Does not wait for the log, so a job winds down also where only its last entry finds room. */
+  /** Marks a step as done without waiting for the log, so that a job can wind down on a full volume. */
   private async close(position: number, step: Step, result: Step): Promise<void> {
     if (result.discards) await this.reclaiming.noteDiscarded(result);
     this.openWork -= workOf(step);

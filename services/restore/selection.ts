@@ -17,11 +17,11 @@ export interface Selected {
   readonly target: FilePath;
   /** Undefined to delete what is there now, unless `left` or `problem` says that it stays. */
   readonly source: SourceRevision | undefined;
-  /** What is at the target, if the selection has looked there. */
+  /** The live entry at the target, if the selection has already examined it. */
   readonly found?: { readonly live: FileInfo | undefined };
-  /** The source is the very entry that is at the target. */
+  /** The live entry is unchanged since the point, and so is its own source. */
   readonly isAsThen?: boolean;
-  /** A capture has recorded whether the source had further names. */
+  /** A capture has recorded whether the source had hard links. */
   readonly knowsHardLinks?: boolean;
   /** Why the target stays as it is, although that may not be as it was at the point. */
   readonly left?: string;
@@ -33,9 +33,11 @@ export interface Selected {
 
 /** Turns what the paths of a restore held at the point into what their targets should become. */
 export class Selection {
-  /** The last file without a revision that is as it was. It is selected only if history has an entry below it. */
+  /**
+   * The last unchanged file without a revision. It is selected only if the history has a path below it; see `rivalsOf`.
+   */
   private lastAsThen: Selected | undefined;
-  /** The last file of the point whose place a directory has taken. All that is below it is selected. */
+  /** The last path that was a file at the point and is a directory now. All paths below it are selected. */
   private replacedFile: FilePath | undefined;
   /** The files that did not exist at the point, and stay. */
   readonly extra = { filesExtra: 0, extraPaths: [] as string[] };
@@ -43,7 +45,7 @@ export class Selection {
   constructor(
     private readonly past: PastTree,
     private readonly request: Omit<RestoreRequest, "overwrite">,
-    /** With `makeRoom`, it gets the paths that have revisions, and hold nothing both at the point and now. */
+    /** With `makeRoom`: called for each path that has revisions, but existed neither at the point nor now. */
     private readonly onVanished?: (path: FilePath) => unknown,
   ) {}
 
@@ -70,13 +72,13 @@ export class Selection {
       isEmpty &&= batch.length === 0;
       if (batch.length > 0) yield batch;
     }
-    // An empty plan would say that nothing was there.
+    // Keep one unchanged file, because an empty plan is reported as "nothing was selected".
     if (isEmpty && untouched) yield [untouched];
   }
 
   /**
-   * A path cannot have been a file and a parent at once. `withoutCovered` needs both entries to choose one, so this
-   * returns a file above `selected` that was passed over. Each path comes right before those below it.
+   * A path cannot have been both a file and a parent. `withoutCovered` needs both entries to choose one, so this
+   * returns a skipped file that is an ancestor of the given entry. Relies on paths arriving in pre-order.
    */
   private rivalsOf({ target, source, found }: Selected): Selected[] {
     if (!source || !found) return [];
@@ -92,7 +94,7 @@ export class Selection {
     return this.replacedFile !== undefined && isBelow(path, this.replacedFile);
   }
 
-  /** Undefined when the target stays as it is, without a word. */
+  /** Undefined if the target stays as it is and need not be reported. */
   private select({ path, held, live, isCaptured, isAhead }: PastPath): Selected | undefined {
     const { tree, deleteExtra } = this.request;
     const target = this.targetOf(path);
@@ -120,7 +122,7 @@ export class Selection {
     if (isAhead && hasContent(live?.type)) return { ...plain, left: AHEAD };
     const isPlainDirectory =
       source.type === "directory" && source.revision === 0 && !source.rights && live?.type === "directory";
-    // An older record must not open a directory that was closed to the capture.
+    // The capture could not enter this directory. Older recorded rights might make it more accessible than it was.
     if (isInPlace && held.isDoubtful && source.type === "directory" && live?.type === "directory")
       return { ...plain, left: `It ${this.past.uncaptured}. It keeps its rights.` };
     // Snapshots of version 0.3.0 have no hard links.

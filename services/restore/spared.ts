@@ -8,7 +8,10 @@ import type { Step } from "./step.js";
 export const SPARED =
   "An exclude seems meant for it, so it was not deleted. Excludes count from the top of the tree: write **/PATTERN for any depth, or /PATTERN for the top only.";
 
-/** The paths that a job does not delete, although no exclude matches them: one would in `sync`, rsync or restic. */
+/**
+ * Protects paths from deletion that no exclude matches here, but that one would match as `sync`, rsync or restic read
+ * it.
+ */
 export class Spared {
   private globs: Promise<TreeGlobs> | undefined;
 

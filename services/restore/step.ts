@@ -21,7 +21,7 @@ export interface RestoreItem {
   readonly isUnowned?: true;
   /** It lacks another attribute that it had. */
   readonly isStripped?: true;
-  /** The revision that it gets is unsteady. */
+  /** The restored revision was a fuzzy read: the file changed while it was captured. */
   readonly isUnsteady?: true;
   /** It has come back as a copy, and not as a hard link. */
   readonly isUnlinked?: true;
@@ -33,19 +33,19 @@ export interface Step extends RestoreItem {
   readonly seen?: string | undefined;
   /** The size of the file that the change replaces, if the planner had it at hand. */
   readonly liveBytes?: number | undefined;
-  /** Set on a tight volume: the free space that the step needs while it runs. */
+  /** Set when space is low: the free space that the step needs while it runs. */
   readonly roomBytes?: number;
-  /** As in `TreeIntent`. */
+  /** The live file is replaced or deleted without being saved as a revision (`--make-room`). */
   readonly discards?: boolean;
   /** Undefined when the path stays as it is. */
   readonly change?: StepChange | undefined;
-  /** The path for which this step clears the way or makes a parent. Such a step is no item of its own. */
+  /** The path for which this step removes an obstacle or creates a parent. Such a step is not reported as an item. */
   readonly serves?: FilePath;
   /** The first entry of a missing directory, which is made together with it. */
   readonly makesParent?: boolean;
-  /** The place in the plan of the first of the steps that may share one transaction. The name is that in stored plans. */
+  /** Identifies the step's transaction, by the position in the plan of that transaction's first step. */
   readonly group?: number;
-  /** The same for the smaller transactions that take the place of a bulk one, if that fails. */
+  /** Like `group`, for the smaller transactions that replace a bulk transaction if it fails. */
   readonly part?: number;
   /** Steps of a later round come after all others. Undefined means the first round, 0. */
   readonly round?: number;
@@ -57,11 +57,11 @@ export interface StepChange {
   readonly kind: "DELETE" | "REMOVE_DIRECTORY" | "MAKE_DIRECTORY" | "RESTORE";
   readonly mode?: number | undefined;
   readonly rights?: StoredRights | undefined;
-  /** In decimal, the time that a file gets back. Older plans and those of an undo lack it; the record has it. */
+  /** The mtime to restore, in decimal. Older plans and those of an undo lack it; it is then read from the record. */
   readonly mtimeNs?: string | undefined;
   /** With MAKE_DIRECTORY: the directory is there, and gets only `mode` and `rights`. */
   readonly keepsDirectory?: boolean;
-  /** With `keepsDirectory`: the service may not look into the directory until then. */
+  /** With `keepsDirectory`: the service cannot list or enter the directory before this change. */
   readonly reopens?: true;
   /** The path of the source revision, when that is another one. */
   readonly from?: FilePath | undefined;
@@ -69,13 +69,13 @@ export interface StepChange {
   readonly operation?: OperationId | undefined;
   /** Set when the source has no revision: the state that the live file must still have. */
   readonly stamp?: string | undefined;
-  /** The place of the source in the archive of an import. */
+  /** For an import: the entry's offset in the received archive's spool file. */
   readonly at?: number | undefined;
   /** In an undo, the revision whose state the path has afterwards; 0 for none. */
   readonly undoTo?: number | undefined;
-  /** In the switch to a release: the spelled target of the link, or the content of the release's note. */
+  /** For the switch to a release: the target of the symbolic link, or the content of the release's metadata file. */
   readonly switchText?: string;
-  /** As in `Intent`. */
+  /** Set for a file with hard links. `of` is the path to link to; the first path of a group has none. */
   readonly hardLink?: { readonly of?: FilePath | undefined } | undefined;
 }
 
@@ -99,7 +99,7 @@ export const itemOf = ({
   ...item
 }: Step): RestoreItem => item;
 export const left = (step: Step, note: string): Step => ({ ...itemOf(step), action: "LEFT", note });
-/** For a step that brings back `source`. */
+/** Adds a warning to a step if its `source` changed while it was captured. */
 export const marked = (step: Step, source: { readonly isUnsteady?: true | undefined }): Step =>
   source.isUnsteady ? { ...step, isUnsteady: true, note: `${step.note ? `${step.note} ` : ""}It ${UNSTEADY}.` } : step;
 export const unowned = (step: Step): Step => ({ ...step, isUnowned: true });
@@ -112,16 +112,19 @@ export const failed = (step: Step, error: unknown): Step => ({
 
 export { errorOf, type StoredError, storedError };
 
-/** What no revision tells about a directory: parents are made without one, and each change of an entry sets its time. */
+/**
+ * The existence and mtime of a directory. Revisions record neither implicit parents nor mtimes that changes of entries
+ * set.
+ */
 export interface DirectoryState {
   readonly path: FilePath;
   /** In decimal; undefined when there was no directory. */
   readonly mtimeNs?: string;
-  /** A digest of the names in it. The time is set again only with the same names. Undefined for any names. */
+  /** A digest of the names in the directory. If set, the mtime is restored only while the names are the same. */
   readonly names?: string;
 }
 
-/** A content of another program that `--make-room` gives up. */
+/** A content that another program wrote, and that `--make-room` discards. */
 export interface Drop {
   readonly path: FilePath;
   /** 0 for the live file, which is no revision. */
@@ -130,13 +133,15 @@ export interface Drop {
   /** No revision follows it until the restore has changed the path. */
   readonly isNewest?: boolean;
   readonly sizeBytes: number;
-  /** What it takes in the history, or would. */
+  /** The space that the content takes in the history, or would take if it were saved. */
   readonly savedBytes: number;
-  /** The more, the surer it is damage; 0 without any evidence. */
+  /** A score of the evidence that the content is damaged; 0 for none. */
   readonly signs: number;
 }
 
-/** All that a job will do. A dry run reports it, and any other job carries it out. Each list reads again. */
+/**
+ * All that a job will do. A dry run reports it, and any other job carries it out. Each list can be iterated repeatedly.
+ */
 export interface RestorePlan {
   /** In the order of their waves. */
   readonly steps: Items<Step>;

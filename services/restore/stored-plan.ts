@@ -6,7 +6,7 @@ import { weightOf } from "../volume/spill/weight.js";
 import type { RestoreStatus } from "./job.js";
 import type { DirectoryState, Drop, RestorePlan, Step } from "./step.js";
 
-/** The most in one file of a plan, so that reading it takes little memory and does not hold up other calls. */
+/** The limits of one page (file) of a plan, so that parsing it takes little memory and does not stall other calls. */
 export const PLAN_PAGE = { entries: 5_000, bytes: 4 * 1024 * 1024 };
 
 const FIELDS = ["drops", "steps", "before", "after"] as const;
@@ -44,7 +44,7 @@ export class StoredPlan implements RestorePlan {
         await files.write(`jobs/${id}`, `${name}.${stored.fields.push(fieldsIn(page)) - 1}`, page);
       }
     } catch (error) {
-      // A full volume needs the room, also for the entry that ends the job.
+      // Remove the partial plan: a full volume needs the space, not least for the job's final log entry.
       for (const page of stored.fields.keys()) await files.remove(`jobs/${id}/${name}.${page}`);
       throw error;
     }
@@ -52,7 +52,7 @@ export class StoredPlan implements RestorePlan {
     return stored;
   }
 
-  /** Removes the pages of runners that died while they stored a plan. The log must name this one. */
+  /** Removes the pages of runners that died while storing a plan. Call it only after the log references this plan. */
   async removeOthers(): Promise<void> {
     const { files, id, location } = this;
     for (const name of await files.list(`jobs/${id}`))

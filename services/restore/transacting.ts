@@ -13,12 +13,17 @@ import { failed, isFileState, type Step } from "./step.js";
 
 /** How often a transaction begins again without the path for which it was refused. */
 const REPEATS_MAX = 2;
-/** After a transaction that has failed, so many go step by step. The number doubles with each failure in a row, up to this. */
+/**
+ * Exponential backoff: after a failed transaction, the next 1, 2, 4, … transactions are skipped, up to this many. Their
+ * steps run individually.
+ */
 const RESTS_MAX = 16;
-/** A transaction may hold up others for this part of `lockWaitMs`, and wait for its lease a fifth of that. */
+/** A transaction may block other writers for this fraction of `lockWaitMs`, and waits a fifth as long for its lease. */
 const WAIT_SHARE = 1 / 4;
 
-/** So many bytes count as a step towards `restoreGroupMin`. A few large files fill a transaction. */
+/**
+ * This many bytes count as one step towards `restoreGroupMin`, so that a few large files also justify a transaction.
+ */
 const STEP_BYTES = 64 * 1024;
 
 /** The revision of each path that an operation has changed. */
@@ -35,8 +40,8 @@ export async function revisionsBy(
 }
 
 /**
- * Carries out the steps of one run by large transactions. That is only faster: whatever keeps a step out of its
- * transaction, the step then runs by itself and meets its own result.
+ * Runs the steps of a restore in large transactions. Unless space is low, this is only an optimization: a step that is
+ * left out of its transaction, for any reason, then runs individually and gets its own result.
  */
 export class Transacting {
   private rests = { left: 0, next: 1 };
@@ -49,8 +54,8 @@ export class Transacting {
   ) {}
 
   /**
-   * Returns what became of the steps that the transaction has ended. Throws as `Restoring.carryOut` does. A bulk transaction
-   * has one try, since its parts follow.
+   * Returns the results of the steps that the transaction has decided. Throws as `Restoring.carryOut` does. A bulk
+   * transaction gets one attempt, since the caller falls back to smaller ones.
    */
   async carryOut(
     transaction: number,
@@ -59,7 +64,7 @@ export class Transacting {
     isBulk = false,
   ): Promise<Map<Step, Step>> {
     const { dependencies, restoring } = this;
-    // A step that runs by itself stores its file twice, for which a tight volume has no room.
+    // When space is low, always use a transaction: an individual step stores its file twice.
     const isTight = steps[0]?.roomBytes !== undefined;
     const { restoreGroupMin } = dependencies.limits;
     const isLarge = steps.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) >= restoreGroupMin * STEP_BYTES;
@@ -102,7 +107,8 @@ export class Transacting {
 
   private async intentsOf(steps: readonly Step[]): Promise<Map<FilePath, TreeIntent>> {
     const { dependencies, restoring } = this;
-    // Publication spares a new file by link(2), which a file server may carry out for a name that is gone (I3).
+    // A guarded transaction publishes a missing file by link(2), so as to replace nothing. A file server may perform
+    // that link even after the staged name is removed, which defeats fencing (I3). So such steps run individually.
     const isSingle = ({ seen, type }: Step) =>
       restoring.isGuarded && dependencies.volume.kind === "network" && type !== "directory" && !isFileState(seen);
     return await restoring.readyIntents(steps.filter((step) => !isSingle(step)));
@@ -118,13 +124,14 @@ export class Transacting {
     const { dependencies, job, restoring } = this;
     const waitMs = WAIT_SHARE * dependencies.limits.lockWaitMs;
     const late = new AbortController();
-    // The job then takes the steps singly, so the report must not count the transaction as a failure.
+    // CANCELLED, so that monitoring does not count a failure: the job goes on with individual steps.
     const giveUp = () =>
       late.abort(new SafeOperationError("RECOVERY_RESTORE", "CANCELLED", "A transaction took too long."));
     const timer = setTimeout(giveUp, waitMs);
     const onProgress = ({ stage, doneCount, pathCount }: LargeProgress): void => {
       if (stage !== "execute") return;
-      // A job that holds its tree keeps nobody waiting for longer. It only must not wait for a barrier or a compaction.
+      // If the job leases the whole tree, or space is low, the timeout covers only the wait for other replicas and for
+      // compaction, which is over once staging begins.
       if (restoring.standing || isTight) clearTimeout(timer);
       if (doneCount > 0) onStaged(doneCount / pathCount);
     };
@@ -134,7 +141,7 @@ export class Transacting {
         ...restoring.submission(requestId, restoring.standing, AbortSignal.any([signal, late.signal])),
         intents: [],
         large: { intents, sparesNew: restoring.isGuarded, yields: !restoring.standing, onProgress },
-        // Whatever steps it has, one operation at most commits for a transaction.
+        // The request's digest omits the steps, so a retry with other steps still replays the first commit.
         asked: [requestId],
         lockWaitMs: waitMs / 5,
       });

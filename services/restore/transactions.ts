@@ -7,7 +7,10 @@ import type { Step } from "./step.js";
 
 const MIB = 1024 * 1024;
 
-/** The most that one transaction has. Its contents need room twice until it has ended. A larger file runs by itself, beside others. */
+/**
+ * The limits of one transaction, whose contents need space twice until it ends. A file above `fileBytes` is restored
+ * individually.
+ */
 interface Size {
   readonly steps: number;
   readonly bytes: number;
@@ -15,15 +18,21 @@ interface Size {
 }
 
 export const USUAL: Size = { steps: PART_CHANGES_MAX, bytes: 32 * MIB, fileBytes: MIB };
-/** Each transaction costs two flushes of the file system and a head table. Watchers and the audit trail still get each path. */
+/**
+ * Larger limits, to amortize each transaction's two file system flushes and head table. They are still small enough
+ * that watchers and the audit trail get each path.
+ */
 export const BULK: Size = { steps: NAMED_CHANGES_MAX, bytes: 256 * MIB, fileBytes: 16 * MIB };
-/** A character of a name counts as so many bytes. So the names of a transaction fit into its entry of the audit trail. */
+/** Each character of a path counts as this many bytes, so that a transaction's paths fit into one audit entry. */
 const CHARACTER_BYTES = 64;
 
-/** A step with its place in the plan. */
+/** A step with its position in the plan. */
 export type Placed = readonly [place: number, step: Step];
 
-/** The steps of one phase follow each other in a plan, and may share a transaction in any number. */
+/**
+ * A step's phase: the deletions ("clear") or creations ("make") of one round. The steps of a phase are consecutive in a
+ * plan, and may share transactions. Undefined for a step that must run individually.
+ */
 export function phaseOf({ change, round = 0 }: Step): string | undefined {
   if (!change || change.keepsDirectory || change.hardLink?.of || change.switchText) return undefined;
   return `${round} ${change.kind === "DELETE" || change.kind === "REMOVE_DIRECTORY" ? "clear" : "make"}`;
@@ -36,7 +45,10 @@ class Cutter {
 
   constructor(private readonly size: Size) {}
 
-  /** The place of the first step of the transaction that this one joins. It joins none that began before `from`. */
+  /**
+   * Assigns a step to a transaction, and returns the position of its first step. Starts a new one if the current one is
+   * full or began before `from`.
+   */
   firstFor({ path, sizeBytes, change }: Step, position: number, from = 0): number {
     const bytes = sizeBytes + CHARACTER_BYTES * (path.length + (change?.from?.length ?? 0));
     const { first = -1, size } = this;
@@ -47,11 +59,11 @@ class Cutter {
   }
 }
 
-/** In a phase that makes entries, a new directory comes right before its own, and one rename publishes them all. */
+/** Sorts creations by path, so that a new directory directly precedes its entries and one rename publishes them all. */
 export const orderIn = (phase: string | undefined) =>
   phase?.endsWith("make") ? (one: Step, other: Step) => byText(one.path, other.path) : undefined;
 
-/** Puts the steps of a plan into transactions, in each phase that has `stepsMin` for them. */
+/** Groups the steps of a plan into transactions, in each phase that has at least `stepsMin` eligible steps. */
 export async function* withTransactions(
   spill: Spill,
   steps: Items<Step>,
@@ -63,7 +75,7 @@ export async function* withTransactions(
   for await (const [phase, all] of runsOf(steps, phaseOf)) {
     const isSmall = ({ sizeBytes }: Step) => phase !== undefined && sizeBytes <= size.fileBytes;
     using small = spill.list(orderIn(phase));
-    // It has the first small ones, too, in case they stay too few.
+    // The steps that run individually. Also gets the first small steps, in case they are too few for a transaction.
     using single = spill.list<Step>();
     for await (const step of all) {
       if (isSmall(step)) await small.push(step);
@@ -88,7 +100,7 @@ export async function* withTransactions(
 /** The intent of a step as a large transaction takes it. */
 export function inTransaction(intent: Intent, labels: TreeIntent["labels"]): TreeIntent {
   const { path, kind, source } = intent;
-  // With this, a deletion refuses a directory.
+  // `isListed: false` makes the deletion of a file fail if the path has become a directory.
   const same = { ...(intent as TreeIntent), labels, ...(kind === "DELETE" && { isListed: false }) };
   if (source?.from !== "bytes") return same;
   const read = async function* () {

@@ -8,27 +8,30 @@ import { PointCaptures } from "../read/query/point-captures.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { Cause } from "./request.js";
 
-/** The mark of a capture begins with the time of its start. Replicas that took it over may have had other clocks. */
+/**
+ * A capture's mark (the trace id of its records) begins with its start time. This allows for clock skew between the
+ * replicas that ran it.
+ */
 const CLOCKS_MS_MAX = 3_600_000;
-/** A mark with an earlier time is the random trace id that version 0.3.0 gave. */
+/** A mark that decodes to a time more than this before its record is a random trace id of version 0.3.0. */
 const CAPTURE_MS_MAX = 30 * 86_400_000;
 
 export type CaptureCause = Extract<Cause, { by: "capture" }>;
 
 /** What the undo of a capture needs beside the histories of its paths. A large capture has many operations. */
 export class UndoCapture {
-  /** For the operation that was asked for last. Its paths follow each other. */
+  /** Caches the earlier captures for the last `foundMs`, since the paths of one operation are consecutive. */
   private before: { readonly foundMs: number; readonly captures: Promise<PointCaptures> } | undefined;
 
   private constructor(
     private readonly dependencies: RestoreDependencies,
     readonly cause: CaptureCause,
-    /** Its tree, or the volume where that is no longer known. */
+    /** The captured tree, or "" (the whole volume) if that is no longer known. */
     private readonly tree: string,
     private readonly trees: readonly CapturedTree[],
   ) {}
 
-  /** `record` is any of its operations. */
+  /** `record` is any operation of the capture. */
   static async of(dependencies: RestoreDependencies, record: OperationRecord): Promise<UndoCapture> {
     const { operation: id, timeMs } = record;
     const mark = await markOf(dependencies, record);
@@ -44,7 +47,7 @@ export class UndoCapture {
   async *candidates(asked: string, stop: AbortSignal): AsyncGenerator<FilePath> {
     const { archive, journals } = this.dependencies;
     const tree = isWithin(this.tree, asked) ? this.tree : asked;
-    // The journals first: what leaves them meanwhile is in the tables by then.
+    // Read the journals before the head tables, so that a concurrent compaction hides no path.
     const unpacked = new Set((await journals.unpacked.paths()).filter((path) => isWithin(path, tree)));
     await archive.refresh();
     for await (const { path, timeMs } of archive.headsIn(tree)) {
@@ -56,8 +59,8 @@ export class UndoCapture {
   }
 
   /**
-   * Whether a path of which the capture has made the first revision, at `foundMs`, was absent before. Otherwise it was only
-   * unprotected. Only a capture that had ended by then can prove it: a later state has that very revision.
+   * Whether a path that was first captured at `foundMs` was absent before, and not merely uncaptured. Only a capture
+   * that had ended by then can prove this, since later ones include that very revision.
    */
   async wasAbsent(path: FilePath, foundMs: number): Promise<boolean> {
     if (this.before?.foundMs !== foundMs) {
@@ -70,7 +73,9 @@ export class UndoCapture {
   }
 }
 
-/** An old receipt has lost its trace id, and the record of each change has kept it. */
+/**
+ * The capture's trace id. Compaction strips it from old receipts, so it may have to come from the record of a change.
+ */
 async function markOf({ revisions }: RestoreDependencies, record: OperationRecord): Promise<string> {
   for (const { path, revision } of record.traceId ? [] : record.changes) {
     const info = await revisions.find(path, revision).catch(ignoreGone);

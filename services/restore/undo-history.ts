@@ -24,22 +24,25 @@ export interface UndoRevision extends Pick<RevisionInfo, "revision"> {
   readonly author: string;
   readonly isCaptured?: boolean | undefined;
   readonly isMinor?: boolean | undefined;
-  /** That of its file. */
+  /** The inode of the revision's file. */
   readonly inode?: bigint | undefined;
   /** The time of its record. */
   readonly recordedMs?: number;
-  /** The time of a directory, as a capture or a removal has seen it. */
+  /** The mtime of a directory, as a capture or a removal has recorded it. */
   readonly mtimeNs?: bigint | undefined;
-  /** Undefined unless an undo made it. */
+  /** The value of the label `UNDO_TO`; undefined unless an undo made the revision. */
   readonly undoTo?: number | undefined;
-  /** Those of a directory. */
+  /** The mode and rights of a directory. */
   readonly mode?: number | undefined;
   readonly rights?: StoredRights | undefined;
-  /** Set when an existing directory got them: those that it had. */
+  /** The previous mode and rights, if the change modified or replaced an existing directory. */
   readonly before?: { readonly mode: number; readonly rights: StoredRights | undefined } | undefined;
 }
 
-/** Stands for revisions that are lost, or that retention has removed. Any caller may have made them, so an undo never goes past them. */
+/**
+ * Stands for revisions that are lost, or that retention has removed. Any caller may have made them, so an undo never
+ * goes past them.
+ */
 const removed = (revision: number, disposition = "is no longer kept"): UndoRevision => ({
   revision,
   kind: "REMOVED",
@@ -55,14 +58,17 @@ function isCaused(info: RevisionInfo, cause: Cause): boolean {
   const { operation, requestId, identity, labels, traceId } = info.record;
   if (cause.by === "capture")
     return info.isCaptured === true && (cause.mark ? traceId === cause.mark : operation === cause.id);
-  // A change from outside shares the record of the operation that found it.
+  // An external change is stored in the record of the operation that found it, but was not caused by that operation.
   if (isOutside(info) || isTooOld(info, cause)) return false;
   if (cause.by === "operation") return operation === cause.id;
   if (cause.by === "restore") return identity === cause.identity && requestId.startsWith(requestPrefixOf(cause.id));
   return Object.entries(cause.labels).every(([key, value]) => labels[key] === value);
 }
 
-/** Such a file is recorded as deleted. An undo must not take that for the state before the restore. */
+/**
+ * A file that `--make-room` dropped is recorded as deleted. An undo must not take that for the state before the
+ * restore.
+ */
 const wasDropped = ({ kind, record }: RevisionInfo): boolean =>
   kind === "EXTERNAL_DELETE" && isJobId(record.labels[DROPPED] ?? "");
 
@@ -100,7 +106,7 @@ function revisionOf(info: RevisionInfo, cause: Cause): UndoRevision {
   };
 }
 
-/** The revisions of one path, back to the one before the oldest that a cause can have made. */
+/** The revisions of one path, newest first, back to the state before the changes that the undo selects (its cause). */
 export class UndoHistory {
   private constructor(private readonly revisions: ReadonlyMap<number, UndoRevision>) {}
 
@@ -135,7 +141,7 @@ export class UndoHistory {
     return [...this.revisions.values()].some(({ isSelected }) => isSelected);
   }
 
-  /** Whether the cause has made revisions, and none that an undo takes back by a step. */
+  /** Whether the cause has made revisions here, but only minor ones that an undo ignores. */
   get hasOnlyMinor(): boolean {
     return this.hasSelected && [...this.revisions.values()].every((each) => !each.isSelected || this.isPassed(each));
   }
@@ -158,14 +164,14 @@ export class UndoHistory {
     return this.before(change)?.held ?? NOTHING;
   }
 
-  /** The moves that the cause has made, newest first, in effect or not. */
+  /** The moves that the cause has made, newest first, including those that are already undone. */
   get moves(): UndoRevision[] {
     return [...this.revisions.values()].filter(({ kind, isSelected }) => kind === "MOVE" && isSelected);
   }
 
   /**
-   * The changes that still count, newest first. An undo and what it took back cancel out. So an undo can be repeated,
-   * and after the undo of one agent, the work of the agent before it can be taken back.
+   * The changes that are still in effect, newest first. An undo and the changes that it reverted cancel out. So an undo
+   * is idempotent, and once one agent's work is undone, that of the agent before it can be undone, too.
    */
   *inEffect(): Generator<UndoRevision> {
     let newest = Number.POSITIVE_INFINITY;
@@ -177,20 +183,23 @@ export class UndoHistory {
     }
   }
 
-  /** A minor revision is in the way of no undo. Only a new time and a new hard link are taken back. */
+  /**
+   * Whether to skip a minor revision. None blocks an undo, and a selected one is reverted only for a new mtime or hard
+   * link.
+   */
   private isPassed(each: UndoRevision): boolean {
     const timeOf = (held: Held) => (held.is === "content" ? held.source.mtimeNs : undefined);
     if (!each.isMinor) return false;
     return !(each.isSelected && (timeOf(each.held) !== timeOf(this.heldBefore(each)) || this.isJoined(each)));
   }
 
-  /** Whether the path has become a name of another file. The name that was that file all along needs nothing. */
+  /** Whether the path has become a hard link to another inode. The path that had that inode before needs no change. */
   private isJoined(each: UndoRevision): boolean {
     const isLinked = each.held.is === "content" && each.held.source.hardLinkId !== undefined;
     return isLinked && each.inode !== (this.before(each)?.inode ?? each.inode);
   }
 
-  /** The revision to which an undo went back. Undefined for a change that counts by itself. */
+  /** The revision to which an undo went back. Undefined if `each` is to be treated as an ordinary change. */
   private undoneTo(each: UndoRevision): number | undefined {
     const { undoTo, isSelected } = each;
     if (undoTo === undefined || !isSelected) return undoTo;

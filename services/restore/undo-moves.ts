@@ -9,7 +9,7 @@ import { left, type Step } from "./step.js";
 export interface UndoMoveEnd {
   readonly operation: OperationId;
   readonly side: "source" | "target";
-  /** The digest of the file that moved; "" when retention has removed it. A record does not name its pairs. */
+  /** The digest of the moved file, by which the two ends are paired; "" if retention has removed it. */
   readonly digest: string;
   /** What the undo would do with the change if it stood alone. `undone`: an earlier undo took it back. */
   readonly disposition: "taken back" | "stays" | "undone";
@@ -30,7 +30,10 @@ export interface UndoMove {
 
 type Paths = SpillMap<FilePath, readonly FilePath[]>;
 
-/** Pairs the ends of each operation by content. Among equal files, the order of paths decides, as a moved tree keeps it. */
+/**
+ * Pairs the sources and targets of each operation by digest. Identical files are paired in path order, which a moved
+ * tree preserves.
+ */
 export async function movesOf(spill: Spill, paths: Items<UndoPath>): Promise<SpillList<UndoMove>> {
   type Keyed = { readonly key: string; readonly end: NonNullable<UndoMove["source"]> };
   const byKey = (one: Keyed, other: Keyed) => byText(one.key, other.key) || byText(one.end.path, other.end.path);
@@ -56,7 +59,14 @@ export async function movesOf(spill: Spill, paths: Items<UndoPath>): Promise<Spi
   return moves;
 }
 
-/** Makes an undo treat each move as one change: it takes back both ends or neither, and the old name first. */
+/**
+ * Makes an undo treat each move as one change: it reverts both ends or neither.
+ *
+ * Invariant: a failure or a cancellation leaves a moved file at both names, never at neither. So the step for the new
+ * name goes into a later round, and runs only if the job has restored the old name. Two cases cannot wait: a file that
+ * is in the way of a restored one, and one of several files that swapped names. Their content exists only as a revision
+ * in the meantime.
+ */
 export class UndoMoves {
   /** The paths that stay because of a move, with the reason. */
   private readonly staying: SpillMap<FilePath, string>;
@@ -88,7 +98,10 @@ export class UndoMoves {
     return undo;
   }
 
-  /** Keeps the other ends of the moves of `paths`, which stay, and so on. Returns whether it found any. */
+  /**
+   * Given `paths` that are not reverted, marks the other ends of their moves likewise, transitively. Returns whether it
+   * marked any.
+   */
   async keepWith(paths: Items<FilePath>): Promise<boolean> {
     const { spill, staying } = this;
     const { size } = staying;
@@ -106,7 +119,10 @@ export class UndoMoves {
     return staying.size > size;
   }
 
-  /** Leaves the paths that stay, and lets each new name wait until its file is back at the old one. */
+  /**
+   * Marks the steps of unreverted paths as LEFT, and defers each new name's step until the file is back at its old
+   * name.
+   */
   async *applyTo(wanted: Items<Step>): AsyncGenerator<Step> {
     const steps = mapped(wanted, async (step) => {
       const why = step.change && (await this.staying.get(step.path));
@@ -134,7 +150,7 @@ export class UndoMoves {
     const { spill } = this;
     using restored = await spill.setOf(steps, ({ path, change }) => (change?.kind === "RESTORE" ? [path] : []));
     using parents = await spill.setOf(steps, ({ path, action }) => (action === "RESTORED" ? ancestorsOf(path) : []));
-    // A file that is in the way of another one has to go first. Until then it is kept as a revision only.
+    // A file that is in the way of a restored one must be removed first, and exists only as a revision in the meantime.
     const isInTheWay = async (path: FilePath) => {
       for (const each of ancestorsOf(path)) if (await restored.has(each)) return true;
       return await parents.has(path);
@@ -146,7 +162,7 @@ export class UndoMoves {
     return waits;
   }
 
-  /** The paths to which the files that moved to `target` go back, past the names that they had only in between. */
+  /** The original paths of the files that moved to `target`, following chains of moves past intermediate names. */
   private async origins(target: FilePath, restored: SpillSet<FilePath>): Promise<FilePath[]> {
     const origins: FilePath[] = [];
     const reached = new Set(await this.sources.get(target));
@@ -158,9 +174,9 @@ export class UndoMoves {
 }
 
 /**
- * Gives each path a later round than those that it waits for, by a depth-first search. Of files that swapped their
- * names, one has to begin. A chain of moves may be as long as the plan, so each path notes its caller, and there is no
- * stack.
+ * A topological sort by depth-first search: gives each path a later round than those that it waits for. A cycle
+ * (swapped names) is broken where the search closes it. A chain of moves may be as long as the plan, so parent pointers
+ * in the spill map `callers` replace the stack.
  */
 async function roundsOf(spill: Spill, waits: Paths): Promise<SpillMap<FilePath, number>> {
   const rounds = spill.map<FilePath, number>();

@@ -31,14 +31,21 @@ import { UndoCapture } from "./undo-capture.js";
 import { UndoHistory, type UndoRevision } from "./undo-history.js";
 import { movesOf, type UndoMove, type UndoMoveEnd, UndoMoves, type UndoPath } from "./undo-moves.js";
 
-/** A move that stays can be in the way of another. After that many passes, a new name still waits for its old one. */
+/**
+ * Bounds the passes of `arrange`: a move that cannot be reverted may block another. Stopping early is safe, since the
+ * step for a new name still checks at run time that the old name is restored.
+ */
 const PASSES_MAX = 4;
 
 const UNPROVEN = "no complete capture had it before, so it may have been there already";
 
 const idle = (path: FilePath): Step => ({ ...blank, path, type: "file", action: "UNCHANGED" });
 
-/** Plans to take back the changes of one cause. Each path goes back as far as the newest change that has another one. */
+/**
+ * Plans the reversal of the changes of one cause (a job, an operation, a capture or labels). Each path is reverted only
+ * as far as the newest change with a different cause, so that nobody else's work is lost. The state to restore comes
+ * from the revision before a change, not from a point in time.
+ */
 export class Undo {
   private readonly globs: TreeGlobs;
   private readonly hidden: SpillList<FilePath>;
@@ -91,7 +98,9 @@ export class Undo {
     return { steps, after };
   }
 
-  /** The selected paths with which the undo has to do anything. `earlier` is the plan of a job that is undone. */
+  /**
+   * The selected paths that need a step or are part of a move. `earlier` is the plan of the job that is undone, if any.
+   */
   private async find(earlier: RestorePlan | undefined, onPath: () => void): Promise<SpillList<UndoPath>> {
     const { spill } = this;
     const { steps = [], before = [] } = earlier ?? {};
@@ -106,7 +115,9 @@ export class Undo {
     return await spill.listOf(flattened(inBatches(this.selected(paths, onPath), plan)));
   }
 
-  /** A directory to which a capture has given no new time still has the old one, and keeps it. */
+  /**
+   * The final mtimes of directories. In the undo of a capture, one without a recorded change keeps its current mtime.
+   */
   private timesAfter(steps: Items<Step>) {
     const directories = new FoundDirectories(this.dependencies);
     const liveTimeOf = async (path: FilePath) => {
@@ -124,7 +135,7 @@ export class Undo {
     if (!record?.changes[0]?.captured) return await this.spill.listOf(this.pathsOf(record), byText);
     this.capture = await UndoCapture.of(dependencies, record);
     this.cause = this.capture.cause;
-    // A history that does not read may have a change of the capture, and the step reports why.
+    // Include a path whose history is unreadable: the capture may have changed it, and its step reports the error.
     const isFound = (each: FilePath) =>
       UndoHistory.read(dependencies.revisions, each, this.cause).then(
         ({ hasSelected }) => hasSelected,
@@ -140,7 +151,9 @@ export class Undo {
     for await (const part of parts) for (const { path } of part?.changes ?? []) yield path;
   }
 
-  /** Globs and counts never meet a path that the caller may not read: they would let it guess the name. */
+  /**
+   * Filters out paths that the caller may not read before globs and counts see them, since those could leak the names.
+   */
   private async *selected(paths: Items<FilePath>, onPath: () => void) {
     for await (const path of paths) {
       await yieldIfDue();
@@ -153,7 +166,9 @@ export class Undo {
     }
   }
 
-  /** One failure stands for all paths that the caller may not read, unless the request rules out that it selects any. */
+  /**
+   * One failed step for all paths that the caller may not read; none if the caller may read the whole requested tree.
+   */
   private async hiddenSteps(): Promise<Step[]> {
     const { dependencies, job } = this;
     const { path: top, tree, identity } = job.request;
@@ -162,13 +177,13 @@ export class Undo {
       try {
         if (isWithin(path, top)) dependencies.rights.demand(job, "read", path);
       } catch {
-        // The audit trail has the path now, and the caller must not get it.
+        // `demand` has audited the refusal. Its error names the path, so it must not reach the caller.
       }
     const error = new AccessDeniedError({ identity, action: "read", path: top, isTree: tree, rules: [] });
     return [failed(idle(top as FilePath), error)];
   }
 
-  /** Arranges the steps. When one end of a move turns out not to work, it does so again without the other end. */
+  /** Arranges the steps. If one end of a move cannot be reverted, arranges them again without the other end. */
   private async arrange(all: Items<Step>, moves: UndoMoves): Promise<Items<Step>> {
     const { dependencies, job, spill } = this;
     const rules = { mayReplace: true, clearedAt: this.newest, mustStay: this.isMadeOnPurpose, parentOf: this.parentOf };
@@ -187,8 +202,8 @@ export class Undo {
   }
 
   /**
-   * The moves of the selected paths. An end outside of the selection stays if it would need a step. Only the undo of the
-   * last change of one file follows a move to its other end, since no request of that kind could select both.
+   * The moves of the selected paths. An end outside the selection is not reverted. The exception is the undo of a
+   * single file's last change, which includes the other end (`others`), since such a request cannot select both.
    */
   private async movesAt(found: Items<UndoPath>): Promise<{ moves: Items<UndoMove>; others?: Items<UndoPath> }> {
     const { cause, job, spill } = this;
@@ -223,7 +238,7 @@ export class Undo {
     return await spill.listOf(flattened(inBatches(paths.keys(), (path) => this.pathOf(path, false))));
   }
 
-  /** An undo that took back a move has moved the file itself. Its plan names both ends. */
+  /** The moves for the undo of an undo. Reverting a move is itself a move, and the earlier plan names both ends. */
   private async movesBack(earlier: Items<Step>, found: Items<UndoPath>): Promise<Items<UndoMove>> {
     using planned = await this.spill.setOf(found, ({ path, steps }) => (steps[0]?.change ? [path] : []));
     const endAt = async (path: FilePath): Promise<UndoMove["source"]> => {
@@ -327,7 +342,10 @@ export class Undo {
   };
 }
 
-/** A capture also finds the directories that the service has made as parents. What stays in one speaks for itself. */
+/**
+ * Omits the notes about non-empty directories from the undo of a capture. A capture also records the implicit parents
+ * of files that the service wrote, and those are expected to stay.
+ */
 const withoutParents = (steps: Items<Step>): Items<Step> =>
   mapped(steps, (step) => (step.type === "directory" && step.note === NOT_EMPTY ? undefined : step));
 
@@ -345,7 +363,10 @@ function endsOf(history: UndoHistory, fromRevision = Number.POSITIVE_INFINITY): 
   });
 }
 
-/** Whether no file has come, gone or changed since `head`. Directories come and go without revisions. */
+/**
+ * Whether the live entry still matches the given head. Directories are ignored, since implicit parents have no
+ * revisions.
+ */
 const isLeftBy = ({ held, revision }: UndoRevision, live: FileInfo | undefined): boolean =>
   hasContent(typeOf(held)) ? live?.revision === revision : !live || live.type === "directory";
 

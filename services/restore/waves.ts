@@ -2,7 +2,7 @@ import type { Step } from "./step.js";
 
 /** Files up to this size take little memory, so many of them are restored at once. */
 export const SMALL_BYTES_MAX = 64 * 1024;
-/** More than the names of the longest path. */
+/** More than the number of components in the deepest path. */
 const DEPTHS = 10_000;
 
 /**
@@ -26,7 +26,7 @@ function waveInRound({ path, change, sizeBytes, makesParent }: Step): number {
       return ((change.mode ?? 0) & 0o700) === 0o700 ? 1 : 3 * DEPTHS - path.split("/").length;
     case "RESTORE":
       if (change.hardLink?.of) return 2 * DEPTHS + 4;
-      // A file takes fewer trips to the volume when its directory is there.
+      // Files that create their parent run first, since the others need fewer round trips once the directory exists.
       return 2 * DEPTHS + (makesParent ? 0 : 2) + Number(sizeBytes > SMALL_BYTES_MAX);
   }
 }

@@ -17,7 +17,7 @@ import type { TreeDependencies } from "./dependencies.js";
 /** Up to this size a content is read at once, and stays in memory until it is packed. */
 export const BUFFERED_BYTES_MAX = 64 * 1024;
 const SETTLE_STEP_MS = 20;
-/** A pack stores contents without their bodies. */
+/** Placeholder for `Content.body`. A pack records the location of the bytes itself. */
 export const NO_BODY = { object: "" };
 
 /** A path before the transaction. */
@@ -25,23 +25,23 @@ export interface TreeBase {
   readonly path: FilePath;
   /** Undefined for a path without a history. */
   readonly entry: HeadEntry | undefined;
-  /** Only for a head with a content, and only if its record reads. */
+  /** The newest change. Under a claim it is set only for a file or link whose record is readable. */
   readonly head: (Head & { readonly body?: PackedBody }) | undefined;
   readonly stat: Stat | undefined;
-  /** Whether the path holds what its head left. */
+  /** Whether the live entry still matches the newest revision (the head). */
   readonly isHead: boolean;
 }
 
-/** A file or link as it is, with its bytes if it is small and no revision. */
+/** A live file or link. `bytes` is set for a link, and for a small file that the history does not have yet. */
 export interface CurrentFile {
   readonly content: Content;
   readonly bytes: Uint8Array | undefined;
 }
 
-/** Whether the store lacks what the path holds, so that this becomes a revision of its own (I4). */
+/** Whether the history lacks the live state of the path, which must then be saved as a revision first (I4). */
 export const isExternal = ({ isHead, head }: TreeBase): boolean => !isHead || head?.body === "lost";
 
-/** Whether the newest revision of `base` is that one, with those bytes. */
+/** Whether the newest revision of the base is `wanted`, and has the digest `sha256`. */
 export const isHeadOf = (
   { path, head }: TreeBase,
   wanted: { readonly path: FilePath; readonly revision: number },
@@ -54,7 +54,10 @@ export const isHeadOf = (
 
 const NOTHING_THERE: LiveProbe = { stat: undefined, isChangeable: false, sha256: undefined };
 
-/** Whether a file is its head: by its change time, or else by `sha256`, which only a file without attributes and ACL has. */
+/**
+ * Whether a live file provably equals its head: by ctime, inode and mtime, or else by digest and metadata. The probe
+ * supplies `sha256` only for a file without extended attributes and ACL.
+ */
 function isProven(entry: HeadEntry | undefined, { change: { content } }: Head, stat: Stat, sha256?: Uint8Array) {
   if (entry?.type !== "file" || stat.type !== "file" || stat.sizeBytes !== entry.sizeBytes) return false;
   if (entry.ctimeNs !== 0n && stat.ctimeNs === entry.ctimeNs)
@@ -63,7 +66,7 @@ function isProven(entry: HeadEntry | undefined, { change: { content } }: Head, s
   return sameMetadata(content, metadataOf(stat, NO_ATTRIBUTES));
 }
 
-/** A path that a transaction is about to ask for. `direction` is that of its `dryRun`. */
+/** A path to prefetch. `direction` is the argument of the `dryRun` that will follow for it. */
 export interface Coming {
   readonly path: FilePath;
   readonly direction?: Direction;
@@ -74,20 +77,24 @@ interface Ahead extends Coming, Pick<TreeBase, "entry" | "head"> {
   probe?: LiveProbe | undefined;
 }
 
-/** Finds what paths hold, and which revisions that is. */
+/** Determines the state of paths before a transaction: the live entry, the newest revision, and whether they match. */
 export class Bases {
-  /** Of the paths that `prefetch` got last. */
+  /** The results of the last `prefetch`. */
   private readonly ahead = new Map<FilePath, Ahead>();
   private readonly verdicts: DryRunCache = new Map();
 
   constructor(
     private readonly dependencies: TreeDependencies,
-    /** Without a claim paths may be hot, so the head tables do not have their heads. */
+    /**
+     * Whether the transaction has claimed its trees. If not, paths may have newer changes than the head tables show.
+     */
     private readonly isClaimed: boolean,
     private readonly signal: AbortSignal,
   ) {}
 
-  /** Reads the heads of many paths, and looks at the paths in one trip where the volume can. `of` and `dryRun` use that. */
+  /**
+   * Reads the heads of many paths, and probes their live entries in one batch where possible, for `of` and `dryRun`.
+   */
   async prefetch(coming: readonly Coming[], parallel: number): Promise<void> {
     const { ahead } = this;
     ahead.clear();
@@ -115,8 +122,8 @@ export class Bases {
   }
 
   /**
-   * `isMissing` spares the look at a path whose directory is not there. `etag` is the one that the caller expects: it may
-   * have learned from another replica that the file is no revision. Throws NotPlainError.
+   * `isMissing` skips the stat of a path whose directory does not exist. `etag` is the one that the client expects: it
+   * may show that another replica has already seen the file as externally modified. Throws NotPlainError.
    */
   async of(path: FilePath, isMissing = false, etag?: string): Promise<TreeBase> {
     const { volume, heads, limits } = this.dependencies;
@@ -124,7 +131,8 @@ export class Bases {
     const { entry, head } = ahead ?? (await this.headOf(path));
     const hadContent = head ? head.change.content !== undefined : entry?.type === "file" || entry?.type === "link";
     const hadDirectory = head ? head.change.kind === "MAKE_DIRECTORY" : entry?.type === "directory";
-    // Parents come and go without revisions. A directory that has one and is gone was removed from outside.
+    // Implicit parent directories have no revisions, so an unrecorded directory is no change. A recorded directory that
+    // is missing was removed by another program.
     const isStillEmpty = (stat: Stat | undefined) => !hadContent && !hasContent(stat?.type) && !(hadDirectory && !stat);
     const probe = isMissing ? NOTHING_THERE : ahead?.probe;
     if (probe && !(hadContent && probe.stat))
@@ -154,7 +162,7 @@ export class Bases {
     if (!this.isClaimed) return { entry: undefined, head: await revisions.head(path) };
     const entry = await archive.headOf(path);
     if (entry?.type !== "file" && entry?.type !== "link") return { entry, head: undefined };
-    // A file whose record is lost is kept like one from outside (I18).
+    // If the head's record is damaged, the live file is saved as if another program had written it (I18).
     const head = await archive.changeAt(entry).catch((error: unknown) => {
       ignoreDamage(error);
       journals.onDamage(error);
@@ -163,7 +171,7 @@ export class Bases {
     return { entry, head };
   }
 
-  /** The content of a base that is a file or link. One that the store lacks is read. */
+  /** The content of a base that is a file or link. Reads the live entry if the history lacks it. */
   async holding(base: TreeBase): Promise<CurrentFile> {
     const { volume } = this.dependencies;
     const { path, head } = base;
@@ -171,7 +179,7 @@ export class Bases {
       return { content: head.change.content, bytes: head.change.content.link };
     const read = async () => {
       await using live = await volume.locate(path);
-      // Its bytes are read once more for the pack, which compares them with this digest.
+      // A large file is only hashed here. Packing reads it again, and verifies the bytes against this digest.
       const large = async () => {
         await using handle = await volume.openRead(live);
         const { sizeBytes } = await handle.stat();

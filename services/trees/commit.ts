@@ -14,10 +14,10 @@ import { type FilePath, isWithin } from "../model/path.js";
 import { succeeded } from "../volume/volume.js";
 import type { TreeDependencies } from "./dependencies.js";
 
-/** A transaction of which everything is durable but its commit. */
+/** A prepared transaction: all its files are durable, and only the commit remains. */
 export interface Ready {
   readonly operation: OperationId;
-  /** The manifest from which it has read its bases. */
+  /** The manifest from which the transaction read the heads of its paths. */
   readonly first: Manifest;
   readonly packs: readonly ListedPack[];
   readonly table: ListedTable | undefined;
@@ -25,13 +25,16 @@ export interface Ready {
   readonly timeMs: number;
   readonly deltaBases: readonly RevisionId[];
   readonly intents: readonly TreeIntent[];
-  /** Only the move of an administrator may carry a policy that keeps less than its target had. */
+  /** A retention policy moves with its tree. Only an administrator's move may thereby weaken the target's retention. */
   readonly isByAdministrator: boolean;
 }
 
-/** The commit point of a large transaction: one swap makes its packs and heads count, if its claim still stands (I3). */
+/**
+ * The commit point of a large transaction: one compare-and-swap of the manifest adds its packs and head table, provided
+ * that no other writer has stopped its claim (I3).
+ */
 export class LargeCommit {
-  /** Whether a manifest with the commit was written. From then on, only the manifest tells the outcome. */
+  /** Whether the compare-and-swap was attempted. From then on, only the manifest shows whether it has committed. */
   isOffered = false;
   private linked: string[] = [];
 
@@ -47,7 +50,7 @@ export class LargeCommit {
     const unused = await this.unusedOf(this.ready.isByAdministrator ? (moves ?? []) : []);
     const commit = async (now: Manifest): Promise<Manifest | undefined> => {
       const claim = claimOf(now, operation);
-      // The rename was carried out, and its reply was lost.
+      // Already committed: an earlier compare-and-swap succeeded, but its reply was lost.
       if (claim?.pages) return undefined;
       if (claim?.state !== "staging")
         throw new LockFencedError({ path: intents[0]?.path ?? "", operationId: operation });
@@ -64,20 +67,21 @@ export class LargeCommit {
         policies,
       };
       this.isOffered = true;
-      // Its entries are due by the policies of when it began.
+      // The head entries' retention deadlines come from the manifest `first`. If retention has been relaxed since, mark
+      // the trees for a new retention scan.
       const due = treesFreed(first, now).length > 0 ? claim.trees : [];
       return withDue(withClaim(next, operation, { ...claim, state: "committed", pages }), due);
     };
     await manifests.update(commit);
   }
 
-  /** Removes the first names of its files. What stays goes when this incarnation is closed. */
+  /** Unlinks the draft names of the packs and the head table. Leftovers are removed when this incarnation is closed. */
   async removeDrafts(): Promise<void> {
     const { packs, table } = this.ready;
     for (const { name } of table ? [...packs, table] : packs) await this.unlink(name).catch(() => undefined);
   }
 
-  /** The targets that have no history, of those moves whose source has a policy. */
+  /** Among the moves whose source has a retention policy, the targets that have no history. */
   private async unusedOf(moves: ReturnType<typeof movesIn>): Promise<Set<string>> {
     const { archive, managedIn } = this.dependencies;
     const { policies } = archive.manifests.known.manifest;
@@ -90,7 +94,10 @@ export class LargeCommit {
     return unused;
   }
 
-  /** A rewrite that counts from here on sees the loans. An earlier one may have removed a lender (H15). */
+  /**
+   * Throws if a delta base is gone. A pack rewrite that commits after this transaction sees its deltas and preserves
+   * them, but an earlier rewrite may have removed a base (H15).
+   */
   private async checkDeltaBases(now: Manifest): Promise<void> {
     const { first, deltaBases } = this.ready;
     if (deltaBases.length === 0 || first.generation === now.generation) return;
@@ -100,11 +107,12 @@ export class LargeCommit {
     for (const deltaBase of deltaBases) if (!(await layouts.find(deltaBase))) throw new BackupVersionError(deltaBase);
   }
 
-  /** Gives the drafts the names under which they can enter the generation after `generation`. */
+  /** Hard-links the drafts under their final names, which are valid for the manifest that follows `generation`. */
   private async link(generation: number): Promise<{ packs: ListedPack[]; heads: ListedTable[] }> {
     const { volume, archive } = this.dependencies;
     const { packs, table, timeMs } = this.ready;
-    // After a power cut, a pack that is ahead of the manifest would prove a loss.
+    // Flush the manifest first. After a power cut, a pack named after a later generation would look like a lost
+    // manifest.
     await archive.manifests.durable();
     const files = [
       ...packs.map((draft) => [draft.name, stampedName(draft.name, generation, timeMs)] as const),

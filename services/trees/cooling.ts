@@ -11,12 +11,13 @@ const ROUNDS_MAX = 4;
 const PARALLEL = 16;
 /** Paths that are hashed in one turn of the event loop. */
 const HASHED_MAX = 5_000;
-/** Paths of one look-up: Redis serves no other client meanwhile. */
+/** Paths per index lookup. Redis serves no other client during one. */
 const HINTS_MAX = 500;
 
 /**
- * Returns once it has seen every path of a transaction without a baton. The claim must stand already: a writer that makes
- * a baton afterwards meets it. Hot paths take a barrier, so their changes are packed before the transaction's (H12).
+ * Makes all paths of a transaction cold, that is, without a baton (ownership record). For a path that has one, it waits
+ * until all replicas' earlier changes are packed, so that they precede the transaction's (H12), and retires the baton.
+ * The transaction must hold its claim already, so that a writer that creates a baton later sees the claim.
  */
 export async function cool(dependencies: TreeDependencies, intents: TreeIntents, signal: AbortSignal): Promise<void> {
   const { volume, batons, fence, history } = dependencies;
@@ -43,14 +44,17 @@ export async function cool(dependencies: TreeDependencies, intents: TreeIntents,
       const baton = await batons.probe(path);
       if (baton && !isFinished(baton)) taken.push(path);
     });
-    // Stops or finishes the owners.
+    // Fence the operations that hold these batons: each is aborted, or completed if it has committed.
     if (taken.length > 0) await fence.raise(taken);
-    // Its compaction may take long to notice an abort.
+    // On an abort, stop waiting: the compaction within `retire` may be slow to notice it.
     await abandoning(history.retire(hot.map(pathHash), signal), signal);
   }
 }
 
-/** Only the index shows that a path with unpacked changes has lost its baton. The transaction would fork its history. */
+/**
+ * Recreates the lost batons of paths that have unpacked changes, which only the index reveals. Otherwise the
+ * transaction would build on a stale head and fork the path's history.
+ */
 async function repairLostBatons(
   { index, batons, archive }: TreeDependencies,
   intents: TreeIntents,

@@ -2,7 +2,7 @@ import { forEachInSlices } from "../model/event-loop.js";
 import type { LargeChange } from "../model/large-change.js";
 import { type FilePath, treesAbove } from "../model/path.js";
 
-/** Each lock server and each swap of the manifest handle all trees of a transaction. */
+/** The list of trees goes to every lock server and into every update of the manifest, so it must stay short. */
 const TREES_MAX = 64;
 
 function topOf(path: string, names: number): string {
@@ -14,7 +14,10 @@ function topOf(path: string, names: number): string {
   return path.slice(0, Math.max(0, end));
 }
 
-/** The deepest few trees in which all paths lie. A transaction leases and claims these. "" is the root. */
+/**
+ * The deepest subtrees, at most `TREES_MAX`, that cover all paths. A transaction leases and claims these. "" is the
+ * root.
+ */
 async function coverOf(paths: Iterable<FilePath>): Promise<(FilePath | "")[]> {
   let best = new Set<string>();
   let names = Number.POSITIVE_INFINITY;

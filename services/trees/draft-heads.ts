@@ -11,7 +11,7 @@ const SPILLED_ROWS_MIN = 4_000;
 const ROWS_AT_ONCE = 500;
 const SLAB_BYTES = 64 * 1024;
 
-/** The head entries of a transaction. Most of them wait in tables of their own, so that they need no memory (I14). */
+/** Collects the head entries of a transaction. Spills them to temporary tables, to bound memory (I14). */
 export class DraftHeads implements AsyncDisposable {
   private readonly rows: HeadRow[] = [];
   private buffer = Buffer.alloc(0);
@@ -23,7 +23,7 @@ export class DraftHeads implements AsyncDisposable {
   ) {}
 
   add(entry: HeadEntry): void {
-    // Out of Node's shared pool, where it would keep the contents beside it in memory.
+    // Copy the value out of Node's shared buffer pool, where it would pin neighbouring file contents in memory.
     const { key, value } = toRow(entry);
     if (value.length > this.buffer.length) this.buffer = Buffer.allocUnsafeSlow(SLAB_BYTES);
     this.rows.push({ key, value: this.buffer.subarray(0, value.copy(this.buffer)) });
@@ -50,7 +50,7 @@ export class DraftHeads implements AsyncDisposable {
     while (rows.length > 0) yield rows.splice(0, ROWS_AT_ONCE);
   }
 
-  /** What stays goes when this incarnation is closed. */
+  /** Deletes the temporary tables. Leftovers are removed when this incarnation is closed. */
   async [Symbol.asyncDispose](): Promise<void> {
     await discard(this.dependencies, this.spilled).catch(() => undefined);
   }

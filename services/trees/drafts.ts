@@ -11,17 +11,17 @@ import type { HeadEntry } from "../storage/journal/packed.js";
 import type { TreeDependencies } from "./dependencies.js";
 import { DraftHeads } from "./draft-heads.js";
 
-/** The tables of a pack are in memory while it is written, and so are its records in each later rewrite. */
+/** Bounds memory: a pack's indexes are in memory while it is written, and its records during each later rewrite. */
 const CHANGES_MAX = 8_000;
 const CONTENT_BYTES_MAX = 512 * 1024 * 1024;
 
 const byPath = (left: PathChange, right: PathChange): number => (left.path < right.path ? -1 : 1);
 
-/** The packs and the head table of a transaction, under names that no manifest has. */
+/** The packs and the head table of an uncommitted transaction, under temporary names that no manifest lists. */
 export class Drafts implements AsyncDisposable {
   readonly packs: ListedPack[] = [];
   changeCount = 0;
-  /** As in `Receipt`. */
+  /** Summaries of all changes so far; undefined once there are more than `NAMED_CHANGES_MAX`. */
   named: PathChange[] | undefined = [];
   private sizeBytes = 0;
   private open: NewPack | undefined;
@@ -32,7 +32,7 @@ export class Drafts implements AsyncDisposable {
 
   constructor(
     private readonly dependencies: TreeDependencies,
-    /** What all its records have. */
+    /** The fields that all records of the transaction share. */
     readonly header: OperationRecord,
     private readonly trees: readonly string[],
     private readonly throttle: Throttle,
@@ -43,7 +43,7 @@ export class Drafts implements AsyncDisposable {
   /** The pack for the next changes, which bring `sizeBytes` of contents. */
   async packFor(sizeBytes: number): Promise<NewPack> {
     const { dependencies, header, load } = this;
-    // Retention has to write a pack anew within the reserve of a full volume (I20).
+    // Keep packs small enough that retention can rewrite one within the reserved space of a full volume (I20).
     const bytesMax = Math.min(CONTENT_BYTES_MAX, packBytesOf(dependencies.reserve));
     if (this.open && (load.changes >= CHANGES_MAX || (load.sizeBytes > 0 && load.sizeBytes + sizeBytes > bytesMax))) {
       this.endPart();
@@ -61,7 +61,7 @@ export class Drafts implements AsyncDisposable {
   note(change: PathChange, head: HeadEntry): void {
     if (this.outline.length === PART_CHANGES_MAX) this.endPart();
     const [outlined] = outlineOf({ ...this.header, changes: [change] }).changes as [PathChange];
-    // The index needs the base.
+    // The summary omits the base revision, but the index needs it.
     this.outline.push({ ...outlined, baseRevision: change.baseRevision });
     if (this.changeCount === NAMED_CHANGES_MAX) this.named = undefined;
     this.named?.push(this.outline.at(-1) as PathChange);
@@ -77,17 +77,22 @@ export class Drafts implements AsyncDisposable {
     const { changeCount, sizeBytes, trees } = this;
     const receipt = this.addPart(this.header, { part: 0, changeCount, sizeBytes, trees });
     await this.endPack();
-    // Several packs may have them all the same.
+    // Even a few changes may span several packs, so part 0 alone may not list them all.
     const few = changeCount <= PART_CHANGES_MAX ? this.named : undefined;
     return { ...receipt, changes: few?.sort(byPath) ?? receipt.changes };
   }
 
-  /** Undefined without changes. The entries get the time of the commit, as the changes do by the names of their packs. */
+  /**
+   * Writes the head table; undefined without changes. Its entries get the commit time `timeMs`, which the changes get
+   * from the names of their packs.
+   */
   async table(timeMs: number): Promise<ListedTable | undefined> {
     return this.changeCount > 0 ? await this.heads.table(timeMs) : undefined;
   }
 
-  /** A part lies in the pack that has its changes, so it stays as long as they do. */
+  /**
+   * Writes one part of the receipt into the pack that holds its changes, so that the part is kept as long as they are.
+   */
   private endPart(): void {
     if (this.outline.length > 0)
       this.addPart({ ...this.header, requestId: "" }, { part: ++this.parts, changeCount: 0, sizeBytes: 0, trees: [] });
@@ -97,7 +102,7 @@ export class Drafts implements AsyncDisposable {
     const changes = this.outline.splice(0).sort(byPath);
     const record = { ...header, changes, large };
     this.open?.keepReceipt(record.operation);
-    // It has no place in a journal.
+    // Sequence 0: the record was never in a journal.
     this.open?.addReceipt({ record, sequence: 0 });
     return record;
   }

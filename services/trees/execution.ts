@@ -15,25 +15,30 @@ import type { TreeSurvey, Unit } from "./survey.js";
 import type { TargetDirectories, WorkDir } from "./target-directories.js";
 
 export const PATHS_PARALLEL = 32;
-/** How many paths are surveyed together, and how many of them wait for the volume at once. */
+/** How many paths are checked in one batch, and how many of them do I/O concurrently. */
 const PACE = { paths: 128, parallel: PATHS_PARALLEL };
-/** Each step of another change waits for the paths under way in the event loop. */
+/** Smaller batches while other changes run, since each of their steps queues behind a batch in the event loop. */
 const PACE_BESIDE_OTHERS = { paths: 16, parallel: 4 };
 const OTHERS_MS = 1_000;
-/** The files that are staged together. Their contents are in memory until they are packed, and large ones are open. */
+/**
+ * The size of a trip: the files that are staged in one round trip to a worker thread. Until they are packed, small
+ * contents stay in memory and large files stay open.
+ */
 const TRIP_BYTES = 2 * 1024 * 1024;
 
-/** A path after its survey. */
+/** A path that has passed the checks of `TreeSurvey`. */
 type Found = Omit<StagedUnit, "staged"> & StagingRequest;
 
 const deepestFirst = ([left]: readonly [string, ...unknown[]], [right]: readonly [string, ...unknown[]]): number =>
   left < right ? 1 : -1;
 
-/** Takes each path of a transaction through survey, staging and packing, and writes the plan of its publication. */
+/** Checks, stages and packs each path of a transaction, and writes the plan of renames that will publish it. */
 export class Execution {
-  /** The files that move and could get no second name, as they should be at their targets. */
+  /**
+   * Moved files that could not be hard-linked and were staged as copies, each with its target and its original inode.
+   */
   readonly copied: Identified[] = [];
-  /** Those that are copied because the volume keeps old names. */
+  /** Moved files that are copied because other hosts could otherwise still find them by their old names (GlusterFS). */
   readonly forOldNames: Identified[] = [];
   private readonly directories = { clear: [] as Rename[], gone: [] as Rename[] };
 
@@ -63,7 +68,7 @@ export class Execution {
         const batch = all.slice(next, next + paths);
         next += paths;
         for (const trip of this.tripsOf(await this.survey(batch, parallel))) {
-          // Two trips are staged, so that the volume never waits for the last file of one, while a third is packed.
+          // Pipelining: two trips are staged while a third is packed, so the disk is not idle at the end of a trip.
           await underWay.at(-2)?.staged;
           if (underWay.length === 3) await underWay.shift()?.packed;
           await onBatch(doneCount);
@@ -86,7 +91,7 @@ export class Execution {
     for (const step of await sortedInSlices(this.steps.targetDirs.late, deepestFirst)) await plan.add("rights", step);
   }
 
-  /** On a network volume the paths wait for the server, and not in the way of others. */
+  /** A network volume keeps the full pace: its paths wait for the server, and leave the event loop free. */
   private get pace(): typeof PACE {
     const { volume, pipeline } = this.dependencies;
     return volume.kind === "local" && pipeline.wasUsedWithin(OTHERS_MS) ? PACE_BESIDE_OTHERS : PACE;
@@ -123,7 +128,7 @@ export class Execution {
     }
   }
 
-  /** Stages a trip at once, and packs it after the one `before` it. `packed` never ends before that one. */
+  /** Starts staging a trip now, and packs it after the previous trip (`before`). `packed` never settles before that. */
   private carry(trip: readonly (Found | undefined)[], parallel: number, before: Promise<void>) {
     const { staging, packing } = this.steps;
     const held = new AsyncDisposableStack();
@@ -139,7 +144,7 @@ export class Execution {
       const { base, moved, targetDir } = unit;
       const made = entries.get(unit);
       const staged = moved ? await this.planMove(unit, moved.base, made, holding) : made;
-      // One rename replaces a file or link by another. A directory neither replaces nor is replaced.
+      // A rename replaces a file or link atomically. If either side is a directory, the old entry needs a removal step.
       const isRemoved = staged ? base.stat?.type === "directory" : !targetDir || hasContent(base.stat?.type);
       if (isRemoved) await this.planRemoval(base, { isReplaced: Boolean(staged ?? targetDir) });
       await this.steps.packing.add({ unit, staged, external, movedExternal });
@@ -158,7 +163,7 @@ export class Execution {
     const isCopy = staged && holding && !staged.isLinked && stat?.type === "file";
     const staysCopy = unit.keepsOldName === true;
     if (isCopy) (staysCopy ? this.forOldNames : this.copied).push({ path: target, inode: stat.inode });
-    // A source that has to go first cannot take the place of its copy.
+    // Publication normally renames the source over its staged copy. It cannot if the source must be removed first.
     if (!isCopy || staysCopy || this.intents.isInTheWay(base.path)) {
       await this.planRemoval(base, { isLinked: staged?.isLinked === true });
       return staged;
@@ -174,7 +179,7 @@ export class Execution {
   private async planSpecial(special: SpecialFile): Promise<void> {
     const { path, target } = special;
     const stat = await this.steps.survey.special(special);
-    // By its inode, because each write to a pipe changes its time.
+    // `isLinked` identifies the file by inode alone, because each write to a pipe changes its mtime.
     if (stat) await this.planRemoval({ path, stat }, { isLinked: true, arrival: target && [target, ""] });
   }
 

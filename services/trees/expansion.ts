@@ -66,7 +66,10 @@ export function arrivalOf(whole: Between, { path: from, type }: WalkedEntry, mod
   return { path, kind: "COPY", source, mode: whole.mode, mtimeNs: whole.mtimeNs, createOnly, precondition };
 }
 
-/** The deletion or move of a directory: as an ordinary operation if `entries` has all of it, or else as a large transaction. */
+/**
+ * The deletion or move of a directory: as an ordinary operation if `entries` has all of it, or else as a large
+ * transaction.
+ */
 export function changeOfTree(
   whole: SubtreeIntent & { readonly action: "delete" | "move" },
   entries: readonly TreeEntry[] | "large",
@@ -82,7 +85,10 @@ export function changeOfTree(
   return { intents };
 }
 
-/** The intents of `change`, and one for each entry of the trees that it deletes, moves or copies. The caller holds their lease. */
+/**
+ * The intents of `change`, and one for each entry of the trees that it deletes, moves or copies. The caller holds their
+ * lease.
+ */
 export async function expand(
   volume: Volume,
   change: LargeChange,
@@ -97,7 +103,7 @@ export async function expand(
     load.add(intent.path);
     intents.push(intent);
   };
-  // A recursive delete leaves to other operations what they name.
+  // A recursive delete skips the paths that other operations of the transaction name.
   const named = new Set<FilePath>();
   if (wholes.some(({ action }) => action === "delete"))
     for (const list of [intents, wholes.filter(({ action }) => action !== "copy")])
@@ -114,14 +120,14 @@ export async function expand(
       specials.set(entry.path, specialIn(whole, entry.path));
     }
   };
-  /** The directories that are listed next, side by side. */
+  /** The directories to list next, in parallel. */
   const unlisted: { whole: SubtreeIntent; path: FilePath }[] = [];
   await eachOf(wholes, PARALLEL, async (whole) => {
     const { path } = whole;
     load.remove(path);
     const found = await peekAnew(volume, path);
     if (!found) throw new PathNotFoundError({ path });
-    // The survey refuses a special file.
+    // A special file passes as a file here; `TreeSurvey` rejects it later.
     if (found.type !== "directory") return addEntry(whole, { path, type: "file" });
     change.onDirectory?.(whole);
     await checkDirectory(volume, whole);
@@ -135,7 +141,7 @@ export async function expand(
       await forEachInSlices(await entriesIn(volume, path), (entry) => {
         if (whole.action === "delete" && named.has(entry.path)) return;
         if (entry.type !== "directory") return addEntry(whole, entry);
-        // It counts from here on, so that no tree makes this list too long.
+        // Charge the directory to the path limit now, so that `below` stays bounded.
         load.add(entry.path);
         below.push({ whole, entry });
       });
@@ -158,6 +164,6 @@ async function checkDirectory(volume: Volume, whole: SubtreeIntent): Promise<voi
     throw refuse("precondition", "a directory has no etag and no revision to compare");
   if (whole.action === "delete") return;
   if (whole.mode !== undefined || whole.mtimeNs !== undefined) throw refuse("mode or update_time", "it is a directory");
-  // Here, because the paths below a file would fail with an error that tells less.
+  // Check early: if the target is a file, the paths below it would fail with a less helpful error.
   if (await peekAnew(volume, whole.target)) throw new AlreadyExistsError({ path: whole.target });
 }

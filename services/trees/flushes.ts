@@ -1,18 +1,21 @@
 import type { Volume } from "../volume/volume.js";
 
-/** A flush by another writer waits for one that is under way, so that must be short. */
+/** Bounds the duration of one flush, because the fsyncs of other writers wait for it. */
 export const UNFLUSHED_BYTES_MAX = 8 * 1024 * 1024;
-/** What the smallest file brings to the disk. */
+/** Even the smallest file dirties one block. */
 const FILE_BYTES_MIN = 4096;
 
-/** Flushes a local volume while files are staged in bulk. To start the write-back of each would take as long as to write it. */
+/**
+ * Flushes a local file system periodically while files are staged in bulk. Starting the write-back of each file
+ * separately would cost as much as writing it.
+ */
 export class Flushes {
   private unflushedBytes = 0;
   private flushed: Promise<void> = Promise.resolve();
 
   constructor(private readonly volume: Pick<Volume, "syncAll">) {}
 
-  /** Takes the sizes of new files. It waits only when the disk is a whole flush behind. */
+  /** Counts newly staged files, and starts a flush when one is due. Waits only for the previous flush. */
   async add(sizes: readonly number[]): Promise<void> {
     for (const sizeBytes of sizes) this.unflushedBytes += Math.max(FILE_BYTES_MIN, sizeBytes);
     if (this.unflushedBytes < UNFLUSHED_BYTES_MAX) return;
@@ -23,7 +26,7 @@ export class Flushes {
     await before;
   }
 
-  /** Throws if a flush has failed: the next one may succeed all the same (I10). */
+  /** Throws if any flush has failed. A later flush may succeed although the data is lost (I10). */
   end(): Promise<void> {
     return this.flushed;
   }

@@ -12,17 +12,19 @@ import type { HeadEntry } from "../storage/journal/packed.js";
 import { digested } from "../storage/objects/store.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 
-/** Whether a content of this size is compared with the head that it replaces. */
+/** Whether to try storing a content of this size as a delta against the head that it replaces. */
 export const canBeDeltaBase = (head: HeadEntry | undefined, sizeBytes: number): boolean =>
   head?.type === "file" && Math.min(head.sizeBytes, sizeBytes) > WHOLE_BYTES_MAX;
 
-/** Packs the large contents of a transaction as loans from the heads that they replace, where they have much of those. */
+/**
+ * Stores the large contents of a transaction as deltas against the heads that they replace, if they share enough bytes.
+ */
 export class HeadDeltas {
   private readonly deltaBases: PackedDeltaBases;
 
   constructor(
     private readonly archive: Archive,
-    /** Gets each lender that is no head. */
+    /** Collects the delta bases that are not heads. Retention may remove those, so the commit checks them again. */
     private readonly uncertain: RevisionId[],
   ) {
     this.deltaBases = new PackedDeltaBases(archive);

@@ -19,7 +19,9 @@ export class TreeIntents {
     readonly specials: ReadonlyMap<FilePath, SpecialFile>,
   ) {}
 
-  /** Throws INVALID_ARGUMENT when two change the same path, or one makes a path below what will be no directory. */
+  /**
+   * Throws INVALID_ARGUMENT if two intents change the same path, or one creates a path below a future non-directory.
+   */
   static async of(
     unsorted: readonly TreeIntent[],
     checks: readonly Check[],
@@ -47,7 +49,7 @@ export class TreeIntents {
     return found?.path === path ? found : undefined;
   }
 
-  /** Whether a file or link takes the place of a directory above `path`, which then has to go first. */
+  /** Whether a file or link replaces an ancestor directory of `path`, so that `path` must be removed first. */
   isInTheWay(path: FilePath): boolean {
     const parent = parentOf(path);
     if (this.inTheWay?.parent !== parent)

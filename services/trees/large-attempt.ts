@@ -25,24 +25,30 @@ import { Staging } from "./staging.js";
 import { TreeSurvey } from "./survey.js";
 import { TargetDirectories } from "./target-directories.js";
 
-/** How often a transaction at work looks whether a rival has stopped it. The commit does not rely on that. */
+/** How often a running transaction checks whether another writer has stopped it. The commit does not rely on this. */
 const POLL_MS = 1_000;
 
 /**
- * One large transaction's way through its protocol, walked by the replica that runs it:
+ * The state machine of one large transaction, in the replica that runs it:
  *
- *     new ──claim()──▶ claimed ──execute()──▶ ready ──commit()──▶ committed
- *                         └───────────recover()─┴──▶ stopped
+ *   new ──claim()──▶ claimed ──execute()──▶ ready ──commit()──▶ committed
+ *                       └───────────recover()─┴──▶ stopped
  *
- *   claimed     The manifest names its trees. No cold path there changes before a rival has stopped it.
- *   ready       Its staged files, packs, head table and plan are durable, and no other replica knows of them.
- *   committed   Its packs count. `Claims.finish` publishes it, in this replica or any other.
+ * - claimed: the manifest lists the transaction's trees (its claim).
+ * - ready: the staged files, packs, head table and plan are durable, and unknown to other replicas.
+ * - committed: the manifest lists the packs. `Claims.finish` publishes the files, in any replica.
+ *
+ * Invariant: no other operation changes a path between the read of its head and the commit (I3). An ordinary writer
+ * first creates the path's baton (ownership record), and then reads the manifest. The transaction first writes its
+ * claim, and then looks for batons. So at least one of them sees the other. A writer that sees the claim stops the
+ * transaction, or publishes it if it has committed. Stopping and committing are both compare-and-swaps of the manifest,
+ * so exactly one succeeds. Leases only avoid wasted work.
  */
 export class LargeAttempt {
-  /** As in `Receipt`. */
+  /** For the receipt: owners and attributes that could not be kept, and modes that were widened. */
   caveats: Pick<TargetDirectories, "unowned" | "stripped" | "modesWidened"> | undefined;
   named: Receipt["named"];
-  /** As in `Execution`. */
+  /** Moved files that were staged as copies; see `Execution`. */
   copied: readonly Identified[] = [];
   forOldNames: readonly Identified[] = [];
   private committing: LargeCommit | undefined;
@@ -65,12 +71,13 @@ export class LargeAttempt {
   async claim(): Promise<void> {
     const { claims, volume, incarnation } = this.dependencies;
     if (!(await claims.make(this.operation.id, this.trees, this.change.yields))) throw this.fencedError();
-    // Survivors remove this directory before they look for claims, so an incarnation that is declared dead commits nothing.
+    // Recovery removes a dead incarnation's staging directory before it looks for claims. So either recovery sees this
+    // claim, or this check fails.
     if (!(await volume.isThere(volume.control(stagingOf(incarnation.id))))) throw new DrainingError();
     await this.assertHeld();
   }
 
-  /** All paths of `intents` must have been cold since the claim. */
+  /** Stages and packs all changes. `cool` must have retired the batons of their paths after `claim`. */
   async execute(intents: TreeIntents): Promise<void> {
     const { dependencies, operation, change } = this;
     const { volume, archive, clock } = dependencies;
@@ -115,7 +122,7 @@ export class LargeAttempt {
     const pages = await workDir.plan.end();
     const receipt = await drafts.end();
     this.named = drafts.named;
-    // The staged files and the plan must outlive a power cut, and no retired baton may come back.
+    // Make the staged files, the plan and the removal of retired batons durable before the commit.
     await staging.flushes.end();
     await volume.syncAll();
     // The time of the commit, not of the start: a restore to a time in between must not contain the change.
@@ -127,7 +134,7 @@ export class LargeAttempt {
     this.committing = new LargeCommit(dependencies, { ...ready, deltaBases: packing.uncertain, intents: intents.all });
   }
 
-  /** The caller's deadline and the lease count up to here. */
+  /** The last point at which the caller's deadline or a lost lease can abort the transaction. */
   async commit(): Promise<OperationRecord> {
     await this.assertHeld();
     await this.committing?.run();
@@ -135,7 +142,10 @@ export class LargeAttempt {
     return this.receipt as OperationRecord;
   }
 
-  /** Returns the receipt if the transaction has committed after all. Otherwise stops it, and throws the error for the client. */
+  /**
+   * Returns the receipt if the transaction has committed after all. Otherwise stops it, and throws the error for the
+   * client.
+   */
   async recover(failure: unknown): Promise<OperationRecord> {
     const { claims, archive, warn } = this.dependencies;
     const { id, requestId } = this.operation;

@@ -42,11 +42,13 @@ import { Staging } from "./staging.js";
 import { TreeSurvey } from "./survey.js";
 import { TargetDirectories } from "./target-directories.js";
 
-/** Each transaction adds a head table, and each look at a cold path asks them all. */
+/** Bounds read amplification: each transaction adds a head table, and a lookup may have to search them all. */
 const TABLES_MAX = 32;
 const RULES_PARALLEL = 4;
 
-/** Runs changes of up to 250,000 paths, beside the pipeline and without batons (docs/internals/large-transactions.md). */
+/**
+ * Runs changes of up to 250,000 paths, beside the pipeline and without batons (docs/internals/large-transactions.md).
+ */
 export class LargeTransactions {
   readonly loads = new Loads();
   private readonly running = new Set<OperationId>();
@@ -68,7 +70,9 @@ export class LargeTransactions {
     return cold.isOn;
   }
 
-  /** Whether a transaction of these paths would need no barrier now. */
+  /**
+   * Whether none of these paths has a baton, so that a transaction need not wait for other replicas and a compaction.
+   */
   async areCold(paths: readonly FilePath[]): Promise<boolean> {
     return (await hotAmong(this.dependencies.volume, paths)).size === 0;
   }
@@ -92,7 +96,10 @@ export class LargeTransactions {
     };
   }
 
-  /** The repetition of a large move or delete finds no large directory, and gets its receipt from the pipeline. */
+  /**
+   * A retried move or delete of a large directory finds the directory gone, so the ordinary pipeline replays its
+   * receipt. This completes the publication of the original transaction before the retry returns.
+   */
   private withPublication(finished: Finished): Finished | Promise<Finished> {
     const { receipt } = finished;
     if (!receipt.replayed || !receipt.record?.large) return finished;
@@ -135,7 +142,7 @@ export class LargeTransactions {
     };
     let earlier: OperationRecord | undefined;
     try {
-      // Only now is an earlier run of this request stopped or committed.
+      // Look up the request id again: only after the claim is an earlier attempt certain to be stopped or committed.
       earlier = await stage("prepare", () => attempt.claim().then(() => this.earlier(operation)));
       if (!earlier) {
         const intents = await stage("backup", async () => {
@@ -149,7 +156,7 @@ export class LargeTransactions {
     } catch (failure) {
       return await stage("recover", async () => receiptOf(await attempt.recover(failure)));
     }
-    // The upkeep repeats this after a failure.
+    // If this fails, `resolveAbandoned` removes the claim later.
     await this.dependencies.claims.discard(operation.id).catch(() => undefined);
     return await this.replay(operation, earlier);
   }
@@ -181,7 +188,7 @@ export class LargeTransactions {
       const read = async function* () {
         yield* change.read?.(source) ?? [];
       };
-      // Not stable: the digest is compared only when the file is staged.
+      // `isStable` is false because the bytes are verified against this digest only later, when the file is staged.
       await contents?.rules.at(path)?.check({ sha256, sizeBytes, isStable: false, read }, operation);
     });
     if ((archive.manifests.known.manifest.heads?.length ?? 0) > TABLES_MAX) {
@@ -233,12 +240,12 @@ export class LargeTransactions {
     const { index, archive, journals } = this.dependencies;
     if (!request.isRepeatable) return undefined;
     const generation = await archive.refresh();
-    // A call that is under way may have begun with an older manifest.
+    // The first `cover` may join a running call that began with an older manifest, so a second one may be needed.
     if (index.coverage.isBounded && (await index.coverage.cover()) < generation) await index.coverage.cover();
     const { earlier, covered = -1 } = await index.lookUp(ownedId(request.identity, request.requestId), []);
     const record = earlier && (await journals.find(earlier));
     if (record && isSameRequest(record, request)) return record;
-    // Redis has lost something between the two calls.
+    // Redis has lost data between `cover` and `lookUp`, so a miss proves nothing.
     if (earlier || (index.coverage.isBounded && covered < generation)) throw new IndexUnavailableError();
     return undefined;
   }
@@ -250,7 +257,7 @@ export class LargeTransactions {
     return { ...(await this.published(operation, record)), replayed: true };
   }
 
-  /** Publishes a committed transaction. After a failure the upkeep goes on with that. */
+  /** Publishes a committed transaction. After a failure, `resolveAbandoned` retries in the background. */
   private async published(
     { requestId }: Pick<Operation, "requestId">,
     record: OperationRecord,
@@ -278,7 +285,9 @@ export class LargeTransactions {
     }
   }
 
-  /** Tells Redis the request id, and watchers the changes: one by one if they are few, and otherwise as a gap. */
+  /**
+   * Indexes the request id in Redis, and notifies watchers: of each change if there are few, and otherwise of a gap.
+   */
   private async announce(claim: TreeClaim): Promise<void> {
     const { index, claims, archive } = this.dependencies;
     const receipt = await claims.receiptOf(claim);
@@ -293,8 +302,8 @@ export class LargeTransactions {
   }
 
   /**
-   * Resolves the claims that their owners have left. Throws UnpublishedError. `onPublished` hears of each transaction
-   * that this replica has failed to publish before.
+   * Stops or publishes the claims whose transactions no longer run. Throws UnpublishedError. Calls `onPublished` for
+   * each transaction that this replica failed to publish earlier and that is no longer pending.
    */
   async resolveAbandoned(onPublished: (operation: OperationId) => void): Promise<void> {
     const { claims, incarnation, volume, archive } = this.dependencies;

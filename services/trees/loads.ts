@@ -3,7 +3,7 @@ import { type Permit, Shares } from "../access/shares.js";
 import { TreeLimitError } from "../errors/index.js";
 import { type Load, TREE_NAMES_MAX, TREE_PATHS_MAX } from "../model/large-change.js";
 
-/** What a transaction counts besides its paths, for its buffers and open files. */
+/** The fixed overhead of a transaction (buffers and open files), expressed as a number of paths. */
 const OWN_PATHS = 500;
 /** So many characters take about the memory of one more path. */
 const CHARACTERS_IN_PATH = TREE_NAMES_MAX / TREE_PATHS_MAX;
@@ -15,7 +15,9 @@ export const pathLimitError = (field: string): TreeLimitError =>
 export class Loads {
   private readonly paths = new Shares("treePaths", {});
 
-  /** The load of one transaction, until it is disposed of. Throws when the replica has too much. */
+  /**
+   * Starts accounting for one transaction, until the result is disposed of. Throws if the replica's quota is exhausted.
+   */
   begin(permit: Permit): Load & Disposable {
     using taken = new DisposableStack();
     const held = [taken.use(this.paths.take(permit, OWN_PATHS)), taken.use(drawFor(permit, "treePaths", OWN_PATHS))];

@@ -29,7 +29,7 @@ import { asIntent, type CheckedPath, type Unit } from "./survey.js";
 export interface StagedUnit {
   readonly unit: Unit;
   readonly staged: StagedEntry | undefined;
-  /** What the path holds, and what the source of a move holds, where the store lacks it. */
+  /** The live contents of the path and of a move's source, if the history lacks them. */
   readonly external: CurrentFile | undefined;
   readonly movedExternal: CurrentFile | undefined;
 }
@@ -44,26 +44,26 @@ const revisionOf = (base: TreeBase): number => (base.entry?.revision ?? 0) + Num
 
 /** Puts the changes of a transaction into its packs. Calls of `add` must not overlap. */
 export class Packing {
-  /** The lenders that retention may remove before the commit. The others are heads of claimed paths (H3). */
+  /** The delta bases that retention may remove before the commit. All other bases are heads, which it keeps (H3). */
   readonly uncertain: RevisionId[] = [];
-  /** The newest date of a base, unless a wrong clock gave it. */
+  /** The latest timestamp of the replaced heads, ignoring those that lie implausibly far in the future. */
   newestMs = 0;
   private layouts: Layouts | undefined;
   private readonly headDeltas: HeadDeltas;
 
   constructor(
     private readonly dependencies: TreeDependencies,
-    /** As it was when all paths were cold. */
+    /** The manifest as read after all earlier changes of the transaction's paths were packed. */
     private readonly manifest: Manifest,
     private readonly drafts: Drafts,
-    /** A name for a copy of a file that keeps changing. */
+    /** The path of a temporary copy, for a live file that changes while it is packed. */
     private readonly scratch: string,
     private readonly signal: AbortSignal,
   ) {
     this.headDeltas = new HeadDeltas(dependencies.archive, this.uncertain);
   }
 
-  /** The packed revision from which a new file can borrow all its bytes, if any. */
+  /** A packed revision with the same bytes as the new file, which can then be stored as a reference to it. */
   async deltaBaseOf({ origin, base }: Unit, given: FileSource): Promise<RevisionId | undefined> {
     const { sha256, sizeBytes = 0, earlier, earlierBody } = given;
     if (!sha256 || sizeBytes < DELTA_CONTENT_BYTES_MIN) return undefined;
@@ -109,9 +109,9 @@ export class Packing {
     const depth = intent.movedFrom?.depth ?? 0;
     if (moved)
       await this.addChange(pack, moved, movedKept, undefined, { movedTo: { path: intent.path, revision, depth } });
-    // A second name has what was kept of the first.
+    // A hard-linked target is the source file itself, so record the content that was just saved for the source.
     const content = (staged?.isLinked && movedKept?.content) || staged?.content;
-    // A change from outside at the origin is the revision before its own in this operation.
+    // If this operation has just saved an external change of the source, that revision can be the delta base.
     const found = unit.origin === unit.base ? kept : movedKept;
     const isSame =
       found &&
@@ -163,7 +163,9 @@ export class Packing {
     return added;
   }
 
-  /** Stores what another program has left at a path. If that changes meanwhile, a copy holds still. */
+  /**
+   * Saves what another program wrote at a path. If the file changes during the read, a private copy is stored instead.
+   */
   private async keep(pack: NewPack, base: TreeBase, { content, bytes }: CurrentFile): Promise<Kept> {
     const { volume } = this.dependencies;
     const { path, entry } = base;
@@ -185,7 +187,7 @@ export class Packing {
     return { content: still, body: added };
   }
 
-  /** Adds the removal of what the path holds, or with `fields` any other change. */
+  /** Adds a change record. By default it records a removal; `fields` overrides that for any other change. */
   private async addChange(
     pack: NewPack,
     { intent, base, directoryBefore }: CheckedPath,
@@ -206,7 +208,7 @@ export class Packing {
     const change: PathChange = {
       path,
       kind: directoryBefore ? "REMOVE_DIRECTORY" : intent.kind,
-      // No higher: the next baton of the path begins right above the floor.
+      // The fencing token must not exceed `epochFloor`, because the path's next baton starts just above that.
       epoch: this.manifest.epochFloor ?? 0,
       baseOperation: entry?.operation ?? NO_OPERATION,
       baseRevision: entry?.revision ?? 0,

@@ -15,7 +15,7 @@ import { type CurrentFile, isExternal, isHeadOf, type TreeBase } from "./bases.j
 import type { TreeDependencies } from "./dependencies.js";
 import type { Unit } from "./survey.js";
 
-/** Sent contents that lie this close together are read at once. */
+/** Uploaded contents that lie at most this far apart in the upload are fetched by one read. */
 const GAP_BYTES_MAX = 4096;
 const RANGES_PARALLEL = 8;
 
@@ -28,9 +28,9 @@ export interface FileSource extends Partial<Pick<Content, "sha256" | "sizeBytes"
   readonly earlier?: RevisionId | undefined;
   /** Where a pack has the bytes of `earlier`, if that is known already. */
   readonly earlierBody?: PackedBody | undefined;
-  /** A live file that has them, whose blocks the new one may share. */
+  /** A live file with the same bytes, whose blocks the new file may share. */
   readonly live?: FilePath;
-  /** All of them, if they are in memory. */
+  /** The whole content, if it is in memory. */
   readonly bytes?: Uint8Array | undefined;
   read(): ByteChunks;
   /** A cheaper `read`, for a caller that compares the staged file with `sha256`. */
@@ -44,7 +44,7 @@ export class ContentSources {
     private readonly change: LargeChange,
   ) {}
 
-  /** Reads the contents that were sent for `units`, in as few calls as their places allow. `held` frees them. */
+  /** Reads the uploaded contents of `units`, coalescing adjacent ranges. Disposing of `held` frees the buffers. */
   async sentFor(units: readonly Unit[], held: AsyncDisposableStack): Promise<Map<Unit, Uint8Array>> {
     const all = units.flatMap((unit) => {
       const sent = unit.intent.source;
@@ -68,7 +68,7 @@ export class ContentSources {
     return found;
   }
 
-  /** `holding` is that of the unit's origin, and `sent` what `sentFor` has read. */
+  /** `holding` is the content of the live file `origin`, and `sent` the bytes that `sentFor` has read. */
   async of({ intent, base, origin }: Unit, holding: CurrentFile | undefined, sent?: Uint8Array): Promise<FileSource> {
     const { source } = intent;
     if (origin && holding) {
@@ -96,7 +96,10 @@ export class ContentSources {
     }
   }
 
-  /** One record has the content, the place of its bytes, and the lender. For a lost file that is the head, which is at hand. */
+  /**
+   * Reads one record, which gives the content, its location and the delta base. If the revision is the path's head, as
+   * when a lost file is restored, that record is already loaded.
+   */
   private async revision(base: TreeBase, source: Source & { from: "revision" }): Promise<FileSource> {
     const { operation, path, revision } = source;
     const isHead = path === base.path && base.head?.record.operation === operation;
@@ -124,7 +127,7 @@ export class ContentSources {
     };
   }
 
-  /** The attributes that a write keeps. A link has none that would suit a file. */
+  /** The attributes that a write inherits from the file that it replaces. A replaced link supplies none. */
   private async replacedBy(base: TreeBase): Promise<FileSource["attributes"]> {
     const { volume } = this.dependencies;
     if (base.stat?.type !== "file") return undefined;
@@ -134,7 +137,7 @@ export class ContentSources {
   }
 }
 
-/** Reports damage as that of the revision. */
+/** Rethrows a corrupt content as RevisionCorruptError, which names the revision. */
 async function* ofRevision(chunks: AsyncIterable<Uint8Array>, id: Omit<RevisionId, "operation">) {
   try {
     yield* chunks;
@@ -146,8 +149,8 @@ async function* ofRevision(chunks: AsyncIterable<Uint8Array>, id: Omit<RevisionI
 const joined = (parts: readonly Uint8Array[]): Uint8Array => (parts.length === 1 ? parts[0]! : Buffer.concat(parts));
 
 /**
- * Joins chunks of `sizeBytes` together, in a buffer that `held` frees. Chunks that waited for their trip to end would
- * reach V8's old generation. The digest of the staged file shows a source of another size.
+ * Copies chunks of `sizeBytes` in total into one buffer, which `held` frees. Keeping the chunks until their batch is
+ * packed would promote them to V8's old generation. The staged file's digest detects a source of the wrong size.
  */
 async function inOneBuffer(chunks: ByteChunks, sizeBytes: number, held?: AsyncDisposableStack): Promise<Uint8Array> {
   let all: Uint8Array | undefined;
@@ -167,7 +170,10 @@ async function inOneBuffer(chunks: ByteChunks, sizeBytes: number, held?: AsyncDi
   return all?.subarray(0, filled) ?? new Uint8Array();
 }
 
-/** `given` with its `bytes`, unless there are more than `bytesMax`. Its `read` then goes on where this one has stopped. */
+/**
+ * Returns `given` with its content loaded into `bytes`. If that exceeds `bytesMax`, `bytes` stays unset, and `read`
+ * yields the chunks that were already consumed and then the rest.
+ */
 export async function gathered(given: FileSource, bytesMax: number, held?: AsyncDisposableStack): Promise<FileSource> {
   const { readUndigested, sizeBytes = Infinity } = given;
   if (readUndigested)

@@ -31,17 +31,20 @@ import { type ByteChunks, type ContentSources, type FileSource, gathered } from 
 import { asIntent, type Unit } from "./survey.js";
 import type { TargetDirectories } from "./target-directories.js";
 
-/** Up to this size a file travels to the filler's thread whole. A larger one is written piece by piece. */
+/** Up to this size, a file is sent to the worker thread (`VolumeFiller`) in one piece. A larger one is streamed. */
 const WHOLE_BYTES_MAX = 1024 * 1024;
-/** Such a file needs about a block of a pack at a time. Many more at once would push their blocks out of the cache. */
+/**
+ * What a streamed file counts towards its batch: about one pack block. With many more concurrent streams, they would
+ * evict each other's blocks from the cache.
+ */
 const STREAMED_BYTES = 512 * 1024;
 
 /** The new file or link of one path. */
 export interface StagedEntry extends Pick<Stat, "inode" | "mtimeNs"> {
   readonly content: Content;
-  /** Its change time, if that outlasts the publication. */
+  /** Its ctime, if publication will not change that. */
   readonly ctimeNs?: bigint | undefined;
-  /** It is the file that moves: by a second name, or in the place of its copy. */
+  /** The target will be the moved inode itself: it is hard-linked now, or renamed over its staged copy later. */
   readonly isLinked?: true;
   /** A packed revision with its bytes. */
   readonly deltaBase?: RevisionId | undefined;
@@ -49,7 +52,7 @@ export interface StagedEntry extends Pick<Stat, "inode" | "mtimeNs"> {
   read(): ByteChunks;
 }
 
-/** A unit that gets a file or link. `holding` is that of its origin. */
+/** A change that needs a staged file or link. `holding` is the content of the live file `unit.origin`. */
 export interface StagingRequest {
   readonly unit: Unit;
   readonly holding: CurrentFile | undefined;
@@ -61,17 +64,25 @@ type Wanted = FileRights & Pick<Attributes, "mtimeNs">;
 
 /** A file that is about to be staged. */
 interface Planned extends StagingRequest {
-  /** Below `.safefile/`. */
+  /** The staged path, relative to `.safefile/`. */
   readonly name: string;
   readonly given: FileSource;
   readonly deltaBase: RevisionId | undefined;
-  /** A rename changes the change time, but not for what is in a renamed directory. */
+  /** True inside a new directory: renaming a file changes its ctime, but renaming its directory does not. */
   readonly keepsCtime: boolean;
-  /** Undefined for a file that is to get a second name. */
+  /** The attributes to set. Undefined for a moved file, which is staged as a hard link. */
   readonly wanted: Wanted | undefined;
 }
 
-/** Makes the staged files and links of a transaction, reads them back, and applies the rules for contents and links. */
+/**
+ * Creates the staged files and links of a transaction, reads them back, and applies the rules for contents and links.
+ *
+ * On a local volume, the round trip to a thread costs more than a system call, so `VolumeFiller` stages many files per
+ * round trip. Invariant: a step of the filler that meets anything unusual leaves nothing behind, and is repeated by
+ * individual calls of `Volume`. Only those can wait for a file server with many files at once, stream a large file, use
+ * reserved space, override the mode of a read-only directory or explain an error. This class chooses the attributes and
+ * verifies the result for both methods.
+ */
 export class Staging {
   private readonly filler: VolumeFiller | undefined;
   private readonly wholeBytesMax: number;
@@ -92,7 +103,7 @@ export class Staging {
     this.flushes = new Flushes(dependencies.volume);
   }
 
-  /** What a unit counts towards the size of its trip. */
+  /** How many bytes a unit counts towards the size of its staging batch. */
   loadOf(unit: Unit): number {
     const isStreamed = this.filler && !unit.moved && (sizeOf(unit) ?? 0) > this.wholeBytesMax;
     return isStreamed ? STREAMED_BYTES : this.weightOf(unit);
@@ -105,8 +116,9 @@ export class Staging {
   }
 
   /**
-   * Stages many entries, by unit. Most files take one trip to the filler's thread together. The others, and all of a
-   * network volume, take single calls, `parallel` files at once. A large file stays open in `held` until it is packed.
+   * Stages a batch, and returns the entries by unit. Most files share one round trip to the filler's thread. The
+   * others, and all on a network volume, use individual calls, `parallel` files at once. A large file stays open in
+   * `held` until it is packed.
    */
   async stage(
     orders: readonly StagingRequest[],
@@ -141,7 +153,7 @@ export class Staging {
     return entries;
   }
 
-  /** Asks for the rights to the links that a unit replaces, removes or moves away. */
+  /** Checks that the caller may replace, remove or move the symbolic links that the unit affects. */
   checkLinksBefore(unit: Unit): void {
     for (const { intent, base } of unit.moved ? [unit, unit.moved] : [unit])
       if (base.stat?.type === "symlink") demandLinkTree(asIntent(intent), this.operation.linkRights);
@@ -176,7 +188,7 @@ export class Staging {
     const wanted = isLinked ? undefined : await this.wantedFor(unit, found);
     const bytesMax = this.weightOf(unit);
     const isGathered = this.filler && !found.live && !found.bytes && (found.sizeBytes ?? 0) <= bytesMax;
-    // After a cancellation, the bytes may still be on their way to the parser of a content rule.
+    // Do not free the buffer explicitly if content rules apply: after a cancellation, their parser may still need it.
     const owner = this.hasRules(unit) ? undefined : held;
     const given = isGathered ? await gathered(found, Math.min(bytesMax, this.wholeBytesMax), owner) : found;
     return { unit, holding, name, given, deltaBase, keepsCtime, wanted };
@@ -187,11 +199,11 @@ export class Staging {
     return { ...rights, mtimeNs: this.mtimeOf(unit) };
   }
 
-  /** Undefined for a file that is too large for one trip. */
+  /** The filler's step for a file; undefined if the file is too large and needs individual calls. */
   private stepOf(file: Planned): StageStep | undefined {
     const { unit, name: path, given, deltaBase, wanted } = file;
     const { live: of, bytes, sizeBytes = Infinity } = given;
-    // The pack needs no bytes that it can borrow.
+    // A file that is stored as a reference to its delta base needs its bytes only for content rules.
     const isRead = !bytes && (!deltaBase || this.hasRules(unit));
     if (!wanted)
       return (
@@ -211,7 +223,7 @@ export class Staging {
       : undefined;
   }
 
-  /** Checks a file as it has read back. */
+  /** Verifies a staged file by what was read back from it, and builds its entry. */
   private async entryOf(file: Planned, made: Made, chunks = file.given.read): Promise<StagedEntry> {
     const { unit, given, deltaBase, wanted } = file;
     const { intent } = unit;
@@ -241,7 +253,7 @@ export class Staging {
     return { content, inode, mtimeNs, ctimeNs: file.keepsCtime ? stat.ctimeNs : undefined, deltaBase, chunkList, read };
   }
 
-  /** Does the work of the filler's thread by single calls. */
+  /** Stages one file by individual calls of `Volume`, without the filler. */
   private async byCalls(file: Planned, held: AsyncDisposableStack): Promise<StagedEntry> {
     const { volume } = this.dependencies;
     const { unit, given } = file;
@@ -255,7 +267,8 @@ export class Staging {
     const { bytes, sha256, inspected } = await this.fill(file, handle, wanted);
     const read = () => readHandle(handle, 0, inspected.stat.sizeBytes);
     const entry = await this.entryOf({ ...file, wanted, given: { ...given, sha256 } }, { ...inspected, bytes }, read);
-    // On a local volume one flush of the file system follows. It must find little to write, or other flushes would wait.
+    // On a local volume, one syncfs precedes the commit. Flush large files early, so that it does not stall other
+    // fsyncs.
     const { sizeBytes } = inspected.stat;
     if (!bytes && this.filler && sizeBytes <= UNFLUSHED_BYTES_MAX) await this.flushes.add([sizeBytes]);
     else if (!bytes || volume.kind === "network") await handle.sync();
@@ -278,7 +291,7 @@ export class Staging {
     if (given.live && given.sha256 && (given.sizeBytes ?? 0) > BUFFERED_BYTES_MAX) {
       await using live = await volume.locate(given.live);
       await cancellable(signal, () => handle.copyFrom(live));
-      // Another program may be appending to it.
+      // Another program may have appended to the source since it was hashed.
       await handle.truncate(given.sizeBytes ?? 0);
       await handle.setAttributes(wanted);
       return { sha256: given.sha256, inspected: await inspect(given.sizeBytes ?? 0) };
@@ -305,7 +318,7 @@ export class Staging {
     return (mtimeNs === "keep" ? origin?.stat?.mtimeNs : mtimeNs) ?? this.nowNs;
   }
 
-  /** Contents that were sent are checked before the lease. */
+  /** Whether content rules still have to be applied. Uploaded contents were checked before the lease was taken. */
   private hasRules({ intent }: Unit): boolean {
     const { contents } = this.dependencies;
     return contents?.rulesOf(asIntent(intent)) !== undefined && intent.source?.from !== "sent";
@@ -348,7 +361,7 @@ export class Staging {
 
   private async mismatch({ unit: { intent, origin }, given }: Planned): Promise<Error> {
     const { path, source } = intent;
-    // A read with the digest throws if the store is at fault, and reports the pack (I9).
+    // Read the source again with verification. If the store is corrupt, this throws and reports the pack (I9).
     if (given.readUndigested) for await (const _chunk of given.read()) this.operation.signal.throwIfAborted();
     if (source?.from === "sent") return new ChecksumMismatchError({ field: "write.sha256", path });
     if (origin) return new ChangedMeanwhileError({ path: origin.path });
@@ -363,7 +376,7 @@ const needsChunks = ({ unit, deltaBase }: Planned, sizeBytes: number): boolean =
 const targetOf = ({ intent: { source } }: Unit, { attributes }: FileSource): Uint8Array | undefined =>
   source?.from === "link" ? source.target : attributes?.link;
 
-/** Undefined where only the read tells. */
+/** The size of the new content; undefined if it is unknown until the content is read. */
 function sizeOf({ intent: { source }, origin }: Unit): number | undefined {
   if (!source || source.from === "link") return 0;
   return "sizeBytes" in source ? source.sizeBytes : origin?.stat?.sizeBytes;

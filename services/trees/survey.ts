@@ -19,7 +19,7 @@ import type { Bases, Coming, TreeBase } from "./bases.js";
 import { makesEntry, type TreeIntents } from "./intents.js";
 import type { TargetDirectories, TargetDirectory } from "./target-directories.js";
 
-/** One path that may change as its intent says. */
+/** A path whose intended change has passed the checks. */
 export interface CheckedPath {
   readonly intent: TreeIntent;
   readonly base: TreeBase;
@@ -35,11 +35,11 @@ export interface Unit extends CheckedPath {
   readonly moved: CheckedPath | undefined;
   /** The live file or link whose content the path gets. */
   readonly origin: TreeBase | undefined;
-  /** With its inode, a moved file would stay visible at its source to other hosts. So it is copied. */
+  /** The moved file must be copied: if it kept its inode, other hosts could still find it by its old name. */
   readonly keepsOldName?: boolean;
 }
 
-/** The pipeline's checks look only at the sources that it has itself. */
+/** The cast is safe for the write pipeline's checks, which ignore the kinds of source that only transactions have. */
 export const asIntent = (intent: TreeIntent): Intent => intent as Intent;
 
 /** Checks each path of a transaction against what it holds: preconditions, types, and the rights of the service. */
@@ -104,15 +104,17 @@ export class TreeSurvey {
   }
 
   /**
-   * A new directory is refused below a project quota, since its files are not counted. A restore then makes it
-   * singly.
+   * What `dryRun` needs to check a restored file against a project quota. New directories are refused below such a
+   * quota, since their files are not counted here; a restore then creates them outside a transaction.
    */
   private restoredEntryOf({ kind, source }: TreeIntent): RestoredEntry | undefined {
     if (kind !== "RESTORE" || source?.from !== "revision") return undefined;
     return { sizeBytes: source.sizeBytes, quotas: this.quotas };
   }
 
-  /** No host finds a file in a directory that has gone. */
+  /**
+   * Whether other hosts could still find a moved file by its old name. They cannot if its directory is removed, too.
+   */
   private keepsOldName({ movedFrom }: TreeIntent): boolean {
     if (!this.volume.keepsOldNames || movedFrom?.depth !== 0) return false;
     return (this.intents.at(parentOf(movedFrom.path) as FilePath)?.kind ?? "MAKE_DIRECTORY") === "MAKE_DIRECTORY";
@@ -123,7 +125,7 @@ export class TreeSurvey {
     const stat = await peekAnew(this.volume, path);
     if (!stat) return undefined;
     if (stat.type !== "other") throw new ChangedMeanwhileError({ path });
-    // It would have to leave before its new directory is there.
+    // The special file would have to be moved before its target directory is published.
     if (target && this.intents.isInTheWay(path)) throw new PathNotPlainError({ path, what: stat.type });
     await this.bases.dryRun(path, "out");
     return stat;
@@ -141,7 +143,7 @@ export class TreeSurvey {
     const base = await this.bases.of(path, false, intent.precondition.etag);
     checkPreconditions(asIntent(intent), foundOf(base));
     const type = base.stat?.type;
-    // An intent for a file must not take a directory, nor a listed directory be a file by now.
+    // Detect a path that has changed between file and directory since it was listed.
     const isOther = type === "directory" ? intent.isListed === false : intent.isListed === true;
     if (isOther) throw new ChangedMeanwhileError({ path });
     if (type === "other" || (type && intent.kind === "REMOVE_DIRECTORY" && type !== "directory"))
@@ -159,7 +161,10 @@ export class TreeSurvey {
     return await this.emptied(intent, base);
   }
 
-  /** Checks that the transaction takes all entries out of a directory, and returns what that is now. */
+  /**
+   * Checks that the transaction removes every entry of a directory, and returns the directory's current mode and
+   * rights.
+   */
   private async emptied({ path, isListed }: TreeIntent, base: TreeBase): Promise<CheckedPath["directoryBefore"]> {
     for (const { name } of isListed ? [] : await this.volume.listLive(path)) {
       const entry = `${path}/${name}` as FilePath;
@@ -189,7 +194,8 @@ export class TreeSurvey {
     if (type !== "directory") return unit;
     const before = await this.directoryAt(base);
     if (before.mode === targetDir.mode && hasDirectoryRights(before.rights, targetDir.rights)) return undefined;
-    // Throws if the service may not change it. After the commit that would be too late.
+    // Reapply the current rights, as a test that the service may change them. After the commit, a refusal would be too
+    // late.
     await this.volume.giveRights(path, before.mode, before.rights);
     return { ...unit, directoryBefore: before };
   }

@@ -21,7 +21,7 @@ export interface TargetDirectory {
   readonly rights: DirectoryRights;
 }
 
-/** Where a transaction puts its names. One that only validates has none. */
+/** The directory in which a transaction stages its entries and its plan. A validate-only transaction has none. */
 export interface WorkDir {
   readonly home: string;
   readonly plan: PlanWriter;
@@ -42,7 +42,9 @@ export class TargetDirectories {
   readonly late: [path: FilePath, mode: number, rights: DirectoryRights][] = [];
   /** The paths that could not get their owner or group. */
   readonly unowned = new Set<FilePath>();
-  /** These two are as in `Receipt`. */
+  /**
+   * For the receipt: the paths that could not get all their attributes, and the number of files whose mode was widened.
+   */
   readonly stripped = new Set<FilePath>();
   modesWidened = 0;
   private readonly known = new Map<string, Promise<TargetDirectory>>();
@@ -131,7 +133,8 @@ export class TargetDirectories {
     const name = volume.control(staged);
     await volume.makeDirectory(name, mode | OWN_BITS);
     if (parent.rights.setgid || !hasDirectoryRights(plainRights(), rights)) {
-      // The kernel would hand a default ACL on to files that bring their own rights.
+      // Set the default ACL only at publication. Otherwise staged files would inherit it, although they have their own
+      // rights.
       const first = { ...rights, acl: withMode(rights.acl, mode | OWN_BITS), defaultAcl: NO_ACL };
       const { mode: bits, rights: got } = await this.permissions.setOnStaged(name, mode | OWN_BITS, first, !!given);
       if (isUnowned(rights.owner, got.owner)) this.unowned.add(path);
@@ -152,6 +155,6 @@ const plainRights = (): DirectoryRights => ({
   systemXattrs: NO_XATTRS,
 });
 
-/** Most directories have the rights of their parent, and one object then serves them all (I14). */
+/** Reuses the parent's object if the rights are equal, as they mostly are. This saves memory (I14). */
 const shared = (rights: DirectoryRights, parent: TargetDirectory): DirectoryRights =>
   sameDirectoryRights(rights, parent.rights) && recordsAllOf(rights, parent.rights) ? parent.rights : rights;

@@ -13,10 +13,10 @@ import type { Drop } from "../step.js";
 import type { Cost } from "./cost.js";
 import { Samples } from "./samples.js";
 
-/** About so many revisions are weighed, or erased, at once. */
+/** About this many revisions are measured, or erased, in one batch. */
 export const STORED_DROPS_MAX = 20_000;
 
-/** A drop, with the inode of a live file that has several names. */
+/** A content that may be dropped. `inode` is set for a live file with hard links. */
 interface Found {
   readonly drop: Drop;
   readonly inode: bigint | undefined;
@@ -28,7 +28,7 @@ const surestFirst = ({ drop: one }: Found, { drop: other }: Found): number =>
 /** Finds all that `--make-room` may drop: what other programs wrote after the point, at the paths of the restore. */
 export class Candidates {
   private readonly samples: Samples;
-  /** The files that the restore brings back to an empty path. */
+  /** The paths that are missing now, and at which the restore creates a file. */
   private readonly missing: SpillSet<FilePath>;
 
   constructor(
@@ -42,7 +42,7 @@ export class Candidates {
     this.missing = spill.set();
   }
 
-  /** The surest damage first, and then the largest. The `stepless` paths hold what they held at the point. */
+  /** The candidates, sorted by evidence of damage and then by size. `stepless` are unchanged paths without a step. */
   async among(costs: Items<Cost>, stepless: Items<FilePath>): Promise<Items<Drop>> {
     const { spill } = this;
     using paths = spill.map<FilePath, { readonly cost?: Cost }>();
@@ -54,12 +54,12 @@ export class Candidates {
     }
     const found = inBatches(paths, async ([path, { cost }]) => {
       this.stop.throwIfAborted();
-      // Nothing is dropped at a path whose history or file does not read: it may be the last copy (I19).
+      // Drop nothing at a path whose history or file is unreadable: the content may be the last copy (I19).
       const drops = await this.at(path, cost).catch(() => []);
       return drops.map((drop) => ({ drop, inode: drop.revision === 0 ? cost?.linked?.inode : undefined }));
     });
     using sorted = spill.list(surestFirst);
-    // The revisions of one path are weighed together, since they are deltas of each other.
+    // The revisions of one path are measured in the same batch, since they may be deltas of each other.
     const part: Found[] = [];
     for await (const ofPath of flattened(found)) {
       for (const each of ofPath) part.push(each);
@@ -68,7 +68,7 @@ export class Candidates {
     return await this.withNamesTogether(await sorted.pushAll(await this.weighed(part)));
   }
 
-  /** Those that would free space, each with how much. */
+  /** Sets `savedBytes` of each candidate, and omits those that would free no space. */
   private async weighed(found: readonly Found[]): Promise<Found[]> {
     const stored = found.flatMap(({ drop }) => (drop.revision > 0 ? drop : []));
     const weights = await this.dependencies.history.dropping(this.job.id, this.stop, (drops) => drops.weigh(stored));
@@ -78,7 +78,7 @@ export class Candidates {
     });
   }
 
-  /** The names of one live file follow each other, since its blocks are free only without all of them. */
+  /** Makes the hard links of one live file adjacent, since its blocks are freed only when all are gone. */
   private async withNamesTogether(sorted: Items<Found>): Promise<Items<Drop>> {
     using firstNames = this.spill.map<string, number>();
     const placed = this.spill.list<[number, Drop]>(([one], [other]) => one - other);
@@ -113,9 +113,10 @@ export class Candidates {
   }
 
   /**
-   * A point between two captures has the state of the first, so a later revision may still be older than the point. A
-   * snapshot needs no clock where it has captured the path; the good state of an alarm is dated after the damage. That
-   * also holds if no capture of its tree was complete: then it stands for the revisions that there were.
+   * Whether a content that follows the restored revision was written after the point. A point between two captures has
+   * the state of the first, so the timestamp must be checked. A snapshot that has captured the path needs no timestamp.
+   * That matters for an alarm's "good state" snapshot, which is dated after the damage. If such a snapshot has no
+   * complete capture, it still covers the paths that had a revision.
    */
   private isAfterPoint(path: FilePath, writtenMs: number, hadRevision: boolean): boolean {
     const { snapshot, timeMs } = this.point;
@@ -123,7 +124,10 @@ export class Candidates {
     return writtenMs > timeMs || (snapshot !== undefined && isCaptured(snapshot, path));
   }
 
-  /** A ruined content counts twice, and an unrelated one under the name of a missing file with a new suffix once. */
+  /**
+   * Scores the evidence of damage: 2 if `damageOf` finds the content ruined, plus 1 if the path is that of a missing
+   * file with an added suffix (as ransomware renames files) and the content is no mere edit of that file.
+   */
   private async signsOf(path: FilePath, then: Content | undefined, now: Buffer): Promise<number> {
     const former = path.replace(/\.[^./]*$/, "") as FilePath;
     const isRenamed = !then && (await this.missing.has(former));

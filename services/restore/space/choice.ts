@@ -9,19 +9,22 @@ import type { TargetDisk } from "./disks.js";
 import { Forecast } from "./forecast.js";
 import { fits } from "./refusal.js";
 
-/** What may be written between a dry run and its job, beside the plan itself. */
+/** A margin for what is written between a dry run and the job that applies it, besides the plan itself. */
 const SPARE_BYTES = 1024 * 1024;
-/** So many single files may each spare a run of surer ones. */
+/**
+ * How often `fewest` repeats its search. Each round fixes one needed candidate, which may make earlier ones
+ * unnecessary.
+ */
 const ROUNDS_MAX = 4;
 
 type SpareOf = (disk: TargetDisk) => number;
 
-/** A drop, with its place among the candidates. */
+/** `at` is the position in the list of candidates. */
 type Candidate = Pick<Drop, "signs" | "savedBytes"> & { readonly at: number };
 /** Says which candidates are dropped. */
 type Chosen = (candidate: Candidate) => boolean;
 
-/** The candidates that go with the step of their path: its live file, and its newest revision. */
+/** The candidates whose space is freed only by their path's step: the live file, and the newest revision. */
 interface Replaced {
   readonly live?: Candidate;
   readonly newest?: Candidate;
@@ -31,12 +34,16 @@ export const ALL: Chosen = () => true;
 const DAMAGED: Chosen = ({ signs }) => signs > 0;
 
 /**
- * Chooses what `--make-room` drops, by a binary search over the list of candidates. Each step is joined with its
- * candidates once, so that a probe is a pass over two lists and looks nothing up. Changes nothing.
+ * Chooses the contents that `--make-room` drops. Changes nothing.
+ *
+ * The candidates are sorted by evidence of damage and then by size, and a binary search finds the shortest prefix with
+ * which the plan fits. If damaged files suffice, no other file is dropped. Each step is joined with its candidates
+ * once, so a probe of the search is a sequential pass over two lists. The plan stores the choice, so neither an applied
+ * dry run nor a runner that takes over drops anything else.
  */
 export class DropChoice {
   private readonly steps: SpillList<Replaced & { readonly cost: Cost }>;
-  /** The revisions that can go before the first step. */
+  /** The revisions that can be erased before the first step. */
   private readonly older: SpillList<Candidate>;
   private count = 0;
   private spareBytes = SPARE_BYTES;
@@ -78,7 +85,7 @@ export class DropChoice {
   /** The first candidates that make the restore fit; all if they are too few. */
   async choose(): Promise<Chosen> {
     const { spareBytes } = this;
-    // Damaged files do not get the space without which captures stop. Any other file does.
+    // If damaged files suffice, drop enough to also free the space that captures need. Never drop other files for that.
     if (fits((await this.forecast(DAMAGED)).space()))
       return (await this.fewest(DAMAGED, ({ capacity }) => spareBytes + leftBytesOf(capacity))) ?? DAMAGED;
     return (await this.fewest(ALL, () => spareBytes)) ?? (await this.fewest(ALL, () => 0)) ?? ALL;
@@ -89,7 +96,10 @@ export class DropChoice {
     for await (const drop of this.candidates) if (chosen({ ...drop, at: at++ })) yield drop;
   }
 
-  /** One rename replaces a dropped file. It is deleted beforehand only if nothing else fits. */
+  /**
+   * The forecast with the `chosen` drops. Dropped files are replaced atomically if that fits; otherwise large ones are
+   * deleted first.
+   */
   async forecast(chosen: Chosen, spareOf?: SpareOf): Promise<Forecast> {
     const { disks, spill } = this;
     this.stop.throwIfAborted();
@@ -114,20 +124,23 @@ export class DropChoice {
         if (await suffices(middle)) count = middle;
         else low = middle + 1;
       }
-      // The last one has to go. If it is large, some before it can stay.
+      // The last candidate of the prefix is needed. If it is large, the next round may spare some before it.
       if (count > 0) needed.push(--count);
     }
     return first(count);
   }
 
-  /** A dropped file is deleted beforehand if what replaces it is larger than `stagedBytesMax`. */
+  /**
+   * The costs after the `chosen` drops. A dropped file is deleted first if its replacement exceeds `stagedBytesMax`.
+   */
   private async *without(chosen: Chosen, stagedBytesMax: number): AsyncGenerator<Cost> {
     for await (const { cost: whole, live, newest } of this.steps) {
       const erased = newest && chosen(newest) ? newest.savedBytes : 0;
       const discards = live !== undefined && chosen(live);
       const { path, change, seen } = whole.step;
       const cost = { ...whole, erased, ...(discards && { kept: 0, step: { ...whole.step, discards } }) };
-      // Only a transaction can discard a file, and it makes no hard links.
+      // Only a large transaction can discard a file, and it cannot create hard links. So that case needs two steps,
+      // too.
       const goesFirst = cost.written > stagedBytesMax || (discards && change?.hardLink?.of);
       if ((erased === 0 && !discards) || !goesFirst || cost.kept > 0 || !isFileState(seen)) {
         yield cost;

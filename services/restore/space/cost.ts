@@ -17,11 +17,13 @@ export interface Cost {
   readonly written: number;
   /** The replaced file, in the tree. */
   readonly freed: number;
-  /** Set if the replaced file has several names. Only the last of them frees its blocks. */
+  /** Set if the replaced file has hard links. Only the removal of the last one frees its blocks. */
   readonly linked?: { readonly inode: bigint; readonly links: number };
   /** The replaced file as a new revision, in the history. */
   readonly kept: number;
-  /** A dropped revision that can go only after this step, because it is the newest of its path until then. */
+  /**
+   * The size of a dropped revision that can be erased only after this step, since it is the path's newest until then.
+   */
   readonly erased: number;
   /** The step deletes a dropped file before any file is restored. */
   readonly isAhead?: true;

@@ -3,18 +3,25 @@ import type { Capacity } from "../../volume/volume.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { type Cost, recordBytesOf } from "./cost.js";
 
-/** A file system that a restore writes to. The tree and the history share one, unless `historyRoot` parts them. */
+/**
+ * A file system that a restore writes to. The live tree and the history share one, unless `historyRoot` separates them.
+ */
 export class TargetDisk {
   private constructor(
     readonly capacity: Capacity,
     readonly hasTree: boolean,
     readonly hasHistory: boolean,
     private readonly isNetwork: boolean,
-    /** How much the reserve will still take once the volume is nearly full and has a pack of this size. */
+    /**
+     * By how much the service's emergency reserve will grow once the volume is nearly full and has a pack of this size.
+     */
     readonly reserveGrowth: (packBytes: number) => number,
   ) {}
 
-  /** Those that tell their size. The `spilledBytes` of a planner count as free: they are gone before the first step. */
+  /**
+   * The disks that report their capacity. The planner's temporary `spilledBytes` count as free: they are gone before
+   * the first step.
+   */
   static async all(
     { volume, reserve }: Pick<RestoreDependencies, "volume" | "reserve">,
     spilledBytes = 0,
@@ -31,15 +38,15 @@ export class TargetDisk {
   }
 
   /**
-   * What a step needs until it has ended. Outside a transaction, a restored file is also an object until it is
-   * packed.
+   * The space that a step needs while it runs. Outside a transaction, the history also holds a full copy of the
+   * restored file until compaction.
    */
   during({ step: { change, seen }, written, kept }: Cost): number {
     const isCopied = change?.stamp || change?.hardLink?.of || (this.isNetwork && seen === "");
     return this.sum(written, kept + (isCopied ? written : 0));
   }
 
-  /** What a step takes for good; negative if it frees space. A restored revision is a reference to its source. */
+  /** The net space that a step takes; negative if it frees space. A restored revision only references its source. */
   after({ step, written, freed, kept, erased }: Cost): number {
     const inTree = (step.change?.hardLink?.of ? 0 : written) - freed;
     return this.sum(inTree, kept - erased + recordBytesOf(step) + (step.change?.stamp ? written : 0));

@@ -17,13 +17,16 @@ import { Forecast } from "./forecast.js";
 import { fits, type RestoreSpace } from "./refusal.js";
 import { Samples } from "./samples.js";
 
-/** The costs of so many steps are found side by side. */
+/** The costs of this many steps are computed in one batch. */
 const WINDOW = 1_000;
 
 export interface Fitted {
-  /** Undefined where it cannot be told. */
+  /** Undefined if there is no forecast: for an import, before format 3, or if no disk reports its capacity. */
   readonly room?: RestoreSpace;
-  /** The steps in the order and the transactions for a tight volume. Undefined where space is ample. */
+  /**
+   * The steps, reordered and grouped into transactions that fit the free space. Undefined if space is ample, or too
+   * short.
+   */
   readonly batches?: Items<Step>;
   readonly drops?: Items<Drop>;
 }
@@ -37,7 +40,7 @@ export class Fitting {
     private readonly stop: AbortSignal,
   ) {}
 
-  /** `listed` is what a dry run has said that it drops. Its job drops that, or nothing. */
+  /** `listed` are the drops of the dry run that the job applies. The job drops exactly those, or nothing. */
   async run(steps: Items<Step>, stepless: Items<FilePath>, listed?: Items<Drop>): Promise<Fitted> {
     const { dependencies, job, spill, stop } = this;
     const { archive, makeRoom, dryRun } = job.request;
@@ -87,10 +90,10 @@ export class Fitting {
       ({ change, seen, liveBytes }) => change && isFileState(seen) && liveBytes === undefined,
     );
     await eachOf(unsized, BATCH, async (step) => {
-      // The step itself meets a path that cannot be reached.
+      // Ignore errors: the step reports an unreachable path when it runs.
       sizes.set(step, (await this.dependencies.volume.peek(step.path).catch(() => undefined))?.sizeBytes);
     });
-    // The forecast must not tell about a file that the caller may only write.
+    // The forecast must not reveal the size of a file that the caller may only write.
     const isShown = ({ path }: Step) =>
       this.job.request.target === undefined || this.dependencies.rights.allows(this.job, "read", path);
     return await mapInSlices(steps, (step) =>
@@ -119,7 +122,7 @@ export class Fitting {
     return costs;
   }
 
-  /** A file is deleted ahead of its replacement only if that reads back. Throws for damage in the store. */
+  /** Verifies that the replacement of each file that is deleted first is readable. Throws if the store is damaged. */
   private async readSourcesOfDeleted(steps: Items<Step>): Promise<void> {
     const { revisions, store } = this.dependencies;
     using deleted = await this.spill.setOf(steps, ({ path, serves }) => (serves === path ? [path] : []));

@@ -11,19 +11,27 @@ import type { RestoreSpace } from "./refusal.js";
 import { type Meter, PeakUsage } from "./usage.js";
 
 const MIB = 1024 * 1024;
-/** A batch takes at most this share of its disk, since the reserve grows with the largest pack. */
+/** A batch takes at most this fraction of its disk, since the emergency reserve grows with the largest pack. */
 const BATCH_SHARE = 1 / 64;
-/** A restore counts on a batch of this size. With less it would commit nearly each file by itself. */
+/** The forecast allows for a batch of this size. With less, nearly every file would need its own commit. */
 const BATCH_BYTES_MIN = 8 * MIB;
-/** For the manifest, the workplace of a transaction and the file system's own records. */
+/** For the manifest, the work directory of a transaction and the file system's metadata. */
 const FIXED_BYTES = MIB / 2;
-/** The same two in inodes. */
+/** The counterparts of `BATCH_BYTES_MIN` and `FIXED_BYTES` for inodes. */
 const BATCH_INODES_MIN = 64;
 const FIXED_INODES = 16;
 
 const batchBytesOf = ({ capacity }: TargetDisk): number => Math.min(BULK.bytes, BATCH_SHARE * capacity.sizeBytes);
 
-/** Follows the free space through a plan, in the order that needs the least. It keeps only sums. */
+/**
+ * Predicts the peak space that a plan needs, so that a restore that cannot fit fails before its first step.
+ *
+ * Each step writes its restored file, frees the live one, and saves that as a revision unless it is one already. In a
+ * large transaction the restored revision references its source, and takes no space. The job needs the peak of the
+ * running sum in execution order (order.ts), plus one batch and the growth of the emergency reserve. A file with hard
+ * links is freed with its last link, so never if one lies outside the plan; each saved link counts as a revision of its
+ * own. Inodes are summed in the same way. Only sums stay in memory.
+ */
 export class Forecast {
   private readonly bytes: ReadonlyMap<TargetDisk, PeakUsage>;
   private readonly inodes = new PeakUsage(INODES);
@@ -40,7 +48,7 @@ export class Forecast {
     this.freeInodes = Math.min(...disks.flatMap(({ hasTree, capacity }) => (hasTree ? freeInodesOf(capacity) : [])));
   }
 
-  /** `erasedBytes` is the size of the dropped revisions that can go before the first step. */
+  /** `erasedBytes` is the size of the dropped revisions that can be erased before the first step. */
   static async of(disks: readonly TargetDisk[], spill: Spill, costs: Items<Cost>, erasedBytes = 0): Promise<Forecast> {
     const forecast = new Forecast(disks, spill, costs, erasedBytes);
     const { sums } = forecast;
@@ -55,7 +63,7 @@ export class Forecast {
     return forecast;
   }
 
-  /** For the disk with the least to spare. `spareOf` says what has to stay free on a disk besides. */
+  /** Needed and free space on the disk with the least headroom. `spareOf` gives an extra margin for each disk. */
   space(spareOf: (disk: TargetDisk) => number = () => 0): RestoreSpace {
     const leftOf = ({ freeBytes, neededBytes }: RestoreSpace) => freeBytes - neededBytes;
     const space = this.disks

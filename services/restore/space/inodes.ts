@@ -3,7 +3,7 @@ import { isFileState } from "../step.js";
 import { type Cost, DISK_BLOCK_BYTES } from "./cost.js";
 import type { Meter } from "./usage.js";
 
-/** The pages of the plan, the entries of the log and the packs, for one change. */
+/** One change's share of the inodes for plan pages, log entries and packs. */
 const RECORD_INODES = 1 / 200;
 
 function madeBy({ step: { change, makesParent } }: Cost): number {

@@ -1,4 +1,7 @@
-/** The order of steps that needs the least space. */
+/**
+ * Orders the steps of a plan to need the least space. A phase is a series of deletions or of creations (`phaseOf`). Its
+ * steps are ranked by their need for space, and those of one rank form a run.
+ */
 import type { Items } from "../../model/sequences.js";
 import type { Spill } from "../../volume/spill/spill.js";
 import { isFileState } from "../step.js";
@@ -7,7 +10,7 @@ import type { Cost } from "./cost.js";
 
 /** Each phase has so many runs. */
 export const RANKS = 3;
-/** That of the deletions with `isAhead`. Run 0 has the steps at the start of a plan that change no entry. */
+/** The run of the deletions with `isAhead`. Run 0 has the leading steps of a plan that create and remove nothing. */
 export const AHEAD_RUN = 1;
 
 /** Runs are carried out in the order of their numbers, and the steps of one may share a transaction. */
@@ -16,7 +19,10 @@ export interface Ranked {
   readonly cost: Cost;
 }
 
-/** Within a phase: first what needs no space, then what takes none for good. Directories keep their order. */
+/**
+ * Rank 0 needs no space, rank 1 deletes a file or takes no net space, and rank 2 is the rest. Directories keep their
+ * order.
+ */
 function rankOf({ step, written, freed, kept, erased }: Cost): 0 | 1 | 2 {
   if (!phaseOf(step) || !isFileState(step.seen)) return 2;
   if (written + kept === 0) return 0;
@@ -40,7 +46,7 @@ function runCounter(): (cost: Cost) => number {
 
 const sharedInodeOf = ({ linked, freed }: Cost) => (linked && freed > 0 ? String(linked.inode) : undefined);
 
-/** Gives each step its run, in the order of the plan. Of the names of one file, only the last to run frees it. */
+/** Assigns each step its run, in plan order. Among the hard links of a file, only the last to run frees its blocks. */
 export async function* ranked(spill: Spill, costs: Items<Cost>): AsyncGenerator<Ranked> {
   using lastNames = spill.map<string, { readonly run: number; readonly at: number; readonly names: number }>();
   const findLastNames = async () => {

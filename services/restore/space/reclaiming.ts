@@ -11,17 +11,20 @@ import type { Placed } from "../transactions.js";
 import { STORED_DROPS_MAX } from "./candidates.js";
 import { TargetDisk } from "./disks.js";
 
-/** A batch begins at once while it finds this much beside its files. */
+/** A batch starts without reclaiming space if this much is free beyond what its files need. */
 const SPARE_BYTES = 1024 * 1024;
 /** The baton and the journal record of a step that runs by itself, until the next compaction. */
 const SINGLE_BYTES = 16 * 1024;
 
-/** It begins with the path, so that the drops of neighbouring steps are neighbours. */
+/** The path comes first, so that the drops of consecutive steps are adjacent in the spill map. */
 const keyOf = ({ path, revision }: Pick<Drop, "path" | "revision">): string => `${path}\0${revision}`;
 
-/** Frees space between the batches of a restore on a tight volume, and logs what `--make-room` has dropped. */
+/**
+ * Frees space between the batches of a restore that is low on space, and logs the contents that `--make-room` has
+ * dropped.
+ */
 export class Reclaiming {
-  /** The drops of the plan that the log lacks: of live files, and of revisions. */
+  /** The planned drops that are not logged yet: of live files, and of stored revisions. */
   private readonly live: SpillMap<string, Drop>;
   private readonly stored: SpillMap<string, Drop>;
 
@@ -36,13 +39,13 @@ export class Reclaiming {
   }
 
   async expect(drops: Items<Drop>): Promise<void> {
-    // A dry run logs them in the order of the plan, so their number says which are left.
+    // A dry run needs no maps: it logs drops in plan order, so the logged count shows where to resume.
     if (this.recorder.job.request.dryRun) return;
     using sorted = await this.spill.listOf(drops, (one, other) => byText(one.path, other.path));
     for await (const drop of sorted) await this.pendingOf(drop).set(keyOf(drop), drop);
   }
 
-  /** For what an earlier runner has logged. */
+  /** Forgets the drops that an earlier runner has logged. */
   async skip(drops: readonly Drop[] = []): Promise<void> {
     for (const drop of drops) await this.pendingOf(drop).delete(keyOf(drop));
   }
@@ -52,12 +55,12 @@ export class Reclaiming {
     if (action === "RESTORED" || action === "DELETED") await this.note({ path, revision: 0 });
   }
 
-  /** Logs the revisions that are gone, also those whose runner was killed before it could. */
+  /** Logs the revisions that have been erased, including those whose runner crashed before logging them. */
   async noteErased(): Promise<void> {
     for await (const part of this.storedParts()) await this.noteErasedOf(part);
   }
 
-  /** For a dry run. */
+  /** Logs all planned drops, for a dry run. */
   async noteAll(drops: Items<Drop>): Promise<void> {
     const { recorder } = this;
     await recorder.flushDrops();
@@ -69,14 +72,16 @@ export class Reclaiming {
   }
 
   /**
-   * Frees what it can if a transaction of `steps` would not fit. If that is too little, the steps fail by themselves.
+   * Tries to free enough space for a transaction of `steps`. If it cannot, the steps report the error when they run.
    */
   async before(steps: readonly Step[]): Promise<void> {
     const neededBytes = steps.reduce((sum, { roomBytes = 0 }) => sum + roomBytes, 0);
     if (neededBytes > 0) await this.free(neededBytes);
   }
 
-  /** Cuts steps that run by themselves into batches that fit. Each stores its file twice until a compaction. */
+  /**
+   * Splits steps outside transactions into batches that fit. Each such step stores its file twice until a compaction.
+   */
   async *batchesOf(wave: readonly Placed[]): AsyncGenerator<readonly Placed[]> {
     if (wave[0]?.[1].roomBytes === undefined) return yield wave;
     const bytesAt = (at: number) => 2 * (wave[at]![1].roomBytes ?? 0) + SINGLE_BYTES;
@@ -88,7 +93,7 @@ export class Reclaiming {
     }
   }
 
-  /** Removes the dropped revisions from the store, but for those that are still the newest of their paths. */
+  /** Erases the dropped revisions from the store, except those that are still the newest of their paths. */
   async erase(): Promise<void> {
     const { history, rights } = this.dependencies;
     const { job } = this.recorder;
@@ -98,7 +103,7 @@ export class Reclaiming {
     }
   }
 
-  /** Returns what is free afterwards. */
+  /** Compacts, and then erases dropped revisions, until `neededBytes` are free. Returns the free bytes. */
   private async free(neededBytes: number): Promise<number> {
     const { dependencies, stop } = this;
     const { history, volume, warn } = dependencies;

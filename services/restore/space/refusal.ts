@@ -3,7 +3,7 @@ import { namingFailedRoot } from "../../errors/volume.js";
 import { sizeText } from "../../model/size-text.js";
 import type { RestoreRequest } from "../request.js";
 
-/** What a plan needs of the disk that has the least to spare. */
+/** The space that a plan needs on the disk with the least headroom. */
 export interface RestoreSpace {
   /** The most that it takes at any moment. */
   readonly neededBytes: number;

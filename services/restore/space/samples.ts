@@ -7,14 +7,14 @@ import type { RestoreDependencies } from "../dependencies.js";
 import { type Cost, inBlocks } from "./cost.js";
 
 const SAMPLE_BYTES = 16 * 1024;
-/** A file gets one sample for each so many bytes, up to a limit. */
+/** A file gets one sample per this many bytes, up to `SAMPLES_MAX`. */
 const STRIDE_BYTES = 512 * 1024;
 const SAMPLES_MAX = 64;
 /** Smaller files count as if they had no holes. */
 const SPARSE_BYTES_MIN = 16 * 1024 * 1024;
 /** This share of a file is added for what the samples miss. */
 const ERROR_SHARE = 1 / 32;
-/** A content that has less of its predecessor is stored whole (docs/internals/deltas.md). */
+/** A content that shares less than this fraction with its predecessor is stored whole (docs/internals/deltas.md). */
 const DELTA_SHARE_MIN = 1 / 4;
 
 /** One offset in each stride. They depend only on the path, so a dry run and its job measure the same. */
@@ -29,7 +29,7 @@ function offsetsIn(path: string, sizeBytes: number): number[] {
 export class Samples {
   constructor(private readonly dependencies: Pick<RestoreDependencies, "volume" | "store" | "revisions">) {}
 
-  /** A closer estimate than `costOf`. A file that does not read keeps its cost, and its step reports the error. */
+  /** A closer estimate than `costOf`. An unreadable file keeps its rough cost, and its step reports the error. */
   async refined(cost: Cost): Promise<Cost> {
     if (!cost.step.change) return cost;
     const written = await this.written(cost).catch(() => cost.written);

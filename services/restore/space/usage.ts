@@ -1,13 +1,13 @@
 import type { Cost } from "./cost.js";
 import { AHEAD_RUN, RANKS, type Ranked } from "./order.js";
 
-/** What a step takes of bytes or inodes: until it has ended, and for good. */
+/** Measures a step in bytes or inodes: its need while it runs, and its net use afterwards. */
 export interface Meter {
   during(cost: Cost): number;
   after(cost: Cost): number;
 }
 
-/** Consecutive steps: what they take for good, and the most that they take at any moment. */
+/** The net use and the peak use of consecutive steps. */
 interface Span {
   readonly sum: number;
   readonly peak: number;
@@ -20,13 +20,17 @@ const joined = (first: Span, second: Span): Span => ({
 });
 
 /**
- * The peak of a plan in the order of its runs, from one pass in the order of the plan. That needs no sort, since
- * `joined` is associative: each run of the present phase has a span of its own, and they are joined when it ends.
+ * Computes the peak use of a plan in execution order (by run; see order.ts) from one pass in plan order. No sort is
+ * needed, since `joined` is associative: each run of the current phase has its own span, and the spans are joined when
+ * the phase ends.
  */
 export class PeakUsage {
   /** The sum of what each step needs while it runs. */
   total = 0;
-  /** The deletions that go ahead need nothing, and neither does any step before them. */
+  /**
+   * The net use of the early deletions (`AHEAD_RUN`). They and the steps before them need no space, so they add no
+   * peak.
+   */
   private aheadSum = 0;
   private earlier = EMPTY;
   private phase = 0;
@@ -51,7 +55,7 @@ export class PeakUsage {
     }
     const during = this.meter.during(cost);
     this.total += during;
-    // A deletion that keeps nothing works on a full volume (I20).
+    // A step that needs no space, such as a deletion that saves nothing, works on a full volume (I20) and adds no peak.
     this.runs[run % RANKS] = joined(this.runs[run % RANKS]!, { sum, peak: during > 0 ? during : EMPTY.peak });
   }
 }

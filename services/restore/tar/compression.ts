@@ -22,7 +22,7 @@ export async function* decompressed(chunks: AsyncIterator<Uint8Array>): AsyncGen
   const reader = new ByteReader(chunks);
   const first = await reader.read(BLOCK_BYTES);
   reader.unread(first);
-  // A plain archive begins with a name, which may look like any of the marks.
+  // An uncompressed archive begins with a file name, which may look like any of the magic numbers.
   const isPlain = headerOf(first) !== undefined;
   const format = isPlain ? undefined : FORMATS.find(({ start }) => first.toString("hex", 0, 8).startsWith(start));
   if (!format) return yield* reader.pieces();
@@ -63,7 +63,7 @@ async function feed(output: Gunzip, reader: ByteReader): Promise<void> {
   output.end();
 }
 
-/** False when nothing follows them. */
+/** Skips zero bytes. Returns false at the end of the input. */
 async function skipZeros(reader: ByteReader): Promise<boolean> {
   for await (const piece of reader.pieces()) {
     const at = piece.findIndex((byte) => byte !== 0);

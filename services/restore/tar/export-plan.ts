@@ -26,7 +26,7 @@ export interface ExportRequest {
   readonly path: FilePath | "";
   /** What the archive calls `path`, if not the same. */
   readonly archivedPath?: string;
-  /** Undefined for the files as they are. */
+  /** Undefined for the live tree. */
   readonly point: Point | undefined;
   readonly include: readonly string[];
   readonly exclude: readonly string[];
@@ -53,8 +53,8 @@ export type Planned = {
 );
 
 /**
- * Selects the entries of one export. The past comes in the order of listings, each directory right before all below it.
- * So the ancestors of the current path are all that has to be in memory.
+ * Selects the entries of one export. `PastTree` yields paths in pre-order, so only the ancestors of the current path
+ * have to be in memory.
  */
 export class ExportPlan {
   readonly warnings = new Warnings();
@@ -126,7 +126,9 @@ export class ExportPlan {
     }
   }
 
-  /** Yields the entries that stay, each after the paths of its ancestors that have not come yet. */
+  /**
+   * Yields the entries that are not superseded, each preceded by the paths of its ancestors that were not yielded yet.
+   */
   private async *withParents(
     found: SpillList<Planned>,
     superseded: SpillSet<FilePath>,
@@ -142,7 +144,10 @@ export class ExportPlan {
     }
   }
 
-  /** A live file that the service may not read must be known before the size of the archive is. */
+  /**
+   * Marks a live file that the service may not read as unknown. This must happen before the archive's size is
+   * announced.
+   */
   private async ifReadable(found: PastPath): Promise<PastPath> {
     const { path, held } = found;
     const { stamp, type, mode = 0 } = held.is === "content" ? held.source : {};
@@ -152,7 +157,7 @@ export class ExportPlan {
       await using live = await volume.locate(path);
       await using _file = await volume.openRead(live);
     } catch (error) {
-      // The export meets any other error again.
+      // Any other error recurs, and is reported, when the export reads the file.
       if (isDenied(error)) return { ...found, held: { is: "unknown", why: "may not be read by the service" } };
     }
     return found;
@@ -187,7 +192,7 @@ export class ExportPlan {
 }
 
 function foundOf({ live, revision }: PastPath, source: SourceRevision): Found {
-  // Which name of a file gets its content is known only once all are selected.
+  // A hard link cannot be sized yet: only the first link in the archive carries the content.
   const isSized = revision?.content && revision.revision === source.revision && !source.hardLinkId;
   const archivedBytes = isSized ? archivedBytesOf(storedEntry(revision)) : undefined;
   return { operation: source.operation ?? live?.operation, archivedBytes };

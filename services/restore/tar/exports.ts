@@ -16,11 +16,11 @@ import { ExportPlan, type ExportRequest, type Planned } from "./export-plan.js";
 import { archivedBytesOf, END_BYTES, type WrittenEntry, writeTar } from "./tar-writer.js";
 import { hardLinkEntry, linkEntry, storedEntry } from "./written-entries.js";
 
-/** Entries that are looked up together; two such batches are under way. One from a journal may hold a record of a megabyte. */
+/** Entries per lookup batch; two batches are in flight. An entry from a journal may hold a record of a megabyte. */
 const PARALLEL = 16;
-/** Contents up to this size are read with their batch, so that their trips to the volume overlap. */
+/** Contents up to this size are read ahead with their batch, so that their I/O overlaps. */
 const AHEAD_BYTES_MAX = 64 * 1024;
-/** What an entry of the window takes, with its record and its share of the contents that are read ahead. */
+/** The memory per entry of a window (`readWindow`), including its record and its share of the read-ahead contents. */
 const WINDOW_ENTRY_BYTES = 4_800;
 
 export interface Export extends AsyncDisposable {
@@ -31,20 +31,22 @@ export interface Export extends AsyncDisposable {
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
-/** An entry with what only the whole archive decides. */
+/** A selected entry, with the properties that depend on the rest of the archive. */
 interface Member {
   readonly planned: Planned;
-  /** For a further name of a file: the name that has the content. */
+  /** For a hard link: the earlier path in the archive that carries the content. */
   readonly firstName: FilePath | undefined;
-  /** What it takes of the archive; 0 until that is known. */
+  /** The entry's size in the archive; 0 until that is known. */
   archivedBytes: number;
 }
 
-/** Makes tar archives of trees. Takes no lease: a revision never changes, and any other file is checked as it is read. */
+/**
+ * Makes tar archives of trees. Takes no lease: a revision never changes, and any other file is checked as it is read.
+ */
 export class Exports {
   constructor(private readonly parts: PastParts & { readonly store: Store }) {}
 
-  /** `onHeld` hears how many bytes are in memory, and throws if they are too many. */
+  /** `onHeld` is called with the number of bytes in memory, and throws if they are too many. */
   async open(request: ExportRequest, signal: AbortSignal, onHeld: (bytes: number) => void): Promise<Export> {
     await using onFailure = new AsyncDisposableStack();
     const held = { spillBytes: 0, windowBytes: 0 };
@@ -73,7 +75,8 @@ export class Exports {
       for (const each of window) sizeBytes += each.archivedBytes;
       await all.pushAll(window);
     }
-    // The size of the archive has been announced. Attributes could change it within one tick of the clock.
+    // The archive's size is already announced. A change of attributes within one ctime tick passes the stamp check, but
+    // may change the size of the header.
     const ready = (found: WrittenEntry, { planned, archivedBytes }: Member): Promise<WrittenEntry> => {
       const entry = renamed(found);
       if (planned.from === "live" && archivedBytesOf(entry) !== archivedBytes)
@@ -123,7 +126,7 @@ export class Exports {
     const { revision, operation } = each;
     const packed = change && revisionsOf(path, change).find((info) => info.revision === revision);
     const info = packed ?? (await revisions.find(path, revision));
-    // The path was purged since it was selected, and a new file has that number.
+    // The path was purged after it was selected, and a new file has reused the revision number.
     if (operation && info.operation !== operation) throw new BackupVersionError({ path, revision });
     const entry = storedEntry(info);
     return entry.link
@@ -148,7 +151,9 @@ async function* membersOf(all: Items<Planned>, spill: Spill, isRenamed: boolean)
   }
 }
 
-/** After a failure the content is read again at its turn, so that the archive has all entries before it. */
+/**
+ * Buffers a small content. After an error it is read again in its turn, so that all earlier entries are written first.
+ */
 async function readAhead(entry: WrittenEntry): Promise<WrittenEntry> {
   if (!entry.read || entry.sizeBytes > AHEAD_BYTES_MAX) return entry;
   const chunks: Uint8Array[] = [];

@@ -37,7 +37,7 @@ export class Imports implements Archives {
     signal: AbortSignal,
   ): Promise<{ name: string; warnings: string[] }> {
     const { volume, incarnation } = this.parts;
-    // Other replicas remove the spools of an incarnation that is not on the volume.
+    // Register this incarnation as a member first: other replicas remove the spools of any non-member.
     await incarnation.enter();
     await succeeded(volume.makeDirectory(volume.control(DIRECTORY)), ["EEXIST"]);
     const name = `${DIRECTORY}/${incarnation.nextOperation()}`;
@@ -71,7 +71,7 @@ export class Imports implements Archives {
     for (const id of (await volume.list(volume.control(DIRECTORY))) ?? [])
       if (isOperationId(id) && !(await isMember(volume, partsOf(id).incarnation))) left.add(`${DIRECTORY}/${id}`);
     if (left.size === 0) return;
-    // All jobs: the empty file that marks one as active may be lost.
+    // List all jobs, not only the active ones: the marker file of an active job may be lost.
     for await (const { job, status } of restores.list("", false, () => true))
       if (!hasEnded(status)) left.delete(job.request.archive?.name ?? "");
     for (const name of left) await this.discard(name);

@@ -12,14 +12,14 @@ import { quoted, type ReadEntry, readTar } from "./tar-reader.js";
 
 /** Linux allows 255 bytes, with "user." in front. */
 const XATTR_NAME_BYTES_MAX = 250;
-/** It bounds what the plan of one archive takes on the volume. */
+/** The total length of an archive's paths. This bounds the size of the job's stored plan. */
 const PATH_LENGTHS_MAX = 256 * 1024 * 1024;
 
 export interface ImportRequest {
   readonly path: FilePath | "";
   readonly stripComponents: number;
   readonly allowIncomplete: boolean;
-  /** Hears how many bytes are in memory, and throws if they are too many. */
+  /** Called with the number of bytes in memory. Throws if they are too many. */
   readonly onSize?: (bytes: number) => void;
 }
 
@@ -31,7 +31,7 @@ interface Taken {
 /** Checks one archive as it arrives, and keeps its entries in a spool. */
 export class Reception {
   readonly warnings = new Warnings();
-  /** One of the paths to write that version 0.3.0 does not take, if there is any. */
+  /** One imported path whose name version 0.3.0 does not support, if there is any. */
   newName: FilePath | undefined;
   /** Of several entries with one path the last counts, as `tar --append` means it. */
   private readonly taken: SpillMap<string, Taken>;
@@ -78,7 +78,7 @@ export class Reception {
     await this.spool.finish(positions);
   }
 
-  /** A few compressed bytes may stand for very many. */
+  /** Limits the decompressed size, against decompression bombs. */
   private async *counted(chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
       signal.throwIfAborted();
@@ -145,7 +145,7 @@ export class Reception {
     return { ...content, target, type, mode, owner, mtimeNs: String(mtimeNs), xattrs, isStripped };
   }
 
-  /** A hard link shares the content of its file in the spool, by which the job knows it. */
+  /** A hard link shares its file's content in the spool. The job recognizes hard links by that shared offset. */
   private async linked({ linkPath }: ReadEntry): Promise<Spooled | undefined> {
     const first = await this.taken.get(this.pathOf(linkPath) ?? "");
     if (!first || first.type === "directory") return undefined;

@@ -1,7 +1,7 @@
 /**
  * The file in which a received archive waits for its job. It has the content of each entry followed by a frame that
- * describes it, then a frame with the positions of those frames, and last the position of that one, as a double. A frame
- * is a length and a CRC-32C, both u32, and that many bytes of JSON. Numbers are little endian.
+ * describes it, then a frame with the positions of those frames, and last the position of that one, as a double. A
+ * frame is a length and a CRC-32C, both u32, and that many bytes of JSON. Numbers are little endian.
  */
 import { createHash } from "node:crypto";
 import { crc32c } from "@node-rs/crc32";
@@ -15,7 +15,7 @@ import { SpoolDamagedError } from "./errors.js";
 const HEAD_BYTES = 8;
 /** Most frames fit, and are read by one call. */
 const FIRST_READ_BYTES = 1024;
-/** The positions of a million entries fit. */
+/** Large enough for the frame with the positions of a million entries. */
 const FRAME_BYTES_MAX = 32 * 1024 * 1024;
 const WRITE_BYTES = 1024 * 1024;
 
@@ -63,7 +63,7 @@ export class ImportSpool implements AsyncDisposable {
     return at;
   }
 
-  /** Adds the positions of the entries that count, and makes the file durable. */
+  /** Appends the positions of the entries to import, and fsyncs the file. */
   async finish(positions: readonly number[]): Promise<void> {
     const end = Buffer.alloc(HEAD_BYTES);
     end.writeDoubleLE(await this.addFrame(positions));

@@ -23,21 +23,21 @@ import { ArchiveInvalidError } from "./errors.js";
 import { headerOf } from "./header.js";
 import { isSparse, readSparseMap, withHoles } from "./sparse.js";
 
-/** The extended headers of one entry together; and the global ones of an archive. */
+/** The limit for all extended headers of one entry, and separately for the global headers of an archive. */
 const EXTENDED_BYTES_MAX = 1024 * 1024;
 /** chown(2) takes this id for "no change", so tar leaves such a file to the user who unpacks it. */
 const NO_ID = 2 ** 32 - 1;
-/** The usual record, in which tar programs write. */
+/** Tar's default record size, in multiples of which it writes. */
 const RECORD_BYTES = 20 * BLOCK_BYTES;
 const SPELLED_BYTES_MAX = 16 * 1024;
 const SHOWN_LENGTH_MAX = 200;
 /** Where a header has its type flag. */
 const TYPE_AT = 156;
-/** And the target of a link. */
+/** Where a header has the target of a link. */
 const LINK_AT = 157;
 const LINK_END = 257;
 const NAME_END = 100;
-/** With this mark behind the target, a header has the beginning of a longer name. */
+/** The ustar magic, which follows the link target. Only a header with it has a prefix field for long names. */
 const USTAR = "ustar\x0000";
 const PREFIX_AT = 345;
 const PREFIX_END = 500;
@@ -52,11 +52,11 @@ const KINDS = {
   1: "hard link",
   2: "symlink",
 } as const;
-/** GNU tar's own entries for long names, and the records that say the same. */
+/** Maps the type flags of GNU tar's long-name entries to the equivalent pax keys. */
 const LONG_NAMES: Readonly<Record<string, string>> = { L: "path", K: "linkpath" };
 const DIGEST_COMMENT = new RegExp(`^${DIGEST}([0-9a-f]{64})$`);
 
-/** An entry as the archive has it. Its paths are spelled, and not checked. */
+/** An entry as the archive has it. Its paths are converted to text by `spelled`, but not validated. */
 export interface ReadEntry extends Omit<TarEntry, "type"> {
   readonly type: (typeof KINDS)[keyof typeof KINDS] | "special file";
   readonly linkPath: string;
@@ -137,8 +137,8 @@ async function* readEntry(reader: ByteReader, header: Header, records: PaxRecord
 }
 
 /**
- * Reads on from the first block of zeros. Behind the second one POSIX allows any bytes, and some programs leave what was in
- * their buffer. Tar also passes over a whole archive there, whose files an import must not leave out silently.
+ * Reads what follows the first zero block. After the second one POSIX allows any bytes, and some programs leave garbage
+ * there. Tar also ignores a concatenated archive there, but an import must not silently omit its files.
  */
 async function readBehindEnd(reader: ByteReader): Promise<void> {
   let zeroBytes = BLOCK_BYTES;
@@ -261,7 +261,10 @@ function entryOf(header: Header, records: PaxRecords, reader: ByteReader): Omit<
   };
 }
 
-/** A longer one would take long to spell. If it needs a spelling, it is refused: no path has a NUL. */
+/**
+ * Converts a name to text, escaping invalid UTF-8. That is too slow for a very long name, so there invalid bytes become
+ * NUL, which path validation rejects.
+ */
 const spelledUpToLimit = (path: Uint8Array): string =>
   path.length > SPELLED_BYTES_MAX ? Buffer.from(path).toString().replaceAll("\ufffd", "\0") : spelled(path);
 
@@ -274,7 +277,7 @@ function shortNameOf({ block }: Header): Uint8Array {
   return prefix.length > 0 ? Buffer.concat([prefix, Buffer.from("/"), name]) : name;
 }
 
-/** Byte for byte, too. */
+/** The target of a link, as raw bytes. */
 function linkOf({ block }: Header, records: PaxRecords): Uint8Array {
   const long = records.get("linkpath");
   return long?.length ? long : upToZero(Buffer.from(block?.subarray(LINK_AT, LINK_END) ?? []));

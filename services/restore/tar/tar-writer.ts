@@ -20,15 +20,15 @@ import type { TarEntry } from "./entry.js";
 const CHUNK_BYTES = 256 * 1024;
 /** Two blocks of zeros end an archive. */
 export const END_BYTES = 2 * BLOCK_BYTES;
-/** What the 11 octal digits of a header hold. */
+/** The latest mtime that fits the 11 octal digits of a header. */
 const HEADER_MS_MAX = (8 ** 11 - 1) * 1000;
 const ZEROS = Buffer.alloc(END_BYTES);
 const TYPES = { file: "File", directory: "Directory", symlink: "SymbolicLink" } as const;
 
 export interface WrittenEntry extends TarEntry, Omit<PartialMetadata, keyof TarEntry> {
-  /** The path of an earlier entry of which this one is a further name. It has no content then. */
+  /** For a hard link, which has no content: the path of the earlier entry that it links to. */
   readonly hardLinkOf?: string | undefined;
-  /** In the kernel's form. */
+  /** In the kernel's binary xattr format. */
   readonly defaultAcl?: Uint8Array | undefined;
   /** Exactly `sizeBytes` bytes. It may throw after the last one. */
   readonly read?: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
@@ -96,14 +96,14 @@ function blockOf(header: Header): Uint8Array {
   return block;
 }
 
-/** With one character for each byte. */
+/** The pax records of an entry, as a Latin-1 string with one character per byte. */
 function recordsOf(entry: WrittenEntry): string {
   const { mtimeNs, sizeBytes: size, owner, sha256, xattrs, systemXattrs = NO_XATTRS, acl, defaultAcl } = entry;
   const path = bytesOfSpelling(nameOf(entry));
   const link = linkOf(entry);
   const plain = { mtime: encodeTime(mtimeNs), size, uid: owner.uid, gid: owner.gid };
   const records = [
-    // Without this, bsdtar fails for a name that is not UTF-8. GNU tar warns that it ignores the record, and does right.
+    // Without this record, bsdtar fails for a name that is not UTF-8. GNU tar warns about it, but extracts correctly.
     ...(isUtf8(path) && (!link || !entry.hardLinkOf || isUtf8(link)) ? [] : [encodeRecord("hdrcharset", "BINARY")]),
     encodeRecord("path", path),
     ...Object.entries(plain).map(([key, value]) => encodeRecord(key, String(value))),

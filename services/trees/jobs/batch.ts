@@ -9,7 +9,7 @@ import { ANYTHING, arrivalOf, removalOf, specialIn } from "../expansion.js";
 import type { TreeWork } from "./job.js";
 import { isCounted, type TreeJobStep, targetOf } from "./remainder.js";
 
-/** A kill or a drain loses the batch under way, so that must not be hours of copying. A larger file still fits into one. */
+/** Bounds the work that a crash or a drain loses. A single file may exceed it. */
 const BYTES_MAX = 1024 ** 3;
 /** Long paths take memory that other transactions of the replica need. */
 const CHARACTERS_MAX = TREE_NAMES_MAX / 8;
@@ -21,12 +21,12 @@ const OWN_BITS = 0o700;
 export class TreeJobBatch {
   readonly intents: TreeIntent[] = [];
   readonly specials: SpecialFile[] = [];
-  /** How many entries it completes. */
+  /** How many entries the batch adds to the job's progress. */
   entries = 0;
   isLast = false;
   private sizeBytes = 0;
   private characters = 0;
-  /** The directories that it makes and has not left yet, by their sources, with the places of their intents. */
+  /** The directories that this batch creates and the walk is still inside: source path to index in `intents`. */
   private readonly entered = new Map<FilePath, number>();
 
   private constructor(
@@ -77,7 +77,7 @@ export class TreeJobBatch {
       return this.arrive(step, stat.mode);
     }
     const isWhole = entered.delete(path);
-    // Not as listed: the listing may be many batches old, so the transaction has to see that nothing is left.
+    // Clear `isListed`: the listing may be many batches old, so the transaction must check that the directory is empty.
     if (work.action !== "copy")
       this.push({ ...removalOf(step, ANYTHING, isWhole && work.action === "move"), isListed: undefined });
     if (work.target && !isWhole) await this.close(targetOf(work, path), stat.mode);
@@ -105,7 +105,7 @@ export class TreeJobBatch {
     return this;
   }
 
-  /** Gives a directory that was left open the mode of its source. */
+  /** Gives a directory that `leftOpen` kept writable the mode of its source. */
   private async close(path: FilePath, wanted: number): Promise<void> {
     if ((wanted & OWN_BITS) === OWN_BITS) return;
     const found = await peekAnew(this.volume, path);

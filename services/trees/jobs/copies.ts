@@ -24,7 +24,7 @@ async function contentOf(volume: Volume, path: FilePath, sizeBytes: number): Pro
 /** Throws unless `target` holds what `source` holds. Both have the same type. */
 export async function assertCopied(volume: Volume, source: FilePath, target: FilePath): Promise<void> {
   const sizeBytes = (await volume.peek(source))?.sizeBytes;
-  // Another program has deleted it, so there is nothing to copy.
+  // Another program has deleted the source, so there is nothing to copy.
   if (sizeBytes === undefined) return;
   const [original, copy] = await Promise.all([source, target].map((path) => contentOf(volume, path, sizeBytes)));
   if (!original || !copy || !sameBytes(original, copy)) throw new OtherContentError(source, target);

@@ -31,7 +31,10 @@ export interface TreeJobStatus extends jobs.JobStatus {
     readonly attributesNotKept?: number;
     readonly warnings?: StoredWarnings | undefined;
   };
-  /** The batch that a runner was about to submit. Its request id tells whether it has committed, `attempt` which one did. */
+  /**
+   * The batch that a runner was about to submit. A lookup of its request id shows whether it has committed. `attempt`
+   * enters the request's digest, to distinguish attempts at the same batch.
+   */
   readonly pending?: { readonly attempt: number; readonly entries: number; readonly isLast: boolean } | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** What is left of a job's work. The live trees say that, so a job stores no plan and no place in one. */
+/** Derives a tree job's remaining work from the live trees, so that the job stores neither a plan nor a cursor. */
 
 import { AlreadyExistsError, PathInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { forEachInSlices, mapInSlices } from "../../model/event-loop.js";
@@ -20,14 +20,14 @@ export interface TreeJobStep extends WalkedEntry {
 }
 
 interface Visit extends WalkedEntry {
-  /** What is at its target. */
+  /** The type of the entry at the target path; undefined if there is none. */
   readonly there: EntryType | undefined;
 }
 
 export const targetOf = ({ path, target = path }: TreeWork, source: FilePath): FilePath =>
   `${target}${source.slice(path.length)}` as FilePath;
 
-/** Each entry counts once: a directory when it is removed, or else when it is made. */
+/** Whether a step counts as progress. A directory counts once: on creation in a copy, and otherwise on removal. */
 export const isCounted = ({ action }: TreeWork, { kind }: TreeJobStep): boolean =>
   kind !== "special" && kind !== (action === "copy" ? "leave" : "enter");
 
@@ -66,7 +66,8 @@ export async function* remainderOf(volume: Volume, work: TreeWork, mayMerge: boo
       yield { kind: "special", path, type };
       continue;
     }
-    // A file that is there may be a copy of an earlier batch. A move has left no source of those.
+    // In a copy, a file at the target may come from an earlier batch. In a move it cannot, since its source would be
+    // gone.
     if (there && (there !== type || (!isDirectory && work.action === "move")))
       throw new AlreadyExistsError({ path: target });
     if (!isDirectory) {

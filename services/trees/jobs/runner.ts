@@ -24,28 +24,35 @@ import {
 } from "./job.js";
 import { isCounted, remainderOf } from "./remainder.js";
 
-/** How long a job waits for a lock, the volume or Redis. One that has changed something should not be left half done. */
+/**
+ * How long a job waits for a lock, the volume or Redis. One that has changed something should not be left half done.
+ */
 const PATIENCE_MS = { fresh: 30_000, begun: 600_000 };
 const RETRY_MS = 1_000;
-/** How often in a row another program may spoil a batch by changing the tree since it was listed. */
+/** How many attempts in a row may fail because another program changed the tree after it was listed. */
 const CONFLICTS_MAX = 3;
 const CONFLICTS = ["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND", "DIRECTORY_NOT_EMPTY"];
 
 /**
- * The work of a tree job:
+ * Moves, deletes or copies a tree as a series of large transactions (batches), under one lease on source and target.
  *
- *     settle      the request id of the pending batch tells whether that has committed
- *     count       under the lease of its trees, a walk finds the total and what would stop the job
- *     batches     an entry announces each, a large transaction carries it out, and an entry counts it
+ * Invariant: each batch commits at most once, and is counted exactly once. A log entry announces the batch before it is
+ * submitted, and its request id consists of the job's id and the batch number, so any runner can look up its outcome.
  *
- * After an obstacle it begins again at `settle`, as a later runner does, and walks what is left of the source.
+ * - `settle` looks up the pending batch. If the last batch has committed, the job ends without a walk, and so leaves
+ *   alone what others have put at the source since.
+ * - `count` walks the trees once, to find the total and any error that would stop the job.
+ * - Each batch is then announced, committed, and counted in the log.
+ *
+ * There is no stored plan. After a transient error or a takeover, the runner starts again at `settle` and walks the
+ * live trees: a move or a deletion takes what is still at the source, and a copy what the target lacks.
  */
 export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
   /** How many attempts since the last batch have met a change of another program. */
   private conflicts = 0;
   /** The pending batch has committed, and no entry says so yet. */
   private isCommitted = false;
-  /** How many entries of that batch lack their owner. */
+  /** How many entries of the pending batch could not be given their owner. */
   private unowned = 0;
   private stripped = 0;
   private warnings: StoredWarnings | undefined;
@@ -116,7 +123,7 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     await this.recorder.flush({}, { counting: false, entriesTotal, warnings: warnings.stored });
   }
 
-  /** The same for every attempt at the next batch, so only one of them commits (I5). */
+  /** The idempotency key of the next batch. All attempts share it, so at most one commits (I5). */
   private get requestId(): string {
     return `${JOB_LABEL}/${this.job.id}/${this.recorder.progress.batchesDone}`;
   }
@@ -130,7 +137,7 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     return pending.isLast;
   }
 
-  /** Carries out the pending batch. Without a lease it only repeats the request of one that has committed. */
+  /** Submits the pending batch. Without a lease, it only replays the request of a batch that has already committed. */
   private async commit(large: LargeChange, standing: TreeLease | undefined): Promise<void> {
     const { job, requestId, recorder } = this;
     const { submit, rights, limits, aborting } = this.dependencies;
@@ -147,7 +154,8 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     this.stripped = finished.receipt.stripped?.size ?? 0;
     this.warnings = finished.receipt.warnings?.stored;
     assertPublished(finished);
-    // The last batch stays pending until the end: a later runner must not walk what others have put there since.
+    // The last batch stays pending until the job ends. Otherwise a later runner would walk the source again, and
+    // process files that others have put there since.
     if (recorder.status.pending?.isLast) return;
     await recorder.flush({ pending: undefined }, this.counts());
     this.isCommitted = false;
@@ -166,7 +174,7 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
   }
 }
 
-/** A lease that the job has lost is taken again. A client's lock is not. */
+/** Whether an error is transient. The job reacquires its own lost lease, but not a client's lock. */
 const mayPass = (error: SafeOperationError): boolean =>
   mayPassAfterMs(error) !== undefined ||
   (!isLockOver(error) && ["LOCK_LOST", "OUTCOME_UNKNOWN"].includes(error.reason));
