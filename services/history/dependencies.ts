@@ -48,7 +48,7 @@ export interface HistoryDependencies {
   readonly reserve: Reserve;
   readonly time: TrustedTime;
   readonly scheduler: Scheduler;
-  /** A barrier has not passed for a long time; undefined once one has. */
+  /** Reports a barrier that has been blocked for a long time. Called with undefined once one passes. */
   barrierHeld(error: Error | undefined): void;
   /** Asks the other replicas to look for a barrier now, and not at their next heartbeat. It may not reach them. */
   wake?(): void;
@@ -58,6 +58,6 @@ export interface HistoryDependencies {
   forget(path: FilePath, revisions: readonly number[]): Promise<void>;
   /** Takes whole paths out of the index, each up to its packed head. */
   drop(heads: readonly { readonly path: FilePath; readonly revision: number }[]): Promise<void>;
-  /** Something failed or is damaged, and the rest goes on. */
+  /** Reports a non-fatal failure or damage. */
   warn(what: string, error: unknown): void;
 }

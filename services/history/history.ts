@@ -38,7 +38,7 @@ import { Removals } from "./retention/removals.js";
 import { Snapshots } from "./snapshots/snapshots.js";
 import { type Usage, usageOf } from "./usage.js";
 
-/** Each change of the manifest writes all of these. */
+/** Limited because every manifest update writes all policies. */
 const POLICIES_MAX = 1000;
 const PINS = new Shares("pins", {});
 /** A purge waits this many times `incarnationDeadMs` for a barrier: a dead replica holds it until it is closed. */
@@ -74,12 +74,12 @@ export class History {
     return name ? manifest.policies : await firstPolicies(this.dependencies.volume);
   }
 
-  /** Replaces the policies in one step. `change` may be called more than once. It also affects the trees `due`. */
+  /** Replaces the policies atomically, and schedules the trees `due` for retention. `change` may run repeatedly. */
   async setPolicies(
     change: (now: readonly Policy[]) => readonly Policy[],
     due: readonly string[] = [],
   ): Promise<readonly Policy[]> {
-    // An older version would drop that rule, and knows no offers.
+    // Forgetting deleted paths needs format 3: older versions would drop the rule, and ignore reservations.
     if (forgetsAny(change(await this.policies()))) await this.upgrade();
     await upgradeTo2(this.dependencies);
     let policies: readonly Policy[] = [];
@@ -101,7 +101,7 @@ export class History {
     return (await this.manifests.current()).manifest.captures ?? [];
   }
 
-  /** When the store was last made again in place. */
+  /** When the store was last rebuilt in place. */
   rebuiltMs(): Promise<number | undefined> {
     return new RebuildMark(this.dependencies.volume).timeMs();
   }
@@ -112,8 +112,8 @@ export class History {
   }
 
   /**
-   * Pins or unpins a revision that the path has had, durably (H4). False if it was so already. A pin does not name its
-   * maker, so `isOwn` says which paths count towards the caller's share.
+   * Pins or unpins a revision that the path has had, durably (H4). False if it was so already. A pin does not record
+   * its creator, so `isOwn` says which paths count towards the caller's quota.
    */
   async pin(
     path: FilePath,
@@ -130,7 +130,7 @@ export class History {
       if (!isPinned) return { ...manifest, pins: others };
       const gap = gapAt(await this.dependencies.archive.gapsOf(path), revision);
       if (gap) throw new RevisionRemovedError(path, gap, revision);
-      // The path was forgotten since the caller has looked. The pin would wait for a revision of the next file.
+      // The path was forgotten since the caller checked. The pin would wrongly apply to a future file of that name.
       if (manifest.erasures && !(await this.dependencies.batons.probe(path)))
         throw new BackupVersionError({ path, revision });
       const owned = others.length < PINS.limit ? [] : await mapInSlices(others, (pin) => isOwn(pin.path));
@@ -140,8 +140,8 @@ export class History {
   }
 
   /**
-   * Keeps all that a file or tree has held since a time, or holds in a snapshot, until `release`, or until this incarnation
-   * is long over. Throws SnapshotNotFoundError if nothing has kept the revisions of that snapshot so far.
+   * Protects the revisions of a file or tree since a time, or in a snapshot, until `release` or until the hold of a
+   * closed incarnation times out. Throws SnapshotNotFoundError if the hold is new and the snapshot is gone.
    */
   async hold(id: string, path: FilePath | "", since: number | Snapshot): Promise<void> {
     // A restore must not upgrade the volume.
@@ -178,7 +178,7 @@ export class History {
     return { logicalBytes, storedBytes };
   }
 
-  /** Packs all that is resolved, and merges packs; with `isQuick` only small ones. Removes no revision. */
+  /** Packs all resolved records, and merges packs; with `isQuick` only small ones. Removes no revision. */
   compact(options: { mergeAll?: boolean; isQuick?: boolean; signal?: AbortSignal } = {}): Promise<void> {
     const { mergeAll = false, isQuick, signal } = options;
     return this.maintain("packing and merging", signal, async (run) => {
@@ -189,20 +189,20 @@ export class History {
     });
   }
 
-  /** Makes the head tables anew from the packs (writers/build.ts). */
+  /** Rebuilds the head tables from the packs (writers/build.ts). */
   buildHeads({ acceptsLoss = false, signal }: { acceptsLoss?: boolean; signal?: AbortSignal } = {}): Promise<void> {
     return this.maintain("repair of the store", signal, (run) => run.buildHeads(acceptsLoss));
   }
 
   /**
-   * Packs what other replicas have changed since their checkpoints, so that a prune sees it. Returns why that has failed:
-   * a prune must still empty a full volume, and work beside a replica that hangs.
+   * Packs the latest changes of other replicas, so that a prune sees them. Returns the reason for a failure instead of
+   * throwing: a prune must still work on a full volume, and while a replica hangs.
    */
   private async catchUp(run: Maintenance, signal: AbortSignal | undefined): Promise<string | undefined> {
     const { volume, batons, warn } = this.dependencies;
     if (!batons.cold.isOn || (await membersOf(volume)).length < 2) return undefined;
     try {
-      // On a full volume, only the compaction of the prune's own run makes room.
+      // Compact within the prune's own run, which can apply retention to free space on a full volume.
       return void (await this.settle(signal, () => run.compact()));
     } catch (error) {
       signal?.throwIfAborted();
@@ -214,7 +214,7 @@ export class History {
     }
   }
 
-  /** Packs all that is resolved, then removes what the policies do not keep, or only says what that is. */
+  /** Packs all resolved records, then removes what the policies do not keep, or only says what that is. */
   async applyRetention(request: RetentionRequest): Promise<Retained> {
     const { dependencies } = this;
     const { dryRun, policies, trustsClock, signal } = request;
@@ -261,13 +261,15 @@ export class History {
     });
   }
 
-  /** Runs `work` for the restore with the hold `id`, which makes room. Needs format 3. */
+  /** Runs `work` for a `restore --make-room`, whose hold is `id`. Needs format 3. */
   dropping<T>(id: string, signal: AbortSignal, work: (drops: StoredDrops) => Promise<T>): Promise<T> {
     const settle = () => this.settle(signal);
     return this.maintain("purge", signal, (run) => work(new StoredDrops(this.dependencies, run, settle, id)));
   }
 
-  /** Writes a pack anew, with copies in the place of damaged contents. Throws PackDamagedError if it would only lose records. */
+  /**
+   * Rewrites a pack, with copies in place of damaged contents. Throws PackDamagedError if it would only lose records.
+   */
   repack(name: string, copyOf: CopyOf, signal?: AbortSignal): Promise<{ repaired: number; lost: number }> {
     return this.maintain("repair of the store", signal, (run) =>
       run.withRetries(
@@ -277,7 +279,10 @@ export class History {
     );
   }
 
-  /** One periodic run. Every replica seals its segment, and the one on duty does the rest. True if it has left batons. */
+  /**
+   * One periodic run: each replica seals its segment, the elected one does the rest. True if more batons await
+   * retirement.
+   */
   async runPeriodic(signal?: AbortSignal): Promise<boolean> {
     const { dependencies } = this;
     const due = await this.upgrades.due();
@@ -296,7 +301,7 @@ export class History {
         await run.shrink(plan, false);
         await run.forget("");
       });
-      // Retention is tried after a failure, too: on a volume that is nearly full it may make the room.
+      // Run retention even if packing fails: on a nearly full volume it may free the missing space.
       const [packed] = await Promise.allSettled([this.packAndRetire(run, signal)]);
       await run.withRetries(() => this.retention.apply(run));
       if (packed.status === "rejected") throw packed.reason;
@@ -337,12 +342,12 @@ export class History {
     }
   }
 
-  /** Packs all that is resolved, for a caller that waits. */
+  /** Packs all resolved records, for a caller that waits. */
   pack(signal?: AbortSignal): Promise<void> {
     return this.maintain("packing", signal, (run) => run.compact());
   }
 
-  /** Makes paths cold at which no operation is at work. False if none was hot, so that no barrier has passed. */
+  /** Retires the batons of idle paths. False if there were none, in which case no barrier was passed. */
   retire(hashes: readonly PathHash[], signal?: AbortSignal): Promise<boolean> {
     return this.retirement.now(hashes, () => this.settle(signal), signal);
   }
@@ -354,12 +359,12 @@ export class History {
     return this.barrier.settle(pack, waitMs, signal);
   }
 
-  /** Packs all that is resolved, and retires the batons that this allows. */
+  /** Packs all resolved records, and retires the batons that this allows. */
   private packAndRetire(run: Maintenance, signal: AbortSignal | undefined): Promise<boolean> {
     return this.retirement.around(() => run.compact(), signal);
   }
 
-  /** Runs `work` as a task that has the history. */
+  /** Runs `work` as a scheduler task that holds this replica's lock on the history. */
   maintain<T>(
     task: HistoryTaskName,
     signal: AbortSignal | undefined,

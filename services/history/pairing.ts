@@ -1,4 +1,4 @@
-/** Whether a tree and a history root belong together (I19). No check here changes a file. */
+/** Checks that a served tree and a separate history root belong to the same volume (I19). The checks are read-only. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
 import { rebuildCommand, treeRebuildCommand } from "../config/rebuild-command.js";
@@ -28,7 +28,7 @@ import { Witness } from "./manifest/witness.js";
 
 type HistoryRoot = Pick<Roots, "history" | "historyPath">;
 
-/** What an unused directory may hold: entries of the file system itself, and those that come before the mark. */
+/** What an unused history root may hold: file system entries, and directories created before its marker file. */
 const OF_UNUSED = /^(\..*|lost\+found|@eaDir|fenced|objects|found)$/;
 /** For how many heartbeats the replicas of another tree are watched. A network file system may show one late. */
 const BEATS = 3;
@@ -50,7 +50,7 @@ export async function openPaired(config: Config, onDurabilityError?: OnDurabilit
   }
 }
 
-/** For a directory without `.safefile`, which opening it would make, also in an empty mount point. */
+/** Checks a tree without `.safefile` before it is opened, since opening creates that even in an empty mount point. */
 export async function assertNewTreeMayBegin(config: Config): Promise<void> {
   const { volumeRoot, historyRoot } = config;
   const isNew = async () => !(await unless(["ENOENT", "ENOTDIR"], hasControl(volumeRoot)));
@@ -67,7 +67,7 @@ export async function assertNewTreeMayBegin(config: Config): Promise<void> {
   }
 }
 
-/** `mayBeMarked` accepts what a replica has left that was killed while it made a new volume. */
+/** Throws unless the history root is unused. `mayBeMarked` accepts the marker file of an interrupted creation. */
 export async function assertUnused({ history, historyPath }: HistoryRoot, mayBeMarked = false): Promise<void> {
   const isAllowed = (name: string): boolean => OF_UNUSED.test(name) || (mayBeMarked && name === HISTORY_MARK);
   const other = (await namesIn(history, ".")).find((name) => !isAllowed(name));
@@ -170,7 +170,9 @@ class Pairing {
     throw new HistoryRootError(`${roots.historyPath}/${HISTORY_MARK} is damaged or missing. ${advice}`);
   }
 
-  /** For a tree without its format. Undefined if no file of a replica reads either. */
+  /**
+   * Whether a tree whose `format` file is lost used a history root. Undefined if no replica's file is readable either.
+   */
   private async lastHadHistoryRoot(): Promise<boolean | undefined> {
     const tree = this.volume.roots?.tree ?? this.volume;
     if ((await namesIn(tree, HISTORY)).length > 0) return false;

@@ -10,7 +10,7 @@ export interface RetentionRequest {
   /** The file or tree; "" is the whole volume. */
   readonly path: FilePath | "";
   readonly dryRun: boolean;
-  /** For a dry run: policies to try in the place of the volume's. */
+  /** For a dry run: policies to try in place of the volume's. */
   readonly policies?: readonly Policy[] | undefined;
   /** Agrees that the clock is right after a jump. A dry run only supposes it. */
   readonly trustsClock?: boolean;
@@ -31,11 +31,11 @@ export interface Retained {
   readonly removed: readonly RemovedRun[];
   /** There were more runs than `removed` lists. */
   readonly isTruncated: boolean;
-  /** Why it has not seen those latest changes. */
+  /** Set if the prune could not include the latest changes of other replicas: the reason. */
   readonly incomplete?: string;
 }
 
-/** The steps of a prune. `pack` packs all that is resolved. */
+/** The steps of a prune. `pack` packs all resolved records. */
 export async function prune(
   dependencies: HistoryDependencies,
   run: Maintenance,
@@ -50,7 +50,7 @@ export async function prune(
       await run.forget(path);
     });
   await pack();
-  // On a full volume, the rest of retention may make the room that forgetting lacks.
+  // Defer a failure: on a full volume, the retention below may free the space that forgetting needs.
   const [forgotten] = await Promise.allSettled([dryRun || run.forget(path)]);
   const done = await run.withRetries(async () => {
     const aheadMs = trustsClock && dryRun ? dependencies.time.heldMs : 0;
@@ -68,7 +68,7 @@ export async function prune(
   return done;
 }
 
-/** For a dry run: adds all revisions of the deleted paths whose time is over, and returns those paths. */
+/** For a dry run: adds all revisions of the deleted paths whose tombstones have expired, and returns those paths. */
 async function findLapsed(dependencies: HistoryDependencies, plan: RetentionPlan, found: Removals) {
   const { manifest, tree } = plan;
   const paths = new Set<FilePath>();

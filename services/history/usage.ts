@@ -18,8 +18,9 @@ export interface Usage {
 }
 
 /**
- * Changes and compaction go on meanwhile, so the figures are close and not exact. A pack whose counts the manifest lacks,
- * as one of format 2, is read once: `counted` keeps the result by its name. Without `counted`, only the bytes are right.
+ * Changes and compaction go on meanwhile, so the figures are close and not exact. A pack whose counts the manifest
+ * lacks, as one of format 2, is read once: `counted` keeps the result by its name. Without `counted`, only the bytes
+ * are right.
  */
 export async function usageOf(dependencies: HistoryDependencies, counted?: Map<string, PackCounts>): Promise<Usage> {
   const { volume, journals, archive } = dependencies;

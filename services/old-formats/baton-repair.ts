@@ -26,7 +26,7 @@ export async function remakeOldBaton(volume: Volume, records: Records, path: Fil
   await new Format2Batons(volume).keepBorn(baton.hash);
 }
 
-/** The baton as the record with the highest epoch has left it. An open one is resolved by the next writer, as ever. */
+/** Reconstructs the baton from the record with the highest epoch. The next writer resolves an unfinished one. */
 function batonOf(records: Records, path: FilePath, isClosed: IsClosed): Baton {
   const location = { hash: pathHash(path), isFormat2: true } as const;
   const packed = records.packs.paths.get(path)?.head;

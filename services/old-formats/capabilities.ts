@@ -1,13 +1,14 @@
 /**
  * What a volume can do only once it has format 3. Code outside this folder asks for a capability by its name, and
- * compares no version. The upgrade passes three marks, each of which grants one table (docs/internals/cold-paths.md).
+ * compares no version. The upgrade has three stages, tested by `formatAllows`, `allows` and `hasColdPaths`
+ * (docs/internals/cold-paths.md).
  */
 
 /** `.safefile/format` has version 3. */
 type OfFormat =
   /** The first manifest comes before the first journal, so a journal without a manifest proves a loss. */
   | "manifestFirst"
-  /** A lost `batons/` can be made again. Before, a path without a baton passes for one without a history. */
+  /** A lost `batons/` can be rebuilt. In older formats, a path without a baton appears to have no history. */
   | "lostBatons"
   /** The files of the incarnations lie in `members/`. */
   | "members"
@@ -19,7 +20,7 @@ export type Capability =
   | "links"
   /** Revisions that give a directory new rights. */
   | "directoryRights"
-  /** An older version would take a rider of a stopped group for committed. */
+  /** Group commit. An older version would treat a follower in an aborted group as committed. */
   | "groups"
   | "loans"
   | "blockSums"
@@ -29,7 +30,7 @@ export type Capability =
   | "closedCuts"
   | "headTables"
   | "parity"
-  /** Periods, counts and times of a pack, which spare its reader the records. */
+  /** Time indexes and counts for each pack, which let readers skip its records. */
   | "packSummaries"
   /** The manifest notes the moves that have carried a policy. */
   | "carriedMoves"
@@ -48,6 +49,6 @@ export const allows = (
 ): boolean =>
   capability === "exactTrees" || capability === "pathOrder" ? manifest[capability] === true : manifest.format === 3;
 
-/** The last mark: all that came before closed cuts is packed, and a path needs no baton. */
+/** Whether the upgrade is complete: all records from before format 3 are packed, and idle paths need no baton. */
 export const hasColdPaths = ({ epochFloor }: { readonly epochFloor?: number | undefined }): boolean =>
   epochFloor !== undefined;

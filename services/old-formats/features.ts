@@ -18,12 +18,12 @@ export const featuresOf = (manifest: Manifest): string[] =>
   Object.entries(NAMES).flatMap(([feature, name]) => (allows(manifest, feature as Feature) ? name : []));
 
 /**
- * Gives the volume the feature, unless it has it. Any replica may repeat this after any step. Throws OlderReplicaError,
- * whose sentence begins with `what`. `upgrade` brings the volume to format 3.
+ * Enables a feature on the volume. Idempotent: any replica may rerun it after a crash. `upgrade` brings the volume to
+ * format 3. Throws OlderReplicaError, whose message begins with `what`.
  *
- * An older version registers as a member, and then reads `format` again before it takes changes. These steps go the
- * other way round: so it refuses the format, or is seen by the second look. One that a full volume has kept from
- * registering fails at the manifest.
+ * An older version registers as a member, then rereads `format` before it accepts changes. This function writes
+ * `format`, then rechecks the members. So the older replica either rejects the format or is detected. One that could
+ * not register on a full volume fails when it parses the manifest.
  */
 export async function beginFeature(
   { volume, archive: { manifests } }: Pick<HistoryDependencies, "volume" | "archive">,
@@ -42,7 +42,7 @@ export async function beginFeature(
   await manifests.update((now) => (now[feature] ? undefined : { ...now, [feature]: true }));
 }
 
-/** Gives a large history the feature `path-order`. Beside an older replica or without room, a later call does. */
+/** Enables `path-order` for a large history. An older replica or a full volume defers that to a later call. */
 export async function beginPathOrderIfDue(dependencies: HistoryDependencies): Promise<void> {
   const { manifest } = dependencies.archive.manifests.known;
   if (allows(manifest, "pathOrder") || !hasColdPaths(manifest)) return;

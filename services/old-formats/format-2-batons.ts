@@ -1,4 +1,6 @@
-/** The batons of formats 1 and 2: each path that was ever changed has one, in a directory that it shares with others. */
+/**
+ * The batons of formats 1 and 2: each path that was ever changed has one, in a directory that it shares with others.
+ */
 import { isOperationId, NO_OPERATION, type OperationId } from "../model/operation.js";
 import type { PathHash } from "../model/path.js";
 import {
@@ -16,7 +18,7 @@ import type { Disk } from "../volume/disk.js";
 import { codeOf, type Name, succeeded, unless } from "../volume/volume.js";
 
 const directoryOf = (hash: PathHash): string => batonDirectory({ hash, isFormat2: true });
-/** Says that the first baton of a path was made. */
+/** The marker file that records that a path's first baton was created. */
 export const bornName = (hash: PathHash): string => `${directoryOf(hash)}/${hash}.born`;
 /** The single-use file that becomes a path's first baton. */
 const birthName = (operation: OperationId, hash: PathHash): string => `births/${operation}.${hash}`;
@@ -52,12 +54,12 @@ export class Format2Batons implements BatonLayout {
     return (await this.createFirst(maker(), hash, first)) ? first : undefined;
   }
 
-  /** Undefined proves nothing: none was made yet, or a rename is under way. */
+  /** Finds the path's baton. Undefined is inconclusive: none exists yet, or the listing raced with a rename. */
   async probe(hash: PathHash): Promise<Baton | undefined> {
     for (let attempt = 1; ; attempt++) {
       const names = (await this.disk.list(this.disk.control(directoryOf(hash)))) ?? [];
       const baton = newestBaton(this.locationOf(hash), names);
-      // `.born` says that there is a baton, so this listing most likely ran beside its rename.
+      // `.born` says that there is a baton, so this listing most likely ran concurrently with its rename.
       if (baton || attempt === LISTINGS_MAX || !names.includes(`${hash}.born`)) return baton;
     }
   }
@@ -83,7 +85,7 @@ export class Format2Batons implements BatonLayout {
     const names = (await this.disk.list(this.disk.control(directory))) ?? [];
     const found: Baton[] = [];
     for (const hash of new Set(names.map((name) => name.slice(0, name.indexOf("."))).filter(isPathHash))) {
-      // The listing may have run beside a rename.
+      // The listing may have run concurrently with a rename.
       const baton = newestBaton(this.locationOf(hash), names) ?? (await this.probe(hash));
       if (baton) found.push(baton);
     }
@@ -114,14 +116,16 @@ export class Format2Batons implements BatonLayout {
     return false;
   }
 
-  /** Replaces a lost baton. `.born` says that there was one, so that goes first, and only one replica can move it. */
+  /**
+   * Replaces a lost baton. First renames `.born` away, since it blocks creation. Only one replica's rename succeeds.
+   */
   private async createAgain(operation: OperationId, hash: PathHash): Promise<void> {
     const { disk } = this;
     await this.createFirst(operation, hash);
     if (await this.probe(hash)) return;
     const moved = `${birthName(operation, hash)}.lost`;
     if (!(await this.rename(bornName(hash), moved))) return;
-    // Another replica may have created a baton between the look and the rename: then `.born` is put back.
+    // Another replica may have created a baton between the probe and the rename: then `.born` is put back.
     if (await this.probe(hash))
       await succeeded(() => disk.link(disk.control(moved), disk.control(bornName(hash))), ["EEXIST"]);
     await disk.unlink(disk.control(moved));
@@ -133,26 +137,28 @@ export class Format2Batons implements BatonLayout {
     if (!(await this.disk.stat(born))) await this.createOnce(born, `births/lost.${hash}`, true);
   }
 
-  /** Completes the creation of a first baton from the file `births/<name>`, or removes that if another one became it. */
+  /**
+   * Completes the creation of a first baton from the file `births/<name>`, or removes that if another one became it.
+   */
   async helpBirth(name: string): Promise<void> {
     const { disk } = this;
     const hash = name.slice(name.lastIndexOf(".") + 1);
     const operation = name.slice(0, name.lastIndexOf("."));
     const single = disk.control(`births/${name}`);
     if (!isPathHash(hash)) return;
-    // The file of a blank baton, which anybody may remove.
+    // The source file of a format 3 blank baton, which is always safe to remove.
     if (!isOperationId(operation)) return void (await succeeded(() => disk.unlink(single), ["ENOENT"]));
-    // Linked before anything is removed: a paused maker may be about to link it, and `.born` must not name nothing.
+    // Link before removing anything: a stalled creator may be about to link, and `.born` must not name a missing file.
     await this.completeBirth(single, `births/${name}`);
     const born = disk.control(bornName(hash));
     await succeeded(() => disk.link(single, born), ["EEXIST", "ENOENT"]);
-    // Where a file system does not keep the order of names, a power cut may bring back the file of a baton that exists.
+    // If the file system reorders directory updates, a power cut may bring back the source file of an existing baton.
     if (await this.probe(hash)) return void (await succeeded(() => disk.unlink(single), ["ENOENT"]));
     await this.createFirst(operation, hash);
     if ((await disk.readSmall(born)) !== `births/${name}`) await succeeded(() => disk.unlink(single), ["ENOENT"]);
   }
 
-  /** Writes the file's name into it, if its maker died before that. Otherwise `.born` would name nothing for ever. */
+  /** Writes the file's own name into it, if its creator died first. Otherwise `.born` would stay empty forever. */
   private async completeBirth(single: Name, content: string): Promise<void> {
     const known = await this.disk.readSmall(single);
     if (known === undefined || known === content || !this.disk.openWrite) return;
@@ -168,8 +174,8 @@ export class Format2Batons implements BatonLayout {
   }
 
   /**
-   * Makes a small file unless it is there. An NFS server that repeats a create whose reply was lost answers EEXIST for the empty
-   * file that it has just made: that one is filled.
+   * Makes a small file unless it is there. An NFS server that repeats a create whose reply was lost answers EEXIST for
+   * the empty file that it has just made: that one is filled.
    */
   private async createOnce(name: Name, content: string, sync: boolean): Promise<void> {
     try {

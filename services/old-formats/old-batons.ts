@@ -10,7 +10,7 @@ import { succeeded } from "../volume/volume.js";
 
 const PARALLEL = 16;
 
-/** The highest epoch that any of them had when this call began. */
+/** The highest epoch that any format 2 baton had when this call began. */
 export async function highestOldEpoch(dependencies: HistoryDependencies, signal?: AbortSignal): Promise<number> {
   const { volume } = dependencies;
   let highest = 0;
@@ -23,8 +23,8 @@ export async function highestOldEpoch(dependencies: HistoryDependencies, signal?
 }
 
 /**
- * Removes those below `shard`, which holds `names`. The manifest must have an `epochFloor`. A baton that names a change
- * which no pack has is reported, and kept in `found/`.
+ * Removes the format 2 batons below `shard`, which holds `names`. The manifest must have an `epochFloor`. A baton that
+ * names a change which no pack has is reported, and kept in `found/`.
  */
 export async function removeOldBatons(
   dependencies: HistoryDependencies,

@@ -5,7 +5,7 @@ import { identityOf } from "../storage/protocol/incarnation.js";
 import type { Host } from "../volume/process.js";
 import type { Volume } from "../volume/volume.js";
 
-/** The pause between two looks while a start waits to learn whether a replica is dead. */
+/** The polling interval while a starting replica waits to learn whether an old one is dead. */
 const POLL_MS = 200;
 
 export class OldReplicaError extends Error {
@@ -18,10 +18,10 @@ export class OldReplicaError extends Error {
 
 /**
  * Finds running replicas of version 0.1.0. Neither version finds the other's request ids in Redis, so together they
- * could make a repeated change twice (I5). Version 0.1.0 knows nothing of that, so this version has to give way.
+ * could apply a retried change twice (I5). Version 0.1.0 has no such check, so this version must refuse to run.
  */
 export class OldReplicas {
-  /** The heartbeat that each had at the first look. */
+  /** Each old replica's heartbeat time when it was first polled. */
   private readonly firstBeats = new Map<IncarnationId, bigint>();
 
   constructor(
@@ -30,7 +30,9 @@ export class OldReplicas {
     private readonly deadMs: number,
   ) {}
 
-  /** Throws OldReplicaError if one runs. Of one that may just have died, it waits until its silence shows that. */
+  /**
+   * Throws OldReplicaError if a 0.1.0 replica runs. Waits up to `deadMs` for a recent heartbeat to advance or go stale.
+   */
   async assertNone(): Promise<void> {
     await until({ msMax: this.deadMs, pauseMs: POLL_MS }, async () => {
       const found = await this.poll();
@@ -39,7 +41,7 @@ export class OldReplicas {
     });
   }
 
-  /** `unsure`: one has a recent heartbeat, and has shown no other sign of life. */
+  /** Returns "unsure" if an old replica has a recent heartbeat, but no other sign of life. */
   async poll(): Promise<OldReplicaError | "unsure" | "none"> {
     let found: "unsure" | "none" = "none";
     for (const incarnation of await membersOf(this.volume)) {
@@ -51,7 +53,7 @@ export class OldReplicas {
       if (!this.firstBeats.has(incarnation)) this.firstBeats.set(incarnation, beatNs);
       if (this.host.isProvenAlive(identity) || this.firstBeats.get(incarnation) !== beatNs)
         return new OldReplicaError(incarnation, identity.host, identity.pid);
-      // If the clocks of the hosts differ, a later look sees its next heartbeat.
+      // If clock skew makes a live replica seem dead, a later poll still sees its next heartbeat.
       if (Math.abs(Date.now() - Number(beatNs / 1_000_000n)) < this.deadMs) found = "unsure";
     }
     return found;

@@ -19,18 +19,18 @@ export async function isFromFormat1(volume: Volume): Promise<boolean> {
 }
 
 /**
- * The policies of a first manifest that comes late. A volume of format 1 loses nothing until an operator chooses one. Nor
- * does one that was served before: format 2 does not show whether it has had a manifest, with a policy that kept more (I19).
+ * The policies for the first manifest of a volume before format 3. None, which keeps everything, if it comes from
+ * format 1 or was served before: format 2 cannot show whether a manifest with a longer retention was lost (I19).
  */
 export const firstPolicies = async (volume: Volume): Promise<Policy[]> =>
   (await isFromFormat1(volume)) || (await namesIn(volume, "closed")).length > 0 ? [] : [DEFAULT_POLICY];
 
 /**
- * Gives the volume format 2 and its first manifest, unless it has one. Any replica may repeat this after any step.
+ * Gives the volume format 2 and its first manifest. Idempotent: any replica may rerun it after a crash.
  *
- * Older versions take a removed segment for an empty one, so none may run from here on. Such a replica reads `format`,
- * registers in `incarnations/`, and then needs `generations/`. These steps go in the same order but for the last two:
- * so it refuses the format, or finds no `generations/`, or is seen by the last look.
+ * Older versions treat a removed segment as empty, so none may run afterwards. An older replica reads `format`,
+ * registers in `incarnations/`, then needs `generations/`. The upgrade replaces `format`, removes `generations/`, then
+ * rechecks `incarnations/`. So that replica rejects the format, fails on the missing directory, or is detected.
  */
 export async function upgradeTo2({
   volume,
@@ -68,7 +68,7 @@ async function moveGenerations(volume: Volume): Promise<void> {
     await succeeded(volume.createWith(volume.control(`${MOVED}/${name}`), "", true), ["EEXIST"]);
   for (const directory of [MOVED, "."]) await volume.syncDirectory(volume.control(directory));
   await removeTree(volume, "generations");
-  // Throws if a name has come meanwhile.
+  // Throws if an older replica has added an entry meanwhile.
   await succeeded(volume.removeDirectory(volume.control("generations")), ["ENOENT"]);
   await volume.syncDirectory(volume.control("."));
 }

@@ -9,15 +9,15 @@ import { succeeded, unless, type Volume } from "../volume/volume.js";
 import { highestOldEpoch } from "./old-batons.js";
 import { refuseOlder, upgradeFormat } from "./older-versions.js";
 
-/** No path changes its owner this often: each time takes a rename and a trip through a replica's event loop. */
+/** An upper bound on the growth of a baton's epoch: each change of owner takes a rename and an event loop turn. */
 const EPOCHS_PER_MS = 50;
-/** The pause has to pack what came during the compaction before it. So that is repeated until it is this short. */
+/** Compaction repeats until a round is this short, so that little remains to pack while writes are paused. */
 const CATCH_UP_MS = PAUSE_MS_MAX / 5;
 const CATCH_UPS_MAX = 5;
 
 /**
- * Takes a volume from format 2 to format 3, unless it has that. Any replica may repeat this after any step
- * (docs/internals/cold-paths.md). `compact` packs all that is resolved.
+ * Takes a volume from format 2 to format 3, unless it has that. Idempotent: any replica may rerun it after a crash
+ * (docs/internals/cold-paths.md). `compact` packs all resolved records.
  */
 export async function upgradeTo3(
   dependencies: HistoryDependencies,
@@ -29,7 +29,7 @@ export async function upgradeTo3(
   if ((await manifests.current()).manifest.epochFloor !== undefined) return;
   await shutOutOlder(dependencies);
   await manifests.update((now) => (now.format === 3 ? undefined : { ...now, format: 3 }));
-  // All that takes long comes before the pause. Meanwhile epochs grow, by no more than a margin.
+  // Do the slow work before pausing writes. EPOCHS_PER_MS bounds how far epochs grow meanwhile.
   if (!(await manifests.current()).manifest.heads) await buildHeads(dependencies);
   const startMs = performance.now();
   const highest = await highestOldEpoch(dependencies, signal);

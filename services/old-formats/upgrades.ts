@@ -4,14 +4,14 @@ import { openFormat } from "../storage/protocol/format.js";
 import { olderMember } from "./older-versions.js";
 import { isFromFormat1 } from "./upgrade-to-2.js";
 
-/** By the field of the request. */
+/** Why a dry run is refused, by request field. */
 const NO_DRY_RUN = {
   policies:
     "cannot be tried on a volume of format 1. `safefile prune` without a policy removes nothing and upgrades the volume, which version 0.1 then refuses",
   dry_run: "is not possible on a volume of format 1. `safefile prune` upgrades it, and removes nothing",
 };
 
-/** Says when a volume is upgraded although no call needs that, and which calls must not upgrade it. None can be undone. */
+/** Decides when a volume is upgraded automatically, and which calls must not upgrade it. Upgrades are irreversible. */
 export class Upgrades {
   /** By the monotonic clock: when an older version was last seen, or this replica began. */
   private readonly olderMs = { 2: performance.now(), 3: performance.now() };

@@ -26,9 +26,15 @@ import type { Archive } from "../store/archive.js";
 import { ObstacleError, TreePublication } from "./publication.js";
 import { PlanLostError, workDirOf } from "./work-dir.js";
 
-/** Made in the workplace by a publisher that meets an obstacle. It tells other replicas that the transaction is not just slow. */
+/**
+ * Marker in the work directory, created when publication fails at a live path. It shows other replicas that the
+ * transaction is blocked, not just slow.
+ */
 const OBSTRUCTED = "obstructed";
-/** Each try goes through the whole plan. After one with more pages, the next waits ten times as long as it took. */
+/**
+ * Each attempt to publish runs the whole plan. If the plan has more pages than this, a failed attempt is followed by a
+ * backoff of PAUSE_FACTOR times its duration.
+ */
 const CHEAP_PAGES_MAX = 4;
 const PAUSE_FACTOR = 10;
 const PAUSE_MS_MAX = 60_000;
@@ -36,15 +42,19 @@ const PAUSE_MS_MAX = 60_000;
 const givenUpName = (operation: OperationId): string => `unpublished.${operation}`;
 
 /**
- * Makes and resolves the claims of large transactions. To commit and to stop are swaps of the manifest, so exactly one of
- * them happens. Any replica may resolve any claim, at any time, and repeat that (I3, I7).
+ * Creates and resolves claims: the manifest entries by which large transactions reserve directory trees. Committing and
+ * stopping (aborting) are both a compare-and-swap of the manifest, so exactly one succeeds. Resolution is idempotent,
+ * and any replica may resolve any claim at any time (I3, I7).
  */
 export class Claims implements TreeClaims {
-  /** The listener tells Redis of the transaction. Without one, or if it throws, the claim stays for a replica that can. */
+  /**
+   * The listener reports the published transaction to the Redis index. If there is no listener, or it throws, the claim
+   * stays in the manifest for another replica to report.
+   */
   readonly published = new Emitter<[claim: TreeClaim], Promise<void>>();
   private readonly manifests: Manifests;
   private readonly finishing = new Map<OperationId, Promise<void>>();
-  /** What the last try of each transaction has met, and until when that stands for the next. */
+  /** For each blocked transaction: the error of the last attempt to publish it, and the end of its backoff. */
   private readonly obstacles = new Map<OperationId, { readonly error: UnpublishedError; readonly untilMs: number }>();
 
   constructor(
@@ -55,8 +65,9 @@ export class Claims implements TreeClaims {
   }
 
   /**
-   * Claims `trees`, once all other claims there are resolved or passed. It ends any offer, whose maker may have looked before.
-   * With `yields` it stops no other transaction, and returns false instead.
+   * Claims `trees`, after resolving or bypassing each overlapping claim (see `resolveFor`). Cancels any reservation of
+   * cold paths (`offer`), whose owner may already have checked for claims. With `yields`, returns false instead of
+   * stopping another transaction.
    */
   async make(operation: OperationId, trees: readonly string[], yields = false): Promise<boolean> {
     const passed = new Set<OperationId>();
@@ -67,7 +78,7 @@ export class Claims implements TreeClaims {
     for (;;) {
       let rival: TreeClaim | undefined;
       await this.manifests.update((now) => {
-        // The rename was carried out, and its reply was lost.
+        // The claim exists already if an earlier manifest update succeeded but its reply was lost.
         rival = claimOf(now, operation) ? undefined : now.claims?.find(overlaps);
         if (rival || claimOf(now, operation)) return undefined;
         return withClaim({ ...now, offer: undefined }, operation, { operation, trees, state: "staging" });
@@ -103,7 +114,7 @@ export class Claims implements TreeClaims {
   }
 
   private async publish(operation: OperationId, onSteps?: (count: number) => void): Promise<void> {
-    // No file may show a commit that a power cut can take back.
+    // The commit must be durable before any live file reflects it.
     const claim = claimOf((await this.manifests.durable()).manifest, operation);
     if (claim?.state !== "committed" || !claim.pages) return;
     const { pages } = claim;
@@ -118,7 +129,7 @@ export class Claims implements TreeClaims {
     try {
       await orFromReserve(run);
     } catch (error) {
-      // Another replica has ended the claim, and removed the files under this one.
+      // Another replica has finished the claim and removed the work directory during this attempt.
       if (claimOf((await this.manifests.current()).manifest, operation)?.state !== "committed") return;
       if (error instanceof UnpublishedError) await this.noteObstacle(error, pages, performance.now() - startMs);
       if (!(error instanceof PlanLostError)) throw error;
@@ -141,7 +152,7 @@ export class Claims implements TreeClaims {
     await volume.makeDirectory(volume.control(`${workDirOf(operation)}/${OBSTRUCTED}`)).catch(() => undefined);
   }
 
-  /** What this replica's last try to publish the transaction has met. */
+  /** The error of this replica's last attempt to publish the transaction. */
   obstacleOf(operation: OperationId): UnpublishedError | undefined {
     return this.obstacles.get(operation)?.error;
   }
@@ -164,8 +175,9 @@ export class Claims implements TreeClaims {
   }
 
   /**
-   * Resolves a transaction for a writer of `paths`, which it has claimed. False if it cannot be published, and changes
-   * nothing at, above or below them: the claim stays then, and the writer may pass it. Throws UnpublishedError.
+   * Resolves a transaction whose claim covers `paths`, on behalf of a writer of those paths. Returns false if its
+   * publication is blocked but it changes nothing at, above or below `paths`: the claim then stays, and the writer may
+   * bypass it. Throws UnpublishedError.
    */
   async resolveFor(paths: readonly string[], operation: OperationId): Promise<boolean> {
     if (this.obstacles.has(operation) && !(await this.concerns(operation, paths))) return false;
@@ -178,7 +190,10 @@ export class Claims implements TreeClaims {
     }
   }
 
-  /** While a committed claim stands, the transaction is the head of all its paths. */
+  /**
+   * Whether the transaction changes anything at, above or below `paths`. While its committed claim exists, it owns the
+   * newest revision of every path that it changes, so checking the heads is enough.
+   */
   private async concerns(operation: OperationId, paths: readonly string[]): Promise<boolean> {
     const { archive } = this;
     if (paths.includes("")) return true;
@@ -190,9 +205,13 @@ export class Claims implements TreeClaims {
     return false;
   }
 
-  /** Only the plan tells where the staged files belong. Their bytes are revisions, so a restore can finish the work (I18). */
+  /**
+   * Abandons publication because the plan, which maps staged files to live paths, is lost. The contents are committed
+   * revisions, so a restore can finish the work (I18).
+   */
   private async giveUp(operation: OperationId, { message }: PlanLostError): Promise<void> {
-    // Durable before the claim ends, after which only this note tells the transaction from a published one.
+    // The marker must be durable before the claim is removed: nothing else distinguishes an abandoned transaction from
+    // a published one.
     await orFromReserve(() => noteFound(this.volume, givenUpName(operation)));
     const kept = await keepFound(this.volume, workDirOf(operation));
     const rest = kept ? ` What was not published yet is in .safefile/${kept}.` : "";
@@ -209,7 +228,7 @@ export class Claims implements TreeClaims {
     return this.volume.isThere(this.volume.control(`${FOUND}/${givenUpName(operation)}`));
   }
 
-  /** For a claim whose transaction the live paths show. */
+  /** Ends a claim after publication. It stays in the state "published" until the index has been notified. */
   private async end(claim: TreeClaim): Promise<void> {
     const { operation } = claim;
     const isAnnounced = await Promise.all(this.published.emit(claim)).then(
@@ -223,17 +242,17 @@ export class Claims implements TreeClaims {
       const generation = now.generation + Number(state === "committed");
       return withClaim({ ...now, generation }, operation, isAnnounced ? undefined : { ...claim, state: "published" });
     });
-    // The next sweep removes what stays.
+    // The next sweep removes any leftovers.
     await removeTree(this.volume, workDirOf(operation)).catch(() => undefined);
   }
 
   /**
-   * Removes the files of a transaction that will never commit, and then its claim. The drafts go first: a frozen owner
-   * makes the other names of them.
+   * Removes the files of a transaction that will never commit, and then its claim. Draft packs are removed first, so
+   * that a stalled owner cannot resume and give them their final names.
    */
   async discard(operation: OperationId): Promise<void> {
     const { volume } = this;
-    // Whatever a claim says, a pack that counts stays (I19).
+    // Never remove a pack that the manifest lists, whatever the state of the claim (I19).
     const counting = new Set((await this.manifests.current()).manifest.packs.map(({ name }) => name));
     for (const isDraft of [true, false])
       for (const name of (await volume.list(volume.control(PACKS_DIRECTORY))) ?? [])
@@ -257,7 +276,7 @@ export class Claims implements TreeClaims {
 
   async publishAt(path: FilePath): Promise<void> {
     const claim = claimAt(this.manifests.known.manifest, path);
-    // A listing would go through the whole plan for each of its paths. The upkeep tries again.
+    // Leave a blocked transaction to the background retry: a listing would rerun the plan for each path.
     if (claim?.state === "committed" && !this.obstacles.has(claim.operation)) await this.finish(claim.operation);
   }
 
@@ -285,7 +304,7 @@ export class Claims implements TreeClaims {
     return ended;
   }
 
-  /** The receipt that Redis has to hear of; undefined if it is lost. */
+  /** The transaction's receipt, for updating the Redis index; undefined if it is lost. */
   receiptOf({ operation }: TreeClaim): Promise<OperationRecord | undefined> {
     return this.archive.find(operation).catch(ignoreDamage);
   }

@@ -31,14 +31,14 @@ import {
 } from "./work-dir.js";
 
 const PARALLEL = 32;
-/** Other programs, or other publishers, may change a name between a look and the rename. */
+/** Other programs, or other publishers, may change a name between the stat and the rename. */
 const ATTEMPTS_MAX = 16;
 const FAILURES_MAX = 100;
 /** ESTALE: another host has removed the live directory that a step holds open. */
 const GONE = ["ENOENT", "ESTALE"];
 const TAKEN = ["ENOTEMPTY", "EEXIST"];
 
-/** Live paths refuse their change. `cause` is the obstacle at the first. */
+/** The file system has rejected the change of these live paths. `cause` is the error for the first one. */
 export class ObstacleError extends Error {
   constructor(
     readonly paths: readonly [FilePath, ...FilePath[]],
@@ -49,8 +49,9 @@ export class ObstacleError extends Error {
 }
 
 /**
- * Makes the live paths show a committed large transaction, durably. Any number of replicas may do that at once, be killed,
- * and begin again: each step renames into or out of a directory that goes when its phase is over.
+ * Applies a committed large transaction to the live tree, durably. Publication is idempotent: any number of replicas
+ * may run it concurrently, crash and restart it. Each step is a rename into or out of a per-phase directory, which is
+ * removed when the phase ends. That fences late publishers: their renames fail.
  */
 export class TreePublication {
   private readonly home: string;
@@ -96,17 +97,20 @@ export class TreePublication {
     return this.volume.isThere(this.volume.control(`${this.home}/${directory}`));
   }
 
-  /** On a network volume only a listing proves that a name is there, and that of `put` may have 250,000 entries. */
+  /**
+   * Whether the staged entry still exists. On a network volume only a directory listing proves that, and `put` may have
+   * 250,000 entries, so a cheap stat comes first.
+   */
   private async isStaged(source: Name): Promise<boolean> {
     return (await this.volume.stat(source)) !== undefined && (await this.volume.isThere(source));
   }
 
-  /** The server of a network volume keeps every name that it has answered for. */
+  /** A network volume needs no sync: its server makes directory changes durable before acknowledging them. */
   private async sync(): Promise<void> {
     if (this.volume.kind === "local") await this.volume.syncAll();
   }
 
-  /** No path waits for the obstacle of another, but the next phase does. */
+  /** Runs the steps of a phase. A failed path does not stop the others, but ObstacleError is thrown at the end. */
   private async eachStep<Each extends PlanPhase>(
     phase: Each,
     parallel: number,
@@ -116,7 +120,7 @@ export class TreePublication {
   ) {
     for (let page = 0; page < this.pages[phase]; page++) {
       const steps = await readPlanPage(this.volume, this.operation, phase, page);
-      // A directory goes only when all before it have gone.
+      // Directories are removed last and in order, after their entries.
       const { first = [], last = [] } = Object.groupBy(steps, ([, , seen]) =>
         seen === "directory" && phase !== "put" ? "last" : "first",
       );
@@ -147,7 +151,7 @@ export class TreePublication {
       return steps.filter((step) => !gone.has(step));
     };
     const take = async (step: Rename): Promise<void> => {
-      // A power cut can leave a file at both ends of its rename, and to repeat that would leave both.
+      // A power cut can leave both names of a rename. Repeating the rename would be a no-op, so clear its target first.
       if (left.has(String(step[1]))) await this.dispose(phase, step);
       await this.remove(phase, step);
     };
@@ -171,7 +175,10 @@ export class TreePublication {
     throw new Error(`.safefile/${this.home}/${phase} does not become empty`);
   }
 
-  /** What is at `path`; a cache of a network volume may show something else than `seen`. Throws as `Volume.find` does. */
+  /**
+   * Looks `path` up. On a network volume, a result that differs from `seen` may come from a stale cache, so the lookup
+   * is repeated after a refresh. Throws as `Volume.find` does.
+   */
   private async find(path: FilePath, seen: ObservedEntry) {
     const found = await unless(["ENOENT"], this.volume.find(path));
     if (this.volume.kind === "local" || (found?.stat ? isAsSeen(found.stat, seen) : found && seen === "")) return found;
@@ -198,19 +205,20 @@ export class TreePublication {
         return void (await succeeded(volume.unlink(source), GONE));
       const isMerge = there?.type === "directory" && own.type === "directory";
       if (seen === "free" && !isMerge && (there || own.type !== "directory")) {
-        // A link replaces nothing. What was there first stays, as if it had come afterwards; the entry is a revision.
+        // Create-only: link(2) never overwrites. An existing entry stays, as if it had been written after the
+        // transaction. The staged content remains available as a revision.
         const isOver = there || (await succeeded(succeeded(volume.link(source, live), ["EEXIST"]), GONE));
         if (isOver) return await removeTree(volume, staged);
         continue;
       }
       if (there && !isMerge && (!isAsSeen(there, seen) || there.type === "directory" || own.type === "directory")) {
-        // Another publisher has put it there since the first look.
+        // Another publisher may have moved the staged entry into place since the first stat.
         if (!(await this.isStaged(source))) return;
         await this.setAside(live, there, own);
       }
       if (await succeeded(volume.rename(source, live), [...GONE, ...TAKEN, "EISDIR", "ENOTDIR"])) return;
       await volume.removeEmpty(located.made);
-      // First this look: a cache may still lead from the staged name into the directory that another publisher has put there.
+      // Check before merging: a stale cache may resolve the staged name to the already published directory.
       if (!(await this.isStaged(source))) return;
       if (!isMerge) continue;
       await this.merge(staged, path, seen === "free" ? seen : "");
@@ -227,7 +235,10 @@ export class TreePublication {
     await succeeded(volume.removeDirectory(volume.control(staged)), [...GONE, ...TAKEN]);
   }
 
-  /** Keeps what another program has put at a path since the transaction looked. It is no revision (I4). */
+  /**
+   * Saves in `aside/` what an external program has written since the path was planned. The history has no copy of it
+   * (I4).
+   */
   private async setAside(live: LiveName, there: Stat, own: Stat): Promise<void> {
     const { volume } = this;
     const aside = this.asideOf(live.path, there);
@@ -235,7 +246,8 @@ export class TreePublication {
     if (there.type === "directory" || own.type === "directory")
       return void (await succeeded(volume.rename(live, aside), [...GONE, "EISDIR", "ENOTDIR"]));
     if (await succeeded(succeeded(volume.link(live, aside), [...GONE, "EEXIST"]), ["EPERM", "EMLINK"])) return;
-    // Here a faster publisher's file would replace it. So each rename has a name of its own, and that file goes back.
+    // Fall back to a rename, which might catch the file that a faster publisher has just put in place. So use a unique
+    // target name, and move the file back in that case.
     const alone = this.asideOf(live.path, there, `${ulid().slice(-8)}.`);
     if ((await succeeded(volume.rename(live, alone), GONE)) && (await volume.stat(alone))?.inode === own.inode)
       await succeeded(volume.rename(alone, live), GONE);
@@ -255,7 +267,7 @@ export class TreePublication {
     if (kept) this.onDoubt(new SetAsideError(message));
   }
 
-  /** What another program has changed or put there since the transaction looked stays, as if it had come afterwards. */
+  /** Deletes a live entry. One that has changed since planning stays, as if written after the transaction. */
   private async remove(phase: "clear" | "gone", step: Rename): Promise<void> {
     const { volume } = this;
     const [path, name, seen] = step;
@@ -276,7 +288,7 @@ export class TreePublication {
     await this.dispose(phase, step);
   }
 
-  /** Gives an entry that moves, and was `seen` at its source, its new path (storage/protocol/moved-files.ts). */
+  /** Renames a moved entry to its target. `seen` is its state at planning time (storage/protocol/moved-files.ts). */
   private async deliver(taken: Name, seen: ObservedEntry, [path, copy]: MoveTarget): Promise<void> {
     const { volume } = this;
     const own = await volume.stat(taken);
@@ -284,12 +296,16 @@ export class TreePublication {
     const found = await this.find(path, copy).catch(ignoreNotPlain);
     await using live = found?.live;
     if (live && seenOf(found?.stat, true) === copy && (await succeeded(volume.rename(taken, live), GONE))) return;
-    // Another program has changed the target. What the file has got since the look is no revision (I4).
+    // An external program has changed the target. If the source has changed since planning too, save it in `aside/`:
+    // the history has no copy of it (I4).
     if (own.type !== "file" || own.inode === found?.stat?.inode || seenOf(own, true) === seen) return;
     await succeeded(volume.rename(taken, this.asideOf(path, own)), GONE);
   }
 
-  /** Ends what was taken from its path. Whatever another program has added at the last moment goes back there. */
+  /**
+   * Deletes an entry that was renamed out of the live tree, or delivers it to its move target. A directory that an
+   * external program has filled or created at the last moment is moved back.
+   */
   private async dispose(phase: "clear" | "gone", [path, number, seen, arrival]: Rename): Promise<void> {
     const { volume } = this;
     const taken = `${this.home}/${phase}/${number}`;
@@ -299,7 +315,7 @@ export class TreePublication {
       return;
     }
     if (arrival) await this.deliver(volume.control(taken), seen, arrival);
-    // An NFS client keeps a file that is open under a hidden name in its directory, and this one has to go.
+    // NFS silly-renames an open file within its directory, which would keep the phase directory from being removed.
     const last = volume.kind === "network" ? deletedName(this.operation, number) : taken;
     if (last !== taken) await succeeded(volume.rename(volume.control(taken), volume.control(last)), GONE);
     if (!(await succeeded(succeeded(volume.unlink(volume.control(last)), GONE), ["EISDIR"])))

@@ -14,16 +14,16 @@ export const TREES = "trees";
 export const workDirOf = (operation: OperationId): string => `${TREES}/${operation}`;
 
 /**
- * Each is made before the commit and removed before the claim ends. A rename needs one of them, so a publisher that wakes
- * late changes nothing (I3). `put` has the staged entries, `clear` and `gone` take what is deleted, and `aside` what
- * other programs have left in the way.
+ * The subdirectories of a work directory, created before the commit and removed before the claim ends. Every publishing
+ * rename goes through one of them, so a late publisher is fenced (I3). `put` holds staged entries, `clear` and `gone`
+ * receive deleted ones, and `aside` receives conflicting files of external programs.
  */
 export const DIRECTORIES = ["clear", "put", "gone", "aside"] as const;
 
 /**
- * What the transaction found at a path: nothing, a directory, or a file or link by its size and modification time. A file
- * that moves by a hard link also has its inode, since the new name has whatever another program writes into it.
- * "free" is nothing, too, at a path where the transaction must replace nothing.
+ * The state of a path at planning time: absent (""), a directory, or the size and mtime of a file or symlink. A file
+ * that moves by hard link also records its inode, since later writes to it reach the new name too. "free" means absent,
+ * at a path where the transaction must not overwrite anything.
  */
 export type ObservedEntry = "" | "free" | "directory" | `${number} ${bigint}` | `${number} ${bigint} ${bigint}`;
 
@@ -35,7 +35,7 @@ export function seenOf(stat: Stat | undefined, isLinked = false): ObservedEntry 
 export const isAsSeen = (stat: Stat, seen: ObservedEntry): boolean =>
   `${seen} `.startsWith(`${seenOf(stat)} `) || seen.split(" ")[2] === String(stat.inode);
 
-/** What `isAsSeen` compares an entry with. */
+/** Parses `seen` into the fields that `isAsSeen` compares. */
 export function wasOf(seen: ObservedEntry): Removal["was"] {
   if (seen === "directory") return seen;
   const [size, time = "", inode] = seen.split(" ");
@@ -43,8 +43,8 @@ export function wasOf(seen: ObservedEntry): Removal["was"] {
 }
 
 /**
- * Where an entry goes that moves and has no second name, and what it replaces there: its copy, or nothing for a special
- * file. Version 0.3.0 unlinks it instead.
+ * For a moved entry that is not hard-linked to its target: the target path, and what the rename replaces there (a copy
+ * of the entry, or nothing for a special file). Version 0.3.0 unlinks the source instead.
  */
 export type MoveTarget = readonly [path: FilePath, copy: ObservedEntry];
 
@@ -63,7 +63,7 @@ export interface PlanSteps {
 }
 export type PlanPhase = keyof PlanSteps;
 
-/** A page is in memory while it is written or carried out. */
+/** Steps per page of the plan. A whole page is in memory while it is written or executed. */
 const STEPS_MAX = 2_000;
 
 const pageName = (operation: OperationId, phase: PlanPhase, page: number): string =>

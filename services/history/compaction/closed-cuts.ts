@@ -23,12 +23,14 @@ export interface JournalReads {
 }
 
 /**
- * Finds closed cuts: a record is packed only with or after the bases of all its changes (H12).
+ * Finds closed cuts: prefixes of the journals in which every change has its base (the previous change of its path)
+ * either in the cut or already packed (H12). Packing only closed cuts makes every manifest a state that the volume has
+ * had. Each packed change records the generation in which it entered the manifest.
  *
- * A base is in its journal before a record that builds on it is in any. So of the records at the fronts of the journals,
- * the oldest never waits for another, and a batch that has some of each journal always gets on. Only a base behind a
- * checkpoint, or behind an undecided record, holds it up until a later run. A base that is in no journal any more is
- * packed or lost, and holds up nothing.
+ * A batch reads part of every journal, and keeps each one's records up to the first whose base is missing. A base is
+ * journaled before any record that builds on it, so the oldest record at the front of a journal never waits, and a
+ * batch that includes every journal makes progress. Only a base that lies after a checkpoint or an undecided record
+ * defers its successors to a later run. A base that is in no journal is packed or lost, and blocks nothing.
  */
 export class ClosedCuts {
   /** By journal: the sequences of the ids of its unpacked operations, once a base was looked for there. */
@@ -36,7 +38,7 @@ export class ClosedCuts {
 
   constructor(private readonly journals: Journals) {}
 
-  /** How many records of each strand can be packed. */
+  /** How many records of each journal slice can be packed. */
   async lengthsOf(reading: JournalReads): Promise<number[]> {
     const { slices, heads, continuing } = reading;
     const waiting = new Set(slices.flatMap(({ records }) => records.map(({ operation }) => operation)));
@@ -45,7 +47,7 @@ export class ClosedCuts {
     const isOpen = ({ path, baseOperation, baseRevision }: PathChange): boolean =>
       waiting.has(baseOperation) ||
       (!all.has(baseOperation) && isOperationId(baseOperation) && (heads.get(path)?.revision ?? 0) < baseRevision);
-    /** Without `isStuck`, a journal that this run reads on is not searched: the base most likely comes next. */
+    /** Unless `isStuck`, assumes without a scan that a journal which this run will read further holds the base. */
     const mustWait = async ({ baseOperation }: PathChange, isStuck: boolean): Promise<boolean> => {
       if (waiting.has(baseOperation)) return true;
       const { incarnation } = partsOf(baseOperation);

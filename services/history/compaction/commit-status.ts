@@ -10,8 +10,8 @@ import type { HistoryDependencies } from "../dependencies.js";
 /** Paths that are walked at once. The volume's thread gets their calls in one message. */
 const PARALLEL = 32;
 /**
- * Each read waits for a turn of the event loop. Record by record, a walk would fall behind the writers of a busy path.
- * So after a few reads, it takes the neighbours of each record along.
+ * After this many single reads, a walk prefetches neighbouring records. Each read costs a turn of the event loop, so
+ * reading one at a time would fall behind the writers of a busy path.
  */
 const SINGLE_READS_MAX = 4;
 const NEIGHBOURS_MAX = 64;
@@ -31,13 +31,14 @@ interface Walk {
 }
 
 /**
- * Decides which records have committed: those to which the baton of their path leads. An abort would not do as proof,
- * since it may lie in any journal. Each path is walked once, so use this only for records that were resolved before
- * its first call.
+ * Decides which journal records have committed. A path's baton (its ownership record) names the last committed
+ * operation, and each change names its predecessor: a record has committed if it is on that chain. Abort records are
+ * not used, since they may be in any journal. Each baton is read once, so use an instance only for records that were
+ * resolved before its first call.
  */
 export class CommitStatus {
   private readonly walks = new Map<FilePath, Promise<Walk | undefined>>();
-  /** For paths that are walked: the changes that were read as neighbours, until the walk passes them. */
+  /** Prefetched changes by path. A walk removes each one as it reaches it. */
   private readonly ahead = new Map<FilePath, Map<OperationId, Link & { readonly revision: number }>>();
   private readonly readingAhead = new Serial();
 
@@ -46,7 +47,7 @@ export class CommitStatus {
     private readonly signal: AbortSignal | undefined,
   ) {}
 
-  /** Walks the paths of these records side by side, so that `hasCommitted` has little to wait for. That reports damage. */
+  /** Walks the records' paths concurrently to speed up `hasCommitted`, which is left to report any damage. */
   async prepare(known: KnownRecords): Promise<void> {
     const oldest = new Map<FilePath, { readonly operation: OperationId; readonly change: PathChange }>();
     for (const { operation, changes } of known.values())
@@ -60,8 +61,8 @@ export class CommitStatus {
   }
 
   /**
-   * Undefined while a baton does not prove it either way. Calls must not overlap.
-   * A lost record of the path does not end the walk: its stand-in leads on.
+   * Undefined while a baton does not prove it either way. Calls must not overlap. A lost record of the path does not
+   * end the walk: it continues through a placeholder.
    */
   async hasCommitted(record: OperationRecord, known: KnownRecords) {
     const outcomes = new Set<boolean | undefined>();
@@ -95,7 +96,8 @@ export class CommitStatus {
     if (walk.committed.has(operation)) return true;
     const { baton } = walk;
     if (isFinished(baton) || !isRedo(baton.owner)) return false;
-    // An unfinished repair may name the last operation from before a power cut, which refutes only what came before it.
+    // The baton of an unfinished recovery may still name an operation from before the power cut. It proves failure only
+    // for records with a lower epoch than that operation's.
     const last = await this.dependencies.heads.lastOf(path, baton.last);
     return last && last.change.epoch > epoch ? false : undefined;
   }
@@ -105,7 +107,7 @@ export class CommitStatus {
     const record = known.get(baseOperation);
     let base: Link | undefined = (record && changeOf(record, path)) ?? this.takeAhead(at);
     if (!base && walk.reads >= SINGLE_READS_MAX) {
-      // The neighbours that another walk is reading may have it.
+      // Another walk's pending prefetch may deliver the base.
       await this.readingAhead.idle;
       base = this.takeAhead(at);
     }
@@ -127,7 +129,7 @@ export class CommitStatus {
   private takeAhead({ path, baseOperation, baseRevision }: Link): Link | undefined {
     const found = this.ahead.get(path)?.get(baseOperation);
     this.ahead.get(path)?.delete(baseOperation);
-    // With another number, `Heads.before` has to decide.
+    // If the revision number differs, the caller falls back to `Heads.before`.
     return found?.revision === baseRevision || !Number.isFinite(baseRevision) ? found : undefined;
   }
 
@@ -143,7 +145,7 @@ export class CommitStatus {
     });
   }
 
-  /** Looks at the baton of `path`, once. Calls may overlap. */
+  /** The memoized walk of `path`, so that its baton is read once. Calls may overlap. */
   private walkOf(path: FilePath): Promise<Walk | undefined> {
     const walk = this.walks.get(path) ?? this.begin(path);
     this.walks.set(path, walk);

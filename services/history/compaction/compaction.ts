@@ -42,13 +42,20 @@ interface Batch {
 }
 
 /**
- * One run that moves resolved records and their objects into packs. Only on a full volume it removes revisions. A journal is packed only up
- * to a record that is undecided. Where records are lost it goes on behind them, and their remains go to `found/` (I18).
+ * One run that moves resolved journal records and their objects into packs. It drops revisions only on a full volume.
+ *
+ * The manifest has a mark for each journal: the position up to which it is packed. A step reads from the marks towards
+ * the checkpoints, writes a pack and a head table, fsyncs and reads them back, and then lists them and advances the
+ * marks in one compare-and-swap of the manifest. So after any crash, a committed revision is in exactly one listed pack
+ * or after its journal's mark (H2).
+ *
+ * A mark never passes a record whose outcome is undecided (H9). Lost records are skipped, and what remains of them is
+ * quarantined in `found/` (I18).
  */
 export class Compaction {
   private readonly cuts: ClosedCuts;
   private readonly commitStatus: CommitStatus;
-  /** The journals that have waited for a base since the last batch that got on. */
+  /** The journals that have waited for a base since the last batch that made progress. */
   private readonly stalled = new Set<IncarnationId>();
 
   private constructor(
@@ -67,7 +74,7 @@ export class Compaction {
       const isLast = await isClosed(volume, incarnation);
       const checkpoint = await checkpoints.read(incarnation);
       const mark = archive.markOf(incarnation);
-      // A snapshot waits for a manifest that ends at its instant. On a full volume it has to try again instead.
+      // Stop at the consistent cut of a pending snapshot. On a full volume, ignore the cut: the snapshot retries.
       const end = checkpoint?.instant;
       const isAtCut = end && end.id === archive.manifests.known.manifest.instant?.id && !run.steps.isTight;
       if (isAtCut && end.sequence < checkpoint.at.sequence) {
@@ -136,10 +143,10 @@ export class Compaction {
     });
     if (Object.keys(batch.marks).length > 0) this.stalled.clear();
     else for (const incarnation of waiting) this.stalled.add(incarnation);
-    // What waits can go on only if another journal brings more. Otherwise a later run packs it.
+    // A journal that waits for a base stays in this run only if another journal can still supply it.
     const isMoreToCome = [...this.targets].some(({ incarnation }) => !this.stalled.has(incarnation));
     for (const target of read.filter(({ incarnation }) => waiting.has(incarnation))) {
-      // To the end of the line: its large contents may have left no room for the record that it waits for.
+      // Requeue it last: its large contents may have crowded the base that it waits for out of the batch.
       this.targets.delete(target);
       if (isMoreToCome) this.targets.add(target);
     }
@@ -204,7 +211,7 @@ export class Compaction {
       );
       const gaps = gone.map(gapOf);
       for (const { record } of gone) if (hasObjects(record)) pack.keepReceipt(record.operation);
-      // Before the pack counts, as in a rewrite.
+      // Remove the revisions from the index before the pack is committed, so that a crash leaves no stale entries.
       if (gaps.length > 0)
         await this.dependencies.forget(path, [...new Set(gaps.flatMap(({ first, last }) => [first, last]))]);
       await pack.addPath(path, kept, gaps, async (content, of, which) => {

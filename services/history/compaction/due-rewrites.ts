@@ -6,28 +6,30 @@ import { isBulk, mergesOf, needsPathOrder, worthwhileMergesOf } from "./merges.j
 import { RewritePolicy } from "./rewrite-policy.js";
 import { type CompactionRun, keptBytesOf } from "./steps.js";
 
-/** Without a mirror, a pack is written anew when this share of it has expired, or after a day for less. */
+/** Without a mirror, a pack is rewritten when this share of it has expired, or after a day for less. */
 const EXPIRED_SHARE = 1 / 3;
 const DAY_MS = 24 * 3_600_000;
 
-/** Chooses the packs that a run writes anew, and their order. It changes nothing. */
+/** Chooses the packs that a run rewrites, and their order. It changes nothing. */
 export class DueRewrites {
   constructor(
     private readonly dependencies: HistoryDependencies,
     private readonly run: CompactionRun & Readonly<Record<"damaged" | "mended", ReadonlySet<string>>>,
   ) {}
 
-  /** Undefined if the run may copy freely. */
+  /** The limit on write amplification; undefined without a mirror, or on a full volume. */
   get rewritePolicy(): RewritePolicy | undefined {
     return this.run.steps.isTight ? undefined : RewritePolicy.of(this.dependencies.limits, this.run.nowMs);
   }
 
-  /** The sources of each rewrite: several for a merge, else one. With `isEager`, any expired change is worth one. */
+  /**
+   * The sources of each rewrite: several for a merge, else one. With `isEager`, any expired change justifies a rewrite.
+   */
   async of({ packs, heads }: Manifest, plan: RetentionPlan | undefined, isEager: boolean) {
     const { steps, damaged, mended } = this.run;
     // A call for one tree touches only the packs from which it removes something.
     const isMaintained = ({ name }: ListedPack): boolean => !damaged.has(name) && !(heads && plan?.tree);
-    // A prune would copy whole trees, and free next to nothing. The background merges those packs.
+    // A prune leaves the merging of bulk packs to the background: it would copy whole trees and free almost nothing.
     const isSpared = (pack: ListedPack): boolean => isEager && !!plan && isBulk(pack) && !plan.tallyOf(pack);
     const maintained = packs.filter((pack) => isMaintained(pack) && !isSpared(pack));
     const bytesMax = await steps.mergeBytesMax();
@@ -45,12 +47,12 @@ export class DueRewrites {
         sets.push([pack]);
     }
     const expiredIn = (pack: ListedPack): PackTally | undefined => plan?.tallyOf(pack);
-    // Each rewrite makes room for the next, so those that keep the least come first.
+    // Each rewrite frees space for the next, so start with those that copy the least.
     if (steps.isTight) return sets.sort((left, right) => keptBytesOf(left, expiredIn) - keptBytesOf(right, expiredIn));
     return sets;
   }
 
-  /** Whether a pack alone is worth the copying. Beside a mirror, path order is a reason only if `isEager`. */
+  /** Whether a pack is worth rewriting alone. With a mirror, conversion to path order is a reason only if `isEager`. */
   async isDue(pack: ListedPack, expired: PackTally | undefined, isEager = false): Promise<boolean> {
     const { steps, nowMs } = this.run;
     if (steps.isTight) return expired !== undefined;

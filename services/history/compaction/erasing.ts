@@ -24,10 +24,10 @@ import { type Rewrite, rewrite } from "./rewrite.js";
 import type { RewritePolicy } from "./rewrite-policy.js";
 import { type CompactionRun, noSpaceForCompaction } from "./steps.js";
 
-/** The paths of one offer, which every manifest carries meanwhile. On a full volume that has to fit a small spare. */
+/** Paths per reservation. The manifest lists them, and on a full volume it must fit a small preallocated file. */
 const RESERVED_MAX = 20_000;
 const RESERVED_TIGHT_MAX = 500;
-/** So many heads are sorted by time, so that the paths of one offer lie in the same packs. */
+/** Heads are sorted by time in batches of this size, so that the paths of one reservation share packs. */
 const SORTED_MAX = 200_000;
 
 /** What erasing needs of the run to which it belongs. */
@@ -39,7 +39,7 @@ interface ErasingRun extends CompactionRun {
   withRetries<T>(work: () => Promise<T>): Promise<T>;
   pausablyUnder<T>(manifest: Manifest, step: () => Promise<T>): Promise<T>;
   under<T>(manifest: Manifest, work: Promise<T>): Promise<T>;
-  /** Removes the packs that no longer count. */
+  /** Removes the packs that are no longer in the manifest. */
   removeSources(): Promise<void>;
   /** Removes all that the manifest does not need. */
   sweep(): Promise<unknown>;
@@ -52,7 +52,7 @@ export class Erasing {
     private readonly run: ErasingRun,
   ) {}
 
-  /** Forgets the deleted paths of `tree` whose time is over. With `packs`, only those whose deletion lies in these. */
+  /** Forgets the paths of `tree` whose tombstones have expired. With `packs`, only tombstones in those packs. */
   async forgetLapsed(tree: string, packs?: readonly ListedPack[], rewritePolicy?: RewritePolicy): Promise<void> {
     const expiry: TombstoneExpiry = (manifest) => tombstoneExpiryOf(manifest, this.run.nowMs);
     const hasLapsed = expiry(await this.run.manifest());
@@ -83,7 +83,7 @@ export class Erasing {
       }
   }
 
-  /** Forgets those of these paths that are cold, and that `expiry` still lets go. */
+  /** Removes the whole history of each path that is cold (has no baton) and that `expiry` still accepts. */
   async forget(
     heads: readonly Pick<HeadEntry, "path" | "timeMs">[],
     expiry: TombstoneExpiry,
@@ -107,7 +107,7 @@ export class Erasing {
     if (failures.length > 0) throw failures[0];
   }
 
-  /** Returns the paths that wait for another swap. */
+  /** Forgets one batch under a reservation. Returns the paths postponed to a later batch. */
   private async forgetSome(
     reserved: readonly FilePath[],
     expiry: TombstoneExpiry,
@@ -117,7 +117,8 @@ export class Erasing {
   ): Promise<FilePath[]> {
     const { dependencies, run } = this;
     const { steps, damaged } = run;
-    // A segment or an object of a path that is gone would look like the last copy of a lost revision (I19).
+    // Sweep first: a leftover segment or object of a forgotten path would look like the last copy of a lost revision
+    // (I19).
     await run.sweep();
     await using reservation = await Reservation.make(dependencies, reserved);
     const cold = await reservation.coldPaths();
@@ -149,8 +150,9 @@ export class Erasing {
   }
 
   /**
-   * Removes packed revisions, one pack at a time. `find` names them by a manifest. None may be the newest of its path, and
-   * a barrier must have passed that began after its successor had committed: then no journal builds on it (H11).
+   * Removes the packed revisions that `find` selects, one pack at a time. None may be the newest of its path. The
+   * caller must have passed a barrier that began after each one's successor committed, so that no journal record builds
+   * on them (H11).
    */
   async remove(
     find: (manifest: Manifest) => Promise<Items<ExpiredChange>>,
@@ -162,7 +164,7 @@ export class Erasing {
       const first = await run.manifest();
       using drawn = memory.draw("purges", 0);
       await using spill = new Spill(dependencies.volume, drawn.resize);
-      // Heirs come first, or a lender would hand its bytes to a revision that goes next.
+      // Newest packs first. Otherwise a delta base would be copied into a dependent that is removed next.
       const going = await run.under(
         first,
         find(first).then((found) => byPack(spill, found)),

@@ -17,21 +17,25 @@ import { nameIn } from "./rewrite-draft.js";
 import type { RewritePolicy } from "./rewrite-policy.js";
 import type { CompactionRun } from "./steps.js";
 
-/** Says by a manifest whether the deleted path of a head may go. */
+/** For a given manifest, a predicate: whether the deleted path with this head may be forgotten. */
 export type TombstoneExpiry = (manifest: Manifest) => (head: HeadEntry) => boolean;
 
 /** Says whether a snapshot or a hold of a manifest needs any of these changes. */
 export type Needs = (manifest: Manifest, changes: readonly GenerationRange[]) => boolean;
 
 /**
- * One swap in which deleted paths leave all packs and the head tables, under an offer. Each pack that has a revision or
- * a gap of them is written anew first. Throws OvertakenError, and the errors of packs.
+ * Forgets deleted paths: removes them from all packs and head tables in one compare-and-swap of the manifest, so a
+ * later change continues either all of a path's history or none (H16). A `Reservation` detects concurrent writers.
+ *
+ * Deltas on the paths' revisions are rebased first. Then each pack with a revision or gap of the paths is rewritten,
+ * and a new head table marks them as forgotten. `epochFloor` stays, so fencing tokens keep growing. Throws
+ * OvertakenError and pack errors.
  */
 export class Forgetting {
-  /** The paths that may go, and wait for another swap. */
+  /** Eligible paths that did not fit into this batch. */
   readonly postponed: FilePath[] = [];
   readonly changes: ExpiredChange[] = [];
-  /** The names of the packs that have them. */
+  /** The names of the packs that hold the chosen paths. */
   readonly sources = new Set<string>();
   private readonly heads: HeadEntry[] = [];
 
@@ -43,12 +47,12 @@ export class Forgetting {
   ) {}
 
   /**
-   * Decides which of the cold paths of an offer go. `manifest` was read after they were found cold. `avoided` are packs
-   * whose rewrite has failed: their paths stay.
+   * Chooses which reserved paths to forget. `manifest` must have been read after they were found to have no baton.
+   * `avoided` names packs whose rewrite has failed: their paths stay.
    */
   async choose(manifest: Manifest, paths: readonly FilePath[], avoided: ReadonlySet<string>): Promise<void> {
     const { sources } = this;
-    // The packs of one swap are no larger together, unless a single path has that many.
+    // Limits the total size of the packs rewritten in one batch, unless a single path needs more.
     const { packBytesMax } = this.run.steps;
     const lapsed = await this.lapsedOf(manifest, paths);
     let packBytes = 0;
@@ -56,7 +60,7 @@ export class Forgetting {
       const found = lapsed.get(path);
       if (!found) continue;
       const { head, ranges, holders, isWhole } = found;
-      // What a damaged pack has of the path would come back with its backup, beside a new revision 1.
+      // If the damaged pack were restored from a backup, its revisions would collide with a new revision 1.
       if (!isWhole || holders.some(({ name }) => avoided.has(name))) continue;
       const changes = lifetimesOf(manifest, path, ranges);
       if (this.needs(manifest, changes)) continue;
@@ -83,7 +87,7 @@ export class Forgetting {
     );
   }
 
-  /** Head tables are sorted by path, and packs by its hash. In these orders each block is read once. */
+  /** Loads the expired paths. Visits head tables in path order and packs in hash order, to read each block once. */
   private async lapsedOf(manifest: Manifest, paths: readonly FilePath[]) {
     const { dependencies, tombstoneExpiryOf } = this;
     const { throttle } = this.run;
@@ -100,7 +104,7 @@ export class Forgetting {
     return lapsed;
   }
 
-  /** Returns by how much the packs have shrunk. `sweep` removes the packs that no longer count. */
+  /** Returns by how much the packs have shrunk. `sweep` removes the packs that are no longer in the manifest. */
   async swap(first: Manifest, reservation: Reservation, sweep: () => Promise<void>): Promise<number> {
     const { dependencies, heads, changes, sources, tombstoneExpiryOf } = this;
     const { volume, archive } = dependencies;
@@ -110,11 +114,12 @@ export class Forgetting {
     const { manifest, bytesFreed } = handed;
     // The paths were chosen without the packs that have come since.
     if (manifest.generation !== first.generation + handed.replaced.size) throw new OvertakenError();
-    // Afterwards, nothing but `forgottenPacks` would tell an older pack with these paths from one with lost revisions.
+    // Remove superseded packs now. Once the paths are forgotten, a sweep would mistake such a pack for the last copy of
+    // lost revisions, unless `forgottenPacks` names it.
     await sweep();
     const replaced = manifest.packs.filter(({ name }) => sources.has(name));
     const { packs, table } = await this.write(manifest, replaced);
-    // Before the swap: afterwards a name may have a new revision 1.
+    // Remove the paths from the index before the commit: afterwards a path may have a new revision 1.
     await dependencies.drop(heads).catch(async (error: unknown) => {
       await discard(dependencies, [table, ...packs]);
       throw error;
@@ -122,7 +127,7 @@ export class Forgetting {
     const own = new Set(packs.map(({ name }) => name));
     const found = (await volume.list(volume.control(PACKS_DIRECTORY))) ?? [];
     const names = found.map((name) => nameIn(manifest.generation, name));
-    // The packs of this generation, and the drafts that may get such a name, are those of rivals, which this swap overtakes.
+    // Include the packs and drafts that concurrent writers have made for this generation: this commit obsoletes them.
     const forgottenPacks = names.filter(
       (name) =>
         sources.has(name) ||
@@ -131,7 +136,7 @@ export class Forgetting {
     );
     await commitPacks(dependencies, [table, ...packs], (now) => {
       const next = reservation.close(successorOf(now, manifest.generation));
-      // A pin, hold or policy that came since has been answered, so it wins (H4).
+      // A pin, hold or policy added meanwhile has been acknowledged to its caller, so it takes precedence (H4).
       if (!heads.every(tombstoneExpiryOf(now)) || this.needs(now, changes)) throw new OvertakenError();
       return {
         ...next,

@@ -1,9 +1,12 @@
-/** A change that found one from outside holds two revisions. Retention keeps or removes both; a purge may part them. */
+/**
+ * A change that found its file modified by an external program holds two revisions: the external one and its own.
+ * Retention keeps or removes both together; a purge may split them.
+ */
 import { entriesOf } from "../../index/redis/entries.js";
 import type { PackedChange } from "../packs/pack.js";
 import { changeIn } from "../packs/packed-change.js";
 
-/** The change from outside as a change of its own, and what is left of the change that found it. */
+/** Splits such a change into one change for each revision. */
 export function halvesOf(whole: PackedChange): [found: PackedChange, own: PackedChange] {
   const { record, externalBody } = whole;
   const change = changeIn(whole);
@@ -16,7 +19,8 @@ export function halvesOf(whole: PackedChange): [found: PackedChange, own: Packed
     ...{ backupRevision: 0, directoryMode: 0, directoryRights: undefined },
   };
   const timeMs = entriesOf(record, change)[0]?.timeMs ?? record.timeMs;
-  // It still names the operation before both, so a walk along the chain finds no base there, and asks for the gap.
+  // `baseOperation` still names the operation before both revisions. A history walk finds no matching base there, and
+  // then consults the removed ranges.
   const own = { ...change, external: undefined, baseRevision: revision - 1 };
   return [
     { ...whole, record: { ...record, timeMs, identity: "", changes: [found] }, body: externalBody, externalBody: [] },

@@ -25,17 +25,20 @@ export interface PackingTarget {
   readonly incarnation: IncarnationId;
   /** The sequence of its checkpoint (H9). */
   readonly sequence: number;
-  /** The place of that checkpoint. */
+  /** The journal position of that checkpoint. */
   readonly at: Mark | undefined;
   readonly isLast: boolean;
 }
 
-/** What was read of one journal, behind its mark `from`. */
+/** What was read of one journal, after its mark `from`. */
 export interface Portion {
   readonly target: PackingTarget;
   readonly from: PackedJournal;
   readonly frames: Scanned[];
-  /** "full": more can follow. "lost": the last records up to the target are. Undefined: the next cannot be read. */
+  /**
+   * Why reading stopped. "full": a batch limit was reached. "target": the target was. "lost": the last records before
+   * the target are lost. Undefined: the next record is unreadable.
+   */
   end: "full" | "target" | "lost" | undefined;
   /** The time of the last record that was read. */
   timeMs: number;
@@ -48,9 +51,9 @@ export function stopAt({ warn }: HistoryDependencies, incarnation: IncarnationId
 }
 
 /**
- * Reads the records for one step of a compaction. A record waits for its base (H12), which may be in any journal, so
- * each journal gets a share. The rest goes to those that are furthest behind in time: after many restarts, only the
- * oldest journals can be packed. Wrong clocks cost speed here, and nothing else.
+ * Reads the records for one compaction step. A record can be packed only with or after its base (H12), which may be in
+ * any journal, so half of the batch is shared equally among them. The other half goes to the journals furthest behind
+ * in time: after many restarts, only the oldest can be packed. Clock errors affect only speed.
  */
 export class CompactionInput {
   private changes = 0;
@@ -107,7 +110,7 @@ export class CompactionInput {
       if (scanned.sequence > sequence) return "lost";
       const record = scanned.type === "operation" ? scanned.record : undefined;
       const contentBytes = record ? bytesToPack(record) : 0;
-      // A pack that the reserve cannot hold has a single change, so retention never has to copy from it.
+      // Only a single record may make a pack larger than the space reserve, so retention need not copy from one.
       if (this.contentBytes > 0 && this.contentBytes + contentBytes > this.run.steps.contentBytesMax) return "full";
       frames.push(scanned);
       const sizeBytes = scanned.next.offset - (scanned.next.segment === at.segment ? at.offset : 0);
@@ -125,17 +128,21 @@ export class CompactionInput {
     return "lost";
   }
 
-  /** Call this before a mark passes the records between `at` and `next`, or the end. */
+  /**
+   * Quarantines the lost records between `at` and `next` (or the journal's end), before the mark advances past them.
+   */
   private async keepHole(incarnation: IncarnationId, from: PackedJournal, at: Mark, next: Scanned | undefined) {
-    // The scan has passed over what another replica packed meanwhile.
+    // The hole is no loss if another replica has packed those records meanwhile.
     const mark = this.dependencies.archive.markOf(incarnation);
     if (mark && (mark.isFinal || mark.at.sequence !== from.at.sequence)) throw new OvertakenError();
-    // Its sweep has then removed the journal, and with it a mark that no pack needs.
+    // That replica's sweep may also have removed the whole journal and its mark.
     if (!mark && !(await this.dependencies.journals.incarnations()).includes(incarnation)) throw new OvertakenError();
     await quarantineLostRecords(this.dependencies, incarnation, at, next?.next);
   }
 
-  /** Whether the frame that ends a journal lies at `at`. Without a checkpoint, nothing else proves that none is lost. */
+  /**
+   * Whether the frame that ends a journal lies at `at`. Without a checkpoint, nothing else proves that none is lost.
+   */
   private async endsInOrder(incarnation: IncarnationId, at: Mark): Promise<boolean> {
     const read = readFrameAt(this.dependencies.volume, { incarnation, ...at }, 0);
     const frame = await unless(["ENOENT"], read).catch(ignoreDamage);

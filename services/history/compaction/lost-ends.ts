@@ -1,7 +1,7 @@
 /**
- * Finds the journals that have lost their last records. Behind its checkpoint, such a journal looks like one whose
- * replica died earlier, and the objects of those records look like the garbage of a crash (I19). But a baton names the
- * last lost change of each path, and then the record that builds on it does.
+ * Detects journals whose tail is lost. Past its checkpoint, a truncated journal looks as if its replica had died
+ * earlier, and the objects of the lost records look like crash garbage (I19). The evidence is a dangling reference: the
+ * path's baton, or later the next record of the path, names an operation that cannot be found.
  */
 import { type IncarnationId, isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
@@ -14,7 +14,7 @@ import { namesIn } from "../../storage/protocol/names.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Manifest } from "../manifest/manifest.js";
 
-/** Those that have lost a base of `records`. Once these are packed, `hasLostEnd` no longer sees that. */
+/** The journals that have lost a base of `records`. `hasLostEnd` cannot detect that once `records` are packed. */
 export async function withLostBases(
   { archive, journals }: HistoryDependencies,
   manifest: Manifest,
@@ -36,12 +36,12 @@ export async function withLostBases(
   return found;
 }
 
-/** For an incarnation that is wholly packed. It reads all batons, and all records that are not packed. */
+/** Whether a fully packed journal has lost its tail. Reads all batons and all unpacked records. */
 export async function hasLostEnd(dependencies: HistoryDependencies, incarnation: IncarnationId): Promise<boolean> {
   const { volume, archive, journals, batons } = dependencies;
   const isLost = async (operation: OperationId): Promise<boolean> =>
     operation.startsWith(incarnation) && !(await archive.find(operation).catch(ignoreDamage));
-  // The batons come first: one gives up its last operation only after a record has that as its base.
+  // Batons first: a baton stops naming an operation only after a journal record names it as its base.
   const { layout } = batons;
   for (const shard of shardsAmong("batons", await namesIn(volume, "batons")))
     for await (const { last } of layout.below(shard)) if (await isLost(last)) return true;

@@ -33,21 +33,21 @@ import { Sweep } from "./sweep.js";
 
 const ATTEMPTS_MAX = 20;
 const RETRY_MS = 25;
-/** A pack of this size is written anew for a single deleted path. */
+/** A pack up to this size is rewritten to forget even a single deleted path. */
 const SMALL_PACK_BYTES = 8 * 1024 * 1024;
 
-/** The steps of one task over the history. Each may break off anywhere, and run beside those of another replica. */
+/** The steps of one maintenance task. Each is crash-safe, and may run concurrently with other replicas' steps. */
 export class Maintenance {
   readonly removed = new Removals();
   bytesFreed = 0;
-  /** Applies retention. Packing calls it between its steps while it has no room but the reserve. */
+  /** Applies retention. Called between packing steps when the only space left is the reserve. */
   private reclaimSpace: (() => Promise<unknown>) | undefined;
   readonly steps: StepSizer;
   readonly throttle: Throttle;
   readonly erasing: Erasing;
   private readonly sweeper: Sweep;
   private readonly due: DueRewrites;
-  /** The damaged packs that this run has tried to write anew. */
+  /** The damaged packs that this run has tried to rewrite. */
   readonly mended = new Set<string>();
   private hasBuilt = false;
   private readonly successors = new Successors();
@@ -77,7 +77,7 @@ export class Maintenance {
     this.steps.expiry = { tree, onRemoved };
   }
 
-  /** Moves all that is resolved into packs, and removes the sources. */
+  /** Moves all resolved records into packs, and removes the sources. */
   async compact(): Promise<void> {
     for (;;) {
       try {
@@ -94,13 +94,13 @@ export class Maintenance {
 
   private async packAll(): Promise<void> {
     const { steps } = this;
-    // The sweep comes first, since it may make the room that all else needs.
+    // Sweep first: it may free the space that the other steps need.
     await steps.run(() => this.sweep());
     await this.maintainTables();
     const compaction = await Compaction.begin(this.dependencies, this);
     while (!compaction.isDone) {
       if (!steps.isTight) await giveWay();
-      // What fails here is reported when retention has its own turn.
+      // Errors are ignored here: the regular retention pass reports them.
       if (await steps.isLowOnSpace()) await this.reclaimSpace?.().catch(() => undefined);
       await steps.run(async () => {
         const manifest = await this.manifest();
@@ -111,7 +111,7 @@ export class Maintenance {
     }
   }
 
-  /** Builds the head tables anew if one was found damaged, and merges them: all if `isEager`. Throws OvertakenError. */
+  /** Rebuilds the head tables if one was found damaged, and merges them: all if `isEager`. Throws OvertakenError. */
   async maintainTables(isEager = false): Promise<void> {
     const { dependencies, throttle } = this;
     const { tables } = dependencies.archive;
@@ -122,7 +122,7 @@ export class Maintenance {
     const sound = heads.slice(heads.findLastIndex(({ name }) => tables.isDamaged(name)) + 1);
     const sources = isEager ? sound : tablesToMerge(sound);
     if (sources.length < 2) return;
-    // As a merge of packs, it frees little, so it leaves half of the room to callers.
+    // A merge frees little, so it may use only half of the free space.
     if (2 * sources.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) > (await dependencies.reserve.freeBytes()))
       return;
     try {
@@ -134,7 +134,7 @@ export class Maintenance {
     await this.removeSources();
   }
 
-  /** Builds tables that are damaged, or missing from format 3. The packs answer while that fails. A run tries once. */
+  /** Rebuilds damaged or missing head tables, at most once per run. Until then, lookups fall back to the packs. */
   private async repairTables(): Promise<void> {
     const { dependencies } = this;
     const manifest = await this.manifest();
@@ -159,7 +159,7 @@ export class Maintenance {
     await this.removeSources();
   }
 
-  /** A plan that has judged nothing yet. `policies` and `aheadMs` are for a dry run. */
+  /** A new, unevaluated retention plan. `policies` and `aheadMs` are for a dry run. */
   async plan(tree: string, policies?: readonly Policy[], aheadMs = 0): Promise<RetentionPlan> {
     const now = await this.manifest();
     const manifest = {
@@ -172,7 +172,7 @@ export class Maintenance {
   /** Finds what has expired in the background: among the paths that are due, or without head tables among all. */
   async findExpired(plan: RetentionPlan): Promise<void> {
     const { manifest } = plan;
-    // A visit writes, and would use up the room that the rewrites need.
+    // A `RetentionScan` writes tables, so a full volume uses the read-only survey and saves its space for rewrites.
     if (!manifest.heads || this.steps.isTight)
       return manifest.policies.some(({ keepAll }) => !keepAll) ? await this.survey(plan) : undefined;
     if (!isVisitDue(manifest, this.nowMs)) return;
@@ -187,12 +187,12 @@ export class Maintenance {
     await this.maintainTables();
   }
 
-  /** Forgets all deleted paths of `tree` whose time is over. */
+  /** Forgets all deleted paths of `tree` whose tombstones have expired. */
   async forget(tree: string): Promise<void> {
     if (forgetsAny((await this.manifest()).policies)) await this.erasing.forgetLapsed(tree);
   }
 
-  /** The same in the background, after `findExpired`: where it is worth the copying. True if the packs have changed. */
+  /** Background variant of `forget`, after `findExpired`: only worthwhile rewrites. True if the packs changed. */
   async forgetDue(plan: RetentionPlan): Promise<boolean> {
     const { packs, policies, generation } = await this.manifest();
     if (!forgetsAny(policies)) return false;
@@ -202,7 +202,7 @@ export class Maintenance {
       const isCheap = plan.hasMetLapsed && pack.sizeBytes <= SMALL_PACK_BYTES;
       if (tally && (isCheap || (await this.due.isDue(pack, tally)))) due.push(pack);
     }
-    // Without room there was no visit, and so there are no estimates.
+    // On a full volume no retention scan has recorded estimates, so check all paths.
     await this.erasing.forgetLapsed("", this.steps.isTight ? undefined : due, this.due.rewritePolicy);
     return (await this.manifest()).generation !== generation;
   }
@@ -226,11 +226,11 @@ export class Maintenance {
           await this.pausablyUnder(manifest, () => this.replace(manifest, sources, plan, isEager));
         } catch (error) {
           if (isPackDamage(error)) {
-            // The set needs a pack that is beyond help, and waits for its backup.
+            // Repair was tried already. Skip this set until the pack is restored from a backup.
             if (this.mended.has(error.pack)) return;
             const own = sources.find(({ name }) => name === error.pack);
             await this.repair(error, !own || plan?.tallyOf(own) !== undefined);
-            // The other packs of the set still have their turn.
+            // Restart, so that the other packs of the set are still processed.
             throw new OvertakenError();
           }
           if (!this.steps.isTight || !isFull(error)) throw error;
@@ -243,7 +243,7 @@ export class Maintenance {
     if (failures.length > 0) throw failures[0];
   }
 
-  /** Runs a step that only reads packs or replaces them. On a full volume it keeps the history: all need its room. */
+  /** Runs a step that may pause for other tasks. On a full volume it never pauses: they need the space it frees. */
   pausablyUnder<T>(manifest: Manifest, step: () => Promise<T>): Promise<T> {
     return this.under(manifest, this.steps.isTight ? step() : pausably(step));
   }
@@ -260,7 +260,7 @@ export class Maintenance {
     const { isTight } = this.steps;
     const all = plan && set.some((each) => plan.tallyOf(each)) ? await plan.expiredIn(first, set) : [];
     const { neededBases, dependentPacks } = await expiredBases(dependencies.archive.packs, first, all);
-    // The bytes of a lender only move to its heir. That makes no pack worth the copying, and needs room.
+    // Removing a needed delta base only moves its bytes to a dependent, so it is tallied as freeing nothing.
     const tallyOf = (each: ExpiredChange): PackTally =>
       neededBases.has(each)
         ? { changes: 0, sizeBytes: 0, atMs: nowMs }
@@ -272,7 +272,7 @@ export class Maintenance {
     const exact = sumOf(expired.map(tallyOf));
     if (plan && !another && !(isEager && exact) && !(await this.due.isDue(pack, exact, isEager)))
       return await this.correct(plan, pack, exact ?? deferred);
-    // Expired heirs go first, or the bytes would be handed from each of them to the next.
+    // Remove expired dependents first, or the base's bytes would be copied from each of them to the next.
     const begun = [...waiting, ...set];
     for (const dependentPack of keepsDeltaBases ? [] : this.successors.latestOf(dependentPacks))
       if (
@@ -304,8 +304,8 @@ export class Maintenance {
   }
 
   /**
-   * Fetches a damaged pack from the mirror, writes it anew from what is left of it, or else sets it aside: it stays listed,
-   * so that a backup can replace it. Its lost records are given up only if it `holdsUp` retention (I18).
+   * Fetches a damaged pack from the mirror, or else rewrites its readable parts. If both fail it stays listed, so that
+   * a backup can replace it. `holdsUp`: the pack blocks retention, so lost records may be given up (I18).
    */
   private async repair(damage: PackDamagedError | PackMissingError, holdsUp: boolean): Promise<void> {
     const { volume, warn } = this.dependencies;
@@ -314,7 +314,7 @@ export class Maintenance {
     if (result === "fetched") return;
     this.mended.add(damage.pack);
     warn("a pack is damaged; compaction and retention go on with what is sound", fromPack(damage));
-    // Nothing is given up that the mirror may have, unless the volume needs the room.
+    // The unreachable mirror may have a good copy, so give up no data unless the volume is full.
     if (result === "away" && !this.steps.isTight) return;
     try {
       await this.repack(damage.pack, (content, path) => liveCopyOf(volume, content, path), holdsUp);
@@ -343,7 +343,7 @@ export class Maintenance {
     return { repaired, lost };
   }
 
-  /** Reads by the present manifest, and again when another writer was first. */
+  /** Runs `read` on the current manifest, and retries if it fails because the generation has changed. */
   withManifestRetry<T>(read: (manifest: Manifest) => Promise<T>): Promise<T> {
     return this.withRetries(async () => {
       const manifest = await this.manifest();
@@ -351,7 +351,7 @@ export class Maintenance {
     });
   }
 
-  /** Begins `work` again when another writer was first, and with the reserve when the volume is full. */
+  /** Retries `work` after a conflict with another writer, and with the space reserve when the volume is full. */
   async withRetries<T>(work: () => Promise<T>, mapped: (error: unknown) => unknown = fromPack): Promise<T> {
     const { steps, signal } = this;
     const mayPass = (error: unknown): boolean => error instanceof OvertakenError || steps.tighten(error);
@@ -368,7 +368,7 @@ export class Maintenance {
     }
   }
 
-  /** A failure means nothing once the generation has passed: a sweep may have removed the sources, or the new pack. */
+  /** Turns a failure into OvertakenError if the generation has changed: a sweep may have removed the files in use. */
   async under<T>({ generation }: Manifest, work: Promise<T>): Promise<T> {
     try {
       return await work;

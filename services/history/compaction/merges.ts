@@ -1,15 +1,15 @@
 import type { ListedPack } from "../manifest/manifest.js";
 
-/** The records of a merge are in memory, and its pack needs room beside its sources. */
+/** Entries per merge. Its records are all in memory, and its output needs disk space alongside its inputs. */
 const ENTRIES_MAX = 50_000;
-/** For the merges that nobody asks for. They run beside a large capture, which waits for each. */
+/** The lower limit for background merges, since a concurrent large capture waits for each. */
 const DUE_ENTRIES_MAX = 16_000;
 const SIZE_BYTES_MAX = 2 * 1024 ** 3;
-/** So many packs of about one size are merged. Each byte is then copied once for each power of this number. */
+/** This many packs of about one size are merged. Each byte is then copied once for each power of this number. */
 const FAN_IN = 4;
 const SMALL_BYTES = 256 * 1024;
 const GAIN = 16;
-/** Beside a mirror, a pack is merged no more once fewer of its kind than this would fit together. */
+/** With a mirror, a pack is no longer merged once it exceeds the limits of a merge divided by this number. */
 const LAST_FAN_IN = 8;
 const QUICK = { entriesMax: 2_000, bytesMax: 8 * 1024 ** 2 };
 const BULK_CHANGES_PER_RECEIPT_MIN = 100;
@@ -20,7 +20,7 @@ const tierOf = ({ sizeBytes }: ListedPack): number =>
 const entriesOf = ({ changes, receipts }: ListedPack): number => Math.max(changes, receipts);
 const bytesOf = ({ sizeBytes, looseBytes = 0 }: ListedPack): number => sizeBytes + looseBytes;
 
-/** Whether a caller may have to wait for the merge of a pack. Those of large trees would take minutes together. */
+/** Whether a pack is small enough to merge while a caller waits. The packs of large trees would take minutes. */
 export const isQuicklyMerged = (pack: ListedPack): boolean =>
   entriesOf(pack) <= QUICK.entriesMax && bytesOf(pack) <= QUICK.bytesMax;
 
@@ -49,7 +49,10 @@ export function mergesOf(packs: readonly ListedPack[], isEager: boolean, bytesMa
     .filter((set) => set.length > 1);
 }
 
-/** The merges beside a mirror. Each puts its bytes into a pack that is GAIN times as large, or is their last one. */
+/**
+ * Chooses merges when a mirror must upload every new pack. To limit write amplification, a merge must either produce a
+ * full pack, or one that is GAIN times as large as its largest input.
+ */
 export function worthwhileMergesOf(packs: readonly ListedPack[], bytesMax = Infinity): ListedPack[][] {
   const isSmall = (pack: ListedPack): boolean =>
     LAST_FAN_IN * entriesOf(pack) <= DUE_ENTRIES_MAX &&
@@ -65,7 +68,7 @@ export function worthwhileMergesOf(packs: readonly ListedPack[], bytesMax = Infi
   return count > 0 ? [...full, rest.slice(0, count)] : full;
 }
 
-/** Fills one set after the other. */
+/** Partitions `packs` greedily, in order, into sets within both limits. */
 function setsOf(packs: readonly ListedPack[], entriesMax: number, bytesMax: number): ListedPack[][] {
   const sets: ListedPack[][] = [];
   let entries = Number.POSITIVE_INFINITY;

@@ -11,9 +11,9 @@ import type { Volume } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
 
 /**
- * Keeps for a person what is left of the lost records of a journal, and reports them. They lie after `at`, and before the
- * record that ends at `next`. Their segments, and the objects without a record, get durable names in `found/`, because
- * the sweep removes the others once the mark has passed.
+ * Reports the lost records between `at` and the record that ends at `next`, and preserves their remains for an
+ * operator. Their segments, and objects without a record, are durably linked into `found/`, because the sweep removes
+ * the original names once compaction has passed them.
  */
 export async function quarantineLostRecords(
   dependencies: HistoryDependencies,
@@ -32,7 +32,10 @@ export async function quarantineLostRecords(
   journals.onDamage(new JournalCorruptError({ incarnation, ...at }, problem));
 }
 
-/** As `quarantineLostRecords`, where a journal shows no hole, and only a baton or a later record tells that it has lost its end. */
+/**
+ * As `quarantineLostRecords`, where a journal shows no hole, and only a baton or a later record tells that it has lost
+ * its end.
+ */
 export async function keepUnrecorded(dependencies: HistoryDependencies, incarnation: IncarnationId): Promise<void> {
   const kept = await keepObjects(dependencies.volume, unrecordedOf(dependencies, incarnation));
   if (kept.length === 0) return;
@@ -41,7 +44,10 @@ export async function keepUnrecorded(dependencies: HistoryDependencies, incarnat
   dependencies.warn("files were moved to found/", new DoubtError(message));
 }
 
-/** Tells the operations of `incarnation` that no journal or pack has. A cache may still have a record that is lost. */
+/**
+ * Returns a predicate for the operations of `incarnation` that are in no journal or pack. It scans the journal, since a
+ * cache may still hold a lost record.
+ */
 function unrecordedOf({ journals, archive }: HistoryDependencies, incarnation: IncarnationId) {
   const recorded = new Set<OperationId>();
   const read = async (): Promise<void> => {
@@ -57,7 +63,9 @@ function unrecordedOf({ journals, archive }: HistoryDependencies, incarnation: I
   };
 }
 
-/** Links the objects of some operations into `found/`, before the sweep takes them for garbage. Returns the new ones. */
+/**
+ * Links the objects of some operations into `found/`, before the sweep takes them for garbage. Returns the new ones.
+ */
 export async function keepObjects(
   volume: Volume,
   isLost: (operation: OperationId) => Promise<boolean> | boolean,

@@ -1,7 +1,7 @@
 import type { Content } from "../../model/content.js";
 import type { Store } from "../../storage/objects/store.js";
 
-/** So many objects, each of at most this size, are in memory before their turn. */
+/** The maximum number and size of prefetched objects. */
 const OBJECTS_MAX = 16;
 const OBJECT_BYTES_MAX = 1024 * 1024;
 
@@ -15,7 +15,7 @@ const isSmallObject = ({ body, sizeBytes }: Content): boolean =>
 export class ObjectReadAhead implements AsyncDisposable {
   private readonly order: readonly Content[];
   private readonly positions: ReadonlyMap<Content, number>;
-  /** By place in `order`. Undefined after a failure, which the ordinary read then meets and reports. */
+  /** Prefetches by index in `order`. A failed one yields undefined; the ordinary read then reports the error. */
   private readonly begun = new Map<number, Promise<Uint8Array[] | undefined>>();
   private next = 0;
 
@@ -39,7 +39,7 @@ export class ObjectReadAhead implements AsyncDisposable {
       if (content) this.begun.set(this.next, this.readWhole(content));
     }
     let chunks: Uint8Array[] | undefined;
-    // The pack has passed over the earlier ones, since it had their bytes already.
+    // Discard earlier prefetches: the pack writer has skipped those contents as duplicates.
     for (const [at, reading] of this.begun) {
       if (at > position) break;
       const read = await reading;

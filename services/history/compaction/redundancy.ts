@@ -17,11 +17,14 @@ import { markerOf } from "../writers/tentative.js";
 const RECORD_BYTES_MAX = 2 ** 30;
 
 /**
- * Tells whether the volume has elsewhere all that a file holds which the manifest does not need (I19). So it is after a
- * crash. It is not so when the file has come back from a backup, or when what took its place is lost.
+ * Decides whether a file that the manifest does not reference is safe to delete (I19). Crash leftovers are. A file that
+ * was restored from a backup, or whose replacement is lost, may be the last copy of a revision.
+ *
+ * A pack or segment is redundant if each of its committed changes is in a listed pack or a journal, or was removed by
+ * retention. An object is redundant if no pack with its operation is missing, and a torn pack if no listed pack is.
  */
 export class Redundancy {
-  /** The incarnations with a segment that is not redundant. Its records may name their objects. */
+  /** The incarnations that have a non-redundant segment. Their objects must be kept, since it may refer to them. */
   readonly doubted = new Set<string>();
   private missing: Promise<ListedPack[]> | undefined;
 
@@ -32,11 +35,11 @@ export class Redundancy {
 
   async ofPack(name: string): Promise<boolean> {
     const { volume, archive } = this.dependencies;
-    // A capture has left it, and its revisions have never counted.
+    // The marker shows that the pack is from a capture that never committed.
     if (await volume.isThere(volume.control(`${PACKS_DIRECTORY}/${markerOf(name)}`))) return true;
-    // What it has of forgotten paths is in no other file, and is not lost.
+    // This pack holds forgotten paths, whose absence from all other files is intended.
     if (this.manifest.forgottenPacks?.includes(name)) return (await this.missingPacks()).length === 0;
-    // It reads past damage, and raises no alarm: a power cut may have torn a pack that never counted.
+    // Read past damage without reporting it: a power cut may have torn a pack that was never committed.
     using packs = archive.packs.fresh(() => undefined);
     try {
       for await (const { changes } of packs.paths(await refOf(volume, name)))

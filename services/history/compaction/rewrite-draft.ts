@@ -1,6 +1,12 @@
 /**
- * A rewrite may take longer than the pause between two compactions of other replicas. So it writes a draft, which belongs
- * to no generation, and gives it the name of the present one at the end. That holds as long as packs were only added.
+ * A pack is named after a generation of the manifest, and can be committed only on top of that generation. A long
+ * rewrite would therefore keep losing to other replicas, or to the tasks for which it pauses. So it writes a draft
+ * without a generation, and renames it into the current one at the end.
+ *
+ * The rewrite must restart if, meanwhile, a pack was replaced, a new pack has a delta on a revision that it drops, a
+ * retention scan changed the estimates of its sources, or the format was upgraded. It also restarts if the generation
+ * changes between that check and its commit. A sweep removes a draft once its writer is closed, or if revisions were
+ * erased since it began.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { OperationId } from "../../model/operation.js";
@@ -27,11 +33,11 @@ export const draftsUnderWay = new Set<string>();
 
 export const isRewriteDraft = (name: string): boolean => NAME.test(name);
 
-/** Whether `name` is a draft that began before an erasure. It may hold erased revisions, and can never count. */
+/** Whether `name` is a draft that began before an erasure. It may hold erased revisions, and can never be committed. */
 export const isErasedDraft = (name: string, { erasures = 0 }: Manifest): boolean =>
   Number(NAME.exec(name)?.[2] ?? erasures) < erasures;
 
-/** The name under which a draft may follow `generation`. Any other name stays as it is. */
+/** The final name of a draft that is committed on top of `generation`. Other names are returned unchanged. */
 export const nameIn = (generation: number, name: string): string => name.replace(NAME, `${generation}.$1`);
 
 /** What a draft was made from. */
@@ -43,7 +49,7 @@ export interface DraftOrigin {
   readonly going: readonly ExpiredChange[];
 }
 
-/** Renames a finished draft durably, so that it can follow `generation`, or else removes it. Throws OvertakenError. */
+/** Durably renames a finished draft into the current generation. On failure removes it. Throws OvertakenError. */
 export async function bringForward(
   dependencies: HistoryDependencies,
   draft: ListedPack,
@@ -55,7 +61,7 @@ export async function bringForward(
   let pack = draft;
   try {
     if (currentTask()?.pausable) await yieldToCut(dependencies.archive.manifests, signal);
-    // After a power cut, a pack that is ahead of the manifest would prove a loss.
+    // Sync the manifest first. After a power cut, a pack from a later generation would make it look rolled back.
     const { manifest } = await archive.manifests.durable();
     const { generation } = manifest;
     if (generation !== origin.manifest.generation && !(await stillFits(dependencies, origin, manifest)))
@@ -65,13 +71,16 @@ export async function bringForward(
     await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
     return { pack, generation };
   } catch (error) {
-    // A failure here would hide the first one. The next sweep removes a file that stays.
+    // An error from this cleanup would mask the first one. The next sweep removes a file that stays.
     await discard(dependencies, [draft, pack]).catch(() => undefined);
     throw error;
   }
 }
 
-/** The draft outlasts the packing of an instant, whereas its swap would make that begin again. */
+/**
+ * Lets a snapshot's consistent cut finish first. The draft survives the cut's packing, whereas committing the draft
+ * would force that packing to restart.
+ */
 async function yieldToCut(manifests: Manifests, signal: AbortSignal | undefined): Promise<void> {
   const { instant } = (await manifests.current()).manifest;
   if (!instant?.struck) return;
@@ -83,9 +92,9 @@ async function stillFits({ archive }: HistoryDependencies, origin: DraftOrigin, 
   const { manifest, sources, going } = origin;
   const added = new Map(now.packs.map((pack) => [pack.name, pack]));
   for (const { name, expired } of manifest.packs) {
-    // The draft lacks what a visit has counted since (H14).
+    // A retention scan has found more expired changes in a source, and the draft would lose that estimate (H14).
     if (sources.has(name) && !isDeepStrictEqual(added.get(name)?.expired, expired)) return false;
-    // The draft may borrow from any pack that counted (H15).
+    // No pack may have been replaced: any of them may hold a delta base of the draft (H15).
     if (!added.delete(name)) return false;
   }
   const deltas = await deltasOn(archive.packs, { ...now, packs: [...added.values()] }, going);

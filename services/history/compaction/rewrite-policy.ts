@@ -2,7 +2,7 @@ import type { HistoryLimits } from "../dependencies.js";
 import type { ListedPack, PackTally } from "../manifest/manifest.js";
 
 const DAY_MS = 24 * 3_600_000;
-/** What is not worth a copy waits this many times `mirrorKeepMs`, within these bounds. */
+/** A rewrite that frees too little is deferred for `factor` times `mirrorKeepMs`, within these bounds. */
 const PATIENCE = { factor: 4, msMin: DAY_MS, msMax: 30 * DAY_MS };
 /** About what a change takes in a pack besides its content. */
 const RECORD_BYTES = 256;
@@ -13,11 +13,12 @@ const weightOf = ({ changes, sizeBytes }: Pick<PackTally, "changes" | "sizeBytes
 export const sizeOfAll = (packs: readonly ListedPack[]): number => packs.reduce((sum, each) => sum + each.sizeBytes, 0);
 
 /**
- * A mirror gets each pack that is written, whole. So beside one, the background copies bytes only where that frees as
- * many, or after a long time (docs/internals/mirror.md). A prune, a purge and a full volume are not thrifty.
+ * Limits write amplification when there is a mirror, to which every new pack is uploaded whole. Background work
+ * rewrites packs only if that frees as many bytes as it copies, or after a long delay (docs/internals/mirror.md).
+ * Prunes, purges and runs on a full volume are exempt.
  */
 export class RewritePolicy {
-  /** What has happened before this time has waited long enough. */
+  /** Packs written, and tombstones expired, before this time are handled regardless of cost. */
   readonly overdueMs: number;
 
   private constructor(mirrorKeepMs: number, nowMs: number) {
@@ -29,7 +30,10 @@ export class RewritePolicy {
     return mirrorUrl === undefined ? undefined : new RewritePolicy(mirrorKeepMs, nowMs);
   }
 
-  /** Whether half of `packs` goes, if each loses what `goingOf` says. All such copies are smaller than what was written. */
+  /**
+   * Whether removing what `goingOf` reports frees at least half of `packs`. With that rule, all rewrites together copy
+   * fewer bytes than were originally written.
+   */
   isWorthwhile(packs: readonly ListedPack[], goingOf: (pack: ListedPack) => PackTally | undefined): boolean {
     let freedBytes = 0;
     for (const pack of packs) {
@@ -40,7 +44,7 @@ export class RewritePolicy {
     return 2 * freedBytes >= sizeOfAll(packs);
   }
 
-  /** Whether the expired lenders in `sources` stay, because the packs of their heirs would have to be copied, too. */
+  /** Whether to keep the expired delta bases in `sources`, because rewriting `dependentPacks` would cost too much. */
   keepsDeltaBases(sources: readonly ListedPack[], dependentPacks: ReadonlySet<ListedPack>): boolean {
     if (sources.some(({ writtenMs }) => writtenMs < this.overdueMs)) return false;
     const others = [...dependentPacks].filter(

@@ -30,11 +30,11 @@ export interface Rewrite {
   readonly plan?: RetentionPlan | undefined;
   /** The expired changes of the sources that stay for now. */
   readonly deferred?: PackTally | undefined;
-  /** The revisions go whatever the policies say, and may be one of the two of a change. */
+  /** Removes the revisions regardless of policy, even just one of the two revisions that a change can hold. */
   readonly isErasure?: boolean;
-  /** Leaves out of a manifest the holds and snapshots that do not keep `expired`. */
+  /** Filters out of a manifest the holds and snapshots that must not protect `expired`. */
   readonly keepers?: ((manifest: Manifest) => Manifest) | undefined;
-  /** Paths to leave out without a gap. Only under an offer (forgetting.ts). */
+  /** Paths to drop without recording a removed range. Requires a reservation (forgetting.ts). */
   readonly forgotten?: ReadonlySet<FilePath>;
   /** Without it, any damage fails the rewrite. */
   readonly copyOf?: CopyOf;
@@ -47,11 +47,15 @@ export interface Rewrite {
 }
 
 /**
- * Replaces packs by one: that is how packs are merged, revisions removed and damage repaired. Throws OvertakenError.
+ * Replaces packs by one. Merging, retention and repair all use this operation. Throws OvertakenError.
  *
- * Any revision may be left out but the newest packed one of a path, from which a record in a journal may borrow. Other
- * packs that borrow from one are written anew first, and `replaced` has their successors by their old names. The last
- * step counts only if no new borrower has come (H15).
+ * Invariant: the delta base of a retained revision is retained (H15). Any revision may be dropped except the newest
+ * packed one of a path, on which a journal record may hold a delta. Other packs with deltas on a dropped revision are
+ * rewritten first, each in its own commit, so a crash in between only leaves bytes stored twice. `replaced` maps their
+ * old names to their successors.
+ *
+ * Each commit fails if a new pack has a delta on a dropped revision. The last one also fails if the policies have
+ * changed, or a new pin, hold or snapshot needs such a revision.
  */
 export async function rewrite(dependencies: HistoryDependencies, first: Manifest, wanted: Rewrite) {
   const names = new Set(wanted.sources.map(({ name }) => name));
@@ -60,7 +64,7 @@ export async function rewrite(dependencies: HistoryDependencies, first: Manifest
   return { ...last, bytesFreed: bytesFreed + last.bytesFreed, replaced };
 }
 
-/** Writes the packs anew that borrow from what has expired, but for those of `names`. Returns the manifest after that. */
+/** Rewrites the packs outside `names` that have deltas on expired revisions. Returns the resulting manifest. */
 export async function rebaseDependents(
   dependencies: HistoryDependencies,
   first: Manifest,
@@ -71,7 +75,8 @@ export async function rebaseDependents(
   const replaced = new Map<string, ListedPack>();
   let manifest = first;
   let bytesFreed = 0;
-  // The first heir comes last. Once it has its copy, the others could not tell any more that they share its bytes.
+  // The oldest dependent is rewritten last. Shared bytes are detected by location, so once it has its own copy, the
+  // others could no longer be rebased onto it.
   const deltas = (await deltasOn(packs, first, wanted.expired)).sort(
     (left, right) => left.dependent.revision - right.dependent.revision,
   );
@@ -88,7 +93,7 @@ export async function rebaseDependents(
   return { manifest, bytesFreed, replaced };
 }
 
-/** Writes one pack in the place of the sources. Nothing in it borrows from a change that is `going`. */
+/** Replaces the sources by one pack, which has no delta on any change in `going`. */
 async function replace(
   dependencies: HistoryDependencies,
   manifest: Manifest,
@@ -117,7 +122,7 @@ async function replace(
   return {
     ...found,
     written,
-    /** The first one in which `written` counts. */
+    /** The first generation that lists `written`. */
     generation: generation + 1,
     bytesFreed: sources.reduce((sum, source) => sum + storedBytesOf(source), -storedBytesOf(written)),
   };
@@ -163,7 +168,7 @@ export async function copyInto(
   const rebaser = new DeltaRebaser(new Layouts(packs, manifest), pack, { isGoing, addWhole, hasCopy, throttle });
   const parted = new Set<PackedChange>();
   const add = async (content: Content, of: PackedChange, which: "body" | "externalBody") => {
-    // The receipt leads a sweep to a loose content, and knows only the change as a whole.
+    // A split change cannot stay in its object: the sweep finds live objects through receipts, which know no splits.
     const object = wanted.gathers === false && !parted.has(of) && objectOf(of[which]);
     return object ? pack.leave(content, object) : await rebaser.add(idOf(of.record, which), content, of[which]);
   };
@@ -188,7 +193,7 @@ export async function copyInto(
     if (isForgotten) continue;
     const gaps = held.flatMap(({ ranges }) => ranges.filter(({ isRemoved }) => isRemoved));
     await pack.addPath(path, kept, [...gaps, ...gone.map(gapOf)], add);
-    // Before the pack counts, so that a crash leaves nothing in Redis. Readers find a packed revision without it.
+    // Before the commit, so that a crash leaves no stale entry in Redis. Packed revisions are readable without Redis.
     if (revisions.size > 0) await dependencies.forget(path, [...revisions]);
   }
   for (const source of sources) {
@@ -196,7 +201,7 @@ export async function copyInto(
       pack.addReceipt(fromReceipt(stored));
     for (const [incarnation, span] of Object.entries(source.spans)) pack.addSpan(incarnation, span);
   }
-  // The entries of these paths no longer lead retention to what has expired, so only the estimate remembers it.
+  // Carry over the estimates of expired changes that stay. Their paths are no longer due, so nothing else tracks them.
   const left = manifest.packs.filter((each) => names.has(each.name) && !plan?.covers(manifest, each));
   pack.expired = sumOf([...left.map((each) => each.expired), wanted.deferred]);
   return { found, isNewlyLost };

@@ -15,9 +15,9 @@ import { keepObjects } from "./quarantine.js";
 const changesIn = (paths: readonly PackedPath[]): number => paths.reduce((sum, { changes }) => sum + changes.length, 0);
 
 /**
- * The tables of a pack without their damaged blocks, and with the changes that its receipts still tell. `lost` counts the
- * changes and blocks of receipts that are gone. Unless it `acceptsLoss`, it throws where changes are lost and none was
- * saved: the pack is better left where a backup can replace it.
+ * Reads a pack's tables, skipping damaged blocks and reconstructing their changes from receipts where possible. `lost`
+ * counts unrecoverable changes and receipt blocks. Without `acceptsLoss`, throws if changes are lost and none was
+ * recovered: the pack should then stay listed, so that a backup can replace it.
  */
 export async function salvageTables(packs: Packs, pack: ListedPack, throttle: Throttle, acceptsLoss: boolean) {
   const damages: PackDamagedError[] = [];
@@ -31,7 +31,7 @@ export async function salvageTables(packs: Packs, pack: ListedPack, throttle: Th
   const paths = [...sound, ...saved];
   const lostChanges = Math.max(0, pack.changes - changesIn(paths));
   if (lostChanges > 0 && saved.length === 0 && damages[0] && !acceptsLoss) throw damages[0];
-  // Only the lost entries knew which contents the pack has left in their objects.
+  // The lost entries may have referred to loose objects, so preserve all objects of this pack's operations.
   if (damages.length > 0 && pack.looseBytes)
     await keepObjects(packs.volume, (operation) => packsOf({ ...EMPTY, packs: [pack] }, operation).length > 0);
   return { paths, receipts, lost: lostChanges + receiptBlocks, isDamaged: damages.length + receiptBlocks > 0 };

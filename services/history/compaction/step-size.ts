@@ -3,13 +3,13 @@ import type { Manifest } from "../manifest/manifest.js";
 
 /** How many segments of journals a step can pack. */
 export const SEGMENTS_IN_STEP = 4;
-/** What a step writes beside contents: tables, and the manifest. */
+/** Factor for what a step writes besides contents: tables and the manifest. */
 export const OVERHEAD = 1.125;
 
 /** The most that the contents of one pack may take. A single change may be larger. */
 export const packBytesOf = ({ stepBytes }: { readonly stepBytes: number }): number => stepBytes / OVERHEAD;
 
-/** The size of a segment that fills its zeroed space. */
+/** The size limit of a journal segment, chosen to use up the space that is preallocated in `journalGrowBytes` units. */
 export function segmentBytesOf(
   stepBytes: number,
   {
@@ -21,6 +21,6 @@ export function segmentBytesOf(
   return Math.max(journalGrowBytes / 2, grows * journalGrowBytes - journalReserveBytes);
 }
 
-/** What it takes to write the largest pack anew, or to pack `journalBytes` of records. */
+/** The free space needed to rewrite the largest pack, or to pack `journalBytes` of records. */
 export const neededBytesOf = ({ packs }: Manifest, journalBytes: number): number =>
   Math.ceil(OVERHEAD * packs.reduce((most, { sizeBytes }) => Math.max(most, sizeBytes), journalBytes));

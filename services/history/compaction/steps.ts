@@ -20,17 +20,21 @@ export interface CompactionRun {
 }
 
 /**
- * The size of the steps of one run, which follows the room that they find (I20).
+ * Adapts the steps of one compaction run to the free space. A step writes new files before it removes old ones, so it
+ * must fit into the reserve, which is preallocated for use on a full volume (I20).
  *
- *     roomy   a step may write as much as the reserve holds, and uses none of it
- *       ↓     a step finds the volume full
- *     tight   steps use the reserve, merge nothing, and copy neither objects nor what has expired; a failure makes them smaller
+ * Normally a step may be as large as the reserve, but does not use it. After the first out-of-space error the run is
+ * "tight": steps use the reserve, merge nothing, and copy neither objects nor expired revisions. Each further failure
+ * makes them smaller.
  */
 export class StepSizer {
   isTight = false;
   /** Set if the run applies retention. Tight steps then leave out what has expired in `tree`, and report that. */
   expiry: { readonly tree: string; onRemoved(change: ExpiredChange): void } | undefined;
-  /** How many packs' worth of records such a step takes. Each step costs spares, so it tries many at first. */
+  /**
+   * How many packs' worth of records a tight step with `expiry` reads. It starts high, because every step uses up
+   * preallocated files.
+   */
   private reach = 16;
   /** The most that a step copies from journals. */
   recordBytesMax = Number.POSITIVE_INFINITY;
@@ -45,14 +49,14 @@ export class StepSizer {
     return this.isTight ? fromReserve(step) : step();
   }
 
-  /** Whether the work that has failed with `error` may succeed in other steps. */
+  /** Switches to tight steps at the first out-of-space error. Returns whether to retry. */
   tighten(error: unknown): boolean {
     if (!isFull(error) || this.isTight) return false;
     this.isTight = true;
     return true;
   }
 
-  /** Whether packing, which has failed with `error` in tight steps, may succeed in smaller ones. */
+  /** Reduces the step size after another out-of-space error. Returns whether to retry. */
   shrink(error: unknown): boolean {
     if (!isFull(error) || this.recordBytesMax <= STEP_BYTES_MIN) return false;
     if (this.contentBytesMax > this.packBytesMax) this.reach *= SHRINK;
@@ -65,27 +69,27 @@ export class StepSizer {
     return this.packBytesMax * (this.isTight && this.expiry ? this.reach : 1);
   }
 
-  /** Throws, before anything is written, if a step has reached so far that what it keeps is too much for a pack. */
+  /** Throws, before anything is written, if a step enlarged by `reach` retains more than fits into a pack. */
   assertFits(keptBytes: number): void {
     if (this.contentBytesMax > this.packBytesMax && keptBytes > this.packBytesMax) throw new VolumeFullError(undefined);
   }
 
-  /** Call this when room was freed. */
+  /** Resets the limit on record bytes. Call this after freeing space. */
   widen(): void {
     this.recordBytesMax = Number.POSITIVE_INFINITY;
   }
 
-  /** The largest pack that a merge may make. It frees little, so it leaves half of the room to callers. */
+  /** The largest pack that a merge may make. It frees little, so it may use only half of the free space. */
   async mergeBytesMax(): Promise<number> {
     return this.isTight ? 0 : Math.min(this.packBytesMax, (await this.dependencies.reserve.freeBytes()) / 2);
   }
 
-  /** Whether the room outside the reserve holds no step. */
+  /** Whether the run is tight, and the free space outside the reserve is too small for one step. */
   async isLowOnSpace(): Promise<boolean> {
     return this.isTight && (await this.dependencies.reserve.freeBytes()) < this.packBytesMax;
   }
 
-  /** Whether the contents that `packs` have left in objects can be packed now, with as much room to spare. */
+  /** Whether there is enough free space, twice their size, to pack the contents that `packs` have left in objects. */
   async mayGather(packs: readonly ListedPack[]): Promise<boolean> {
     const looseBytes = packs.reduce((sum, pack) => sum + (pack.looseBytes ?? 0), 0);
     return looseBytes > 0 && !this.isTight && (await this.dependencies.reserve.freeBytes()) > 2 * looseBytes;

@@ -29,16 +29,17 @@ type NameTest = (name: string) => Promise<boolean> | boolean;
 
 /** How long the hold of a closed incarnation lasts, for the replica that takes its restore over. */
 const HOLD_MS = 3_600_000;
-/** One after the other, the removal of objects would take as long as busy callers take to write them. */
+/** Serial deletion of objects would be no faster than busy callers create them. */
 const SHARDS_PARALLEL = 8;
 
 /**
- * Removes what a durable manifest has made unnecessary (H7, H8). That stays unnecessary under every later manifest, so
- * a sweep may come late, break off, or run beside others. Any other pack that this replica is writing meanwhile is
- * given up, unless it is the draft of a rewrite.
+ * Garbage collection: removes the files that a durable manifest no longer needs (H7, H8). No later manifest can need
+ * them again, so a sweep may be late, interrupted, or concurrent with others. It abandons any uncommitted pack of this
+ * replica, except the draft of a running rewrite.
  *
- * A file that the manifest of the last sweep still needed has just been replaced, and goes. Any other was left by a crash
- * or has come from a backup. It goes only if it is redundant, and otherwise to `found/` (I19).
+ * A file that the previous sweep's manifest still needed has just been superseded, and is deleted. Any other file is a
+ * crash leftover or comes from a backup. It is deleted only if `Redundancy` finds its data elsewhere, and is otherwise
+ * moved to `found/` (I19). Files listed in `keptForRepair` stay.
  */
 export class Sweep {
   /** The manifest of the last sweep. */
@@ -50,7 +51,7 @@ export class Sweep {
   async run(nowMs: number): Promise<Manifest> {
     const { manifests } = this.dependencies.archive;
     await assertCurrent(this.dependencies.volume, manifests);
-    // On a full volume the removals below may be all that can make room.
+    // Continue on a full volume: the removals below may be the only way to free space.
     await this.abandonPacks().catch(unlessFull);
     const { name, manifest } = await manifests.durable();
     await this.remove(MANIFESTS, (each) => numberOf(each) <= numberOf(name) && ![name, `${name}.copy`].includes(each));
@@ -67,7 +68,7 @@ export class Sweep {
     return manifests.known.manifest;
   }
 
-  /** `manifest` must be durable. A pack of its own generation may still come to count. */
+  /** `manifest` must be durable. Unlisted packs of its own generation stay, since they may yet be committed. */
   async removePacks(manifest: Manifest): Promise<void> {
     const { generation, packs, heads = [], keptForRepair } = manifest;
     const redundancy = new Redundancy(this.dependencies, manifest);
@@ -77,7 +78,7 @@ export class Sweep {
       PACKS_DIRECTORY,
       (each) =>
         (numberOf(each) < generation && !needed.has(`${PACKS_DIRECTORY}/${each}`)) || isErasedDraft(each, manifest),
-      // Head tables and the drafts of rewrites are made from packs.
+      // Head tables and rewrite drafts are derived from packs, so they are always redundant.
       async (each) =>
         isRewriteDraft(each) ||
         replaced.has(each) ||
@@ -87,7 +88,7 @@ export class Sweep {
     );
   }
 
-  /** The manifest comes second: a closed incarnation gets no claim to its commit. */
+  /** Checks the owner before the manifest: once the owner is closed, it can no longer commit a claim. */
   private async isDeadWorkDir(name: string): Promise<boolean> {
     if (!(await this.isOfClosed(name.split(".")[0]))) return false;
     return !claimOf((await this.dependencies.archive.manifests.durable()).manifest, name);
@@ -101,7 +102,7 @@ export class Sweep {
     return !isMarkerOfAny(name, unlisted);
   }
 
-  /** Begins a new generation if a writer has died or failed, so that what it has left can never count. */
+  /** Begins a new generation if a writer has died or failed, so that what it has left can never be committed. */
   private async abandonPacks(): Promise<void> {
     const { archive, incarnation } = this.dependencies;
     const { name, manifest } = await archive.manifests.current();
@@ -120,7 +121,10 @@ export class Sweep {
       );
   }
 
-  /** An object belongs to the operation in its name (H10). It goes when that is packed, or can have no record. */
+  /**
+   * An object belongs to the operation in its name (H10). It is removed once a pack has that operation's receipt, or
+   * its incarnation is closed and fully packed.
+   */
   private async removeObjects(manifest: Manifest, redundancy: Redundancy): Promise<void> {
     const { volume, archive } = this.dependencies;
     const kept = new Set(manifest.keptForRepair);
@@ -133,7 +137,10 @@ export class Sweep {
       return await redundancy.ofOperation(operation);
     };
     const judged = new Map<IncarnationId, Promise<boolean>>();
-    /** An object without a record is the garbage of a crash, unless the record is lost. Then it needs a name in `found/`. */
+    /**
+     * Whether an incarnation's objects without records may be deleted. If its journal has lost records, the objects
+     * must first be linked into `found/`.
+     */
     const mayGo = async (incarnation: IncarnationId): Promise<boolean> => {
       if (!(await hasLostEnd(this.dependencies, incarnation))) return true;
       return (await keepUnrecorded(this.dependencies, incarnation).then(() => true, unlessFull)) ?? false;
@@ -149,7 +156,7 @@ export class Sweep {
           if (await archive.receipt(manifest, operation).catch(() => undefined)) return true;
           const { incarnation } = partsOf(operation);
           if (!manifest.journals[incarnation]?.isOver) return false;
-          // It is moved to `found/` in any case.
+          // `remove` moves a non-redundant object to `found/` instead of deleting it.
           if (!(await isRedundant(object))) return true;
           if (!judged.has(incarnation)) judged.set(incarnation, mayGo(incarnation));
           return (await judged.get(incarnation)) === true;
@@ -168,13 +175,15 @@ export class Sweep {
         (await redundancy.ofSegment(incarnation, segmentOf(name) ?? 0));
       await this.remove(journalDirectory(incarnation), (name) => isPacked(manifest, incarnation, name), isRedundant);
     }
-    // On a full volume a segment may have stayed, for want of room in `found/`.
+    // On a full volume, moving a segment to `found/` may have failed.
     const isEmpty = async (name: string) => !(await this.list(`journal/${name}`)).some((each) => segmentOf(each));
     await this.remove("journal", async (name) => isOver(name) && (await isEmpty(name)));
     await this.remove("checkpoints", isOver);
   }
 
-  /** Drops lapsed holds, offers and snapshots, and the marks of removed journals from which nothing was packed. */
+  /**
+   * Drops expired holds, reservations and snapshots, and the marks of removed journals from which nothing was packed.
+   */
   private async forget(manifest: Manifest, nowMs: number): Promise<void> {
     const { volume, archive, checkpoints } = this.dependencies;
     const lapsed = new Set<string>();

@@ -42,9 +42,15 @@ export const endPause = (manifests: Manifests, barrier: number): Promise<boolean
   manifests.update(({ paused, ...rest }) => (paused === barrier ? rest : undefined));
 
 /**
- * Waits until all that any replica has begun so far is packed. The manifest gets a new number. Each replica notes that
- * in a checkpoint once the work that it began before it saw the number has ended. The barrier has passed when the marks
- * are beyond those checkpoints, and closed incarnations are wholly packed (docs/internals/cold-paths.md).
+ * A volume-wide flush: waits until every change that any replica has begun so far is packed.
+ *
+ * 1. The initiator increments `barrier` in the manifest.
+ * 2. Each replica polls the manifest once a heartbeat. It "notes" a new number: it drains the work that it has begun,
+ *    starts a new journal segment, and writes a checkpoint with that number.
+ * 3. The barrier has passed when the journals are packed up to those checkpoints, and those of closed incarnations are
+ *    fully packed.
+ *
+ * Writers never wait for a barrier, except during the upgrade to format 3 (docs/internals/cold-paths.md).
  */
 export class Barrier {
   private readonly notes = new Serial();
@@ -54,7 +60,7 @@ export class Barrier {
 
   constructor(private readonly dependencies: HistoryDependencies) {}
 
-  /** Begins a barrier, and returns its number. `change` adds to the same swap. */
+  /** Begins a barrier, and returns its number. `change` is applied in the same manifest update. */
   async begin(change: (manifest: Manifest, barrier: number) => Manifest = (same) => same): Promise<number> {
     let barrier = 0;
     await this.dependencies.archive.manifests.update((now) => {
@@ -64,7 +70,7 @@ export class Barrier {
     return barrier;
   }
 
-  /** This replica's part: looks for a new barrier, and notes it. */
+  /** Polls for a new barrier, and acknowledges it in this replica's checkpoint. */
   note(): Promise<void> {
     return this.notes.run(() => this.noteOnce());
   }
@@ -80,7 +86,7 @@ export class Barrier {
       this.sealedFor = barrier;
       batons.forgetGuesses();
     }
-    // Later operations may have records before that place, and would hold the checkpoint back.
+    // Drain again: operations begun since may have records in the sealed segment, which hold the checkpoint back.
     await batons.gate.drained();
     await batons.kept.passAllOn();
     await checkpointer.run();
@@ -140,8 +146,8 @@ export class Barrier {
   }
 
   /**
-   * Begins a barrier and passes it, while changes go on. A record may then build on one behind another replica's
-   * checkpoint, so further barriers ask for later checkpoints.
+   * Begins a barrier and waits until it has passed. With concurrent writes, a record's base may lie after another
+   * replica's checkpoint and block packing. Further barriers are then issued to obtain later checkpoints.
    */
   async settle(compact: () => Promise<void>, waitMs: number, signal?: AbortSignal): Promise<void> {
     const { manifests } = this.dependencies.archive;
@@ -152,7 +158,7 @@ export class Barrier {
       const missing = await this.missing(goal);
       if (!missing) break;
       if (performance.now() >= untilMs) throw missing;
-      // Compaction stops at a struck instant, so further barriers would only slow its maker.
+      // Compaction stops at a snapshot's consistent cut, so further barriers would only slow that snapshot.
       const { instant } = manifests.known.manifest;
       const makerIn = ({ manifest }: Current) =>
         manifest.instant?.id === instant?.id ? instant?.incarnation : undefined;
@@ -186,7 +192,7 @@ export class Barrier {
   }
 }
 
-/** Repeats `probe` while it finds a replica in the way. Throws that finding when the patience has ended. */
+/** Repeats `probe` while it returns a BarrierHeldError, and throws that error when `retryLimits` are exhausted. */
 export async function unlessHeld<T>(
   wait: WaitName,
   retryLimits: Pick<RetryLimits, "msMax" | "signal">,

@@ -22,7 +22,7 @@ import { cancelReservation, hasReservation } from "./reservation.js";
 export const PAUSE_MS_MAX = 10_000;
 const PAUSE_POLL_MS = 25;
 
-/** Answers for cold paths from the manifest and its head tables. */
+/** Looks up the newest revision of cold paths (those without a baton) in the manifest's head tables. */
 export class ColdHeads implements ColdPaths {
   readonly claims: Claims;
   /** The newest manifest that no power cut can take back. */
@@ -56,12 +56,15 @@ export class ColdHeads implements ColdPaths {
   async join(): Promise<void> {
     await this.incarnation.enter();
     await beginHistory(this.volume, this.archive.manifests);
-    // After a power cut the replica that began the pause is gone. If it is not, it tries again.
+    // End an upgrade's pause of writes, since its owner may have died in a power cut. A live owner retries.
     if (this.known.paused !== undefined) await endPause(this.archive.manifests, this.known.paused);
     this.hasJoined = true;
   }
 
-  /** A journal without a manifest proves that the manifest is lost, so a new volume that was full gets that first. */
+  /**
+   * Creates the first manifest if a full volume has prevented that so far. A journal without a manifest would be taken
+   * as evidence that the manifest is lost.
+   */
   async beforeJournal(): Promise<void> {
     if (
       !this.hasJoined &&
@@ -100,13 +103,13 @@ export class ColdHeads implements ColdPaths {
     const rivalIn = (manifest: Manifest): OperationId | undefined => claimAt(manifest, path, passed)?.operation;
     for (;;) {
       const { manifest } = await manifests.current();
-      // The owner of the claim may have looked for batons before the blank one was there.
+      // Resolve any claim: its owner may have checked for batons before this writer created its blank baton.
       const rival = rivalIn(manifest);
       if (rival) {
         if (!(await this.claims.resolveFor([path], rival))) passed.add(rival);
         continue;
       }
-      // So may the maker of an offer.
+      // The same race applies to the owner of a reservation.
       if (hasReservation(manifest, path)) await cancelReservation(manifests, path);
       // A change must not build on a manifest that a power cut could take back, also if that has no head for the path.
       if (manifests.known.name !== this.durableName) this.durableName = (await manifests.durable()).name;
@@ -127,7 +130,10 @@ export class ColdHeads implements ColdPaths {
     return head && manifests.known.name === name ? { ...head, witness } : undefined;
   }
 
-  /** The volume's thread knows only `.safefile`, and cannot get past the caches of a network file system. */
+  /**
+   * The name under which the fast path's thread can stat `name`. That thread resolves relative names only in
+   * `.safefile`. Undefined for a history root on a network file system, whose caches it cannot bypass.
+   */
   private forFastPath(name: string): string | undefined {
     const { volume } = this;
     if (volume.roots?.history.kind === "network") return undefined;

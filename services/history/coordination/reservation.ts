@@ -1,8 +1,4 @@
-/**
- * An offer lets a swap of the manifest decide about cold paths, which have no baton to take. Its maker names them in the
- * manifest, and then looks for batons. A writer makes its baton, and then looks for an offer. So one sees the other
- * (docs/internals/forgetting.md).
- */
+/** Optimistic reservations of cold paths. `Reservation` explains the protocol. */
 
 import { eachOf } from "../../model/each.js";
 import { mapInSlices } from "../../model/event-loop.js";
@@ -15,14 +11,14 @@ import type { Manifests } from "../manifest/manifests.js";
 import { isClaimed } from "../manifest/tree-claim.js";
 import { OvertakenError } from "../writers/new-pack.js";
 
-/** Each swap writes the offer, so it has only the start of each hash. A writer that matches by chance only ends it. */
+/** A hash prefix keeps the manifest small. A collision only cancels the reservation needlessly. */
 const keyOf = (path: FilePath): string => pathHash(path).slice(0, 12);
 const PARALLEL = 16;
 
 export const hasReservation = ({ offer }: Manifest, path: FilePath): boolean =>
   offer?.paths.includes(keyOf(path)) === true;
 
-/** The part of a writer that has seen the blank baton of an offered path. It never waits: the maker begins again. */
+/** Cancels the reservation if it covers `path`. A writer calls this once the path's blank baton exists. */
 export const cancelReservation = (manifests: Manifests, path: FilePath): Promise<boolean> =>
   manifests.update((now) => (hasReservation(now, path) ? { ...now, offer: undefined } : undefined));
 
@@ -38,7 +34,7 @@ export async function hotAmong(volume: Volume, paths: readonly FilePath[]): Prom
     PARALLEL,
     async ([shard, some]) => {
       if (!shards.has(shard.slice(-2))) return;
-      // The listing of a path's own directory could miss a baton that is being renamed.
+      // Check for the path's directory: listing its contents could miss a baton that is being renamed.
       const hashes = await list(shard);
       for (const { path, hash } of some) if (hashes.has(hash)) hot.add(path);
     },
@@ -46,6 +42,12 @@ export async function hotAmong(volume: Volume, paths: readonly FilePath[]): Prom
   return hot;
 }
 
+/**
+ * An optimistic reservation (`offer` in the manifest) lets a manifest update act on cold paths, which have no baton
+ * (ownership record) to take. The owner lists the paths in the manifest, then checks for batons. A writer creates its
+ * baton, then checks for a reservation. So at least one sees the other: the owner skips the path, or the writer cancels
+ * the reservation. Writers never wait, and readers ignore reservations (docs/internals/forgetting.md).
+ */
 export class Reservation implements AsyncDisposable {
   private constructor(
     private readonly dependencies: HistoryDependencies,
@@ -53,17 +55,17 @@ export class Reservation implements AsyncDisposable {
     private readonly paths: readonly FilePath[],
   ) {}
 
-  /** Takes the place of any other offer. Swaps that have nothing to do with it carry it along. */
+  /** Replaces any other reservation. Unrelated manifest updates preserve this one. */
   static async make(dependencies: HistoryDependencies, paths: readonly FilePath[]): Promise<Reservation> {
     const offer = { id: dependencies.incarnation.nextOperation(), paths: paths.map(keyOf) };
     await dependencies.archive.manifests.update((now) => ({ ...now, offer }));
     return new Reservation(dependencies, offer.id, paths);
   }
 
-  /** The paths that do not change while the offer stands. Read their heads only afterwards. */
+  /** The reserved paths that cannot change without cancelling the reservation. Read their heads only afterwards. */
   async coldPaths(): Promise<FilePath[]> {
     const { volume, archive } = this.dependencies;
-    // A later claim ends the offer.
+    // The cached manifest is enough: any later claim cancels the reservation.
     const { manifest } = archive.manifests.known;
     const hot = await hotAmong(volume, this.paths);
     // Otherwise a power cut could bring back a retired baton, which names a head that is gone.
@@ -71,13 +73,13 @@ export class Reservation implements AsyncDisposable {
     return this.paths.filter((path) => !hot.has(path) && !isClaimed(manifest, path));
   }
 
-  /** For the swap that acts on the cold paths: `now` without the offer. Throws OvertakenError if it has ended. */
+  /** For the committing update: `now` without the reservation. Throws OvertakenError if it was cancelled. */
   close(now: Manifest): Manifest {
     if (now.offer?.id !== this.id) throw new OvertakenError();
     return { ...now, offer: undefined };
   }
 
-  /** An offer that stays after a failure harms nobody, and a sweep removes it once its maker is closed. */
+  /** Best effort: a leftover reservation is harmless, and a sweep removes it once its owner is closed. */
   async [Symbol.asyncDispose](): Promise<void> {
     const { manifests } = this.dependencies.archive;
     if (manifests.known.manifest.offer?.id !== this.id) return;

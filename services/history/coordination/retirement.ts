@@ -28,13 +28,13 @@ const PATHS_MAX = 100_000;
 /** How many heartbeats a run on a full volume waits for the other replicas. */
 const BEATS_MAX = 3;
 const PARALLEL = 16;
-/** After so many times `incarnationDeadMs` behind the same replica, an operator hears of it, and a new round begins. */
+/** A round that one replica blocks for this many times `incarnationDeadMs` is reported and restarted. */
 const HELD_FACTOR = 6;
 
 /** A directory of a hot path as it was listed before the barrier. */
 interface Noted {
   readonly directory: string;
-  /** Oldest first: if a kill leaves any, it leaves the one that counts. */
+  /** Baton names, oldest first, so that an interrupted removal leaves the current one. */
   readonly names: readonly string[];
   readonly last: Baton["last"];
 }
@@ -46,8 +46,8 @@ interface Round {
   /** Whether it has left batons to the next round. */
   readonly isPartial: boolean;
   /**
-   * The first goal stays. While replicas change one path in turn, their newest checkpoints are never wholly packed: the
-   * last one has a record whose base lies behind another (H12).
+   * The checkpoints seen first, kept across runs. While replicas alternate on one path, their newest checkpoints can
+   * never all be packed: the latest covers a record whose base lies after another's (H12).
    */
   goal?: Goal;
   /** What the last run had to wait for, and since when by the monotonic clock. */
@@ -55,13 +55,20 @@ interface Round {
 }
 
 /**
- * Makes paths cold. A baton goes only by the name that it had before a barrier, and only when that has passed: then the
- * head tables say what the baton says, and no record is left of which the baton is the only proof that it was fenced.
+ * Removes the batons (ownership records) of idle paths, which makes the paths "cold".
+ *
+ * A round lists finished batons, raises `epochFloor` to their highest epoch, passes a barrier, and unlinks exactly the
+ * listed names. A baton that was taken meanwhile has a new name and survives. Epochs keep growing across retirements,
+ * so no fencing token or baton name is reused.
+ *
+ * After the barrier, the head tables agree with the baton. A packed head alone would not be enough: the baton may be
+ * the only proof that a journaled operation was fenced, and without it a replay could commit that operation. The
+ * barrier waits for its abort.
  */
 export class Retirement {
   /** How many batons this replica has retired. */
   retired = 0;
-  /** A round whose barrier had not passed when its task ended. No running task has it. */
+  /** An unfinished round, parked until the next task resumes it. */
   private left: Round | undefined;
   private nextShard = 0;
 
@@ -71,8 +78,8 @@ export class Retirement {
   ) {}
 
   /**
-   * Runs `compact`, and retires what that allows. Only on a full volume it waits for other replicas: else the next task
-   * goes on with the round. True if there are more batons than a round takes.
+   * Runs `compact`, then retires batons if the round's barrier has passed. Waits for other replicas only on a nearly
+   * full volume; otherwise the next task resumes the round. True if there are more batons than fit one round.
    */
   async around(compact: () => Promise<void>, signal?: AbortSignal): Promise<boolean> {
     let round = this.left;
@@ -87,7 +94,7 @@ export class Retirement {
         const [prepared] = await Promise.allSettled([prepare()]);
         const goal = prepared.status === "fulfilled" ? prepared.value : undefined;
         const isNoted = goal !== undefined && !(goal instanceof BarrierHeldError);
-        // Also after a failure: on a volume that is nearly full, compaction may make the room.
+        // Compact even if the preparation failed: on a nearly full volume, that may free the missing space.
         if (isFirst || isNoted) await compact();
         if (prepared.status === "rejected") throw prepared.reason;
         if (!goal || !round) return false;
@@ -119,7 +126,7 @@ export class Retirement {
     return true;
   }
 
-  /** Frees the memory of a round that no task goes on with, since another replica is on duty. */
+  /** Drops the parked round, because another replica is now elected for maintenance. */
   abandon(): void {
     this.left = undefined;
   }
@@ -129,7 +136,7 @@ export class Retirement {
     const probe = async () => {
       await this.barrier.note();
       const goal = first ?? (await this.barrier.goalOf(barrier));
-      // What fills the volume may be the batons, or the unsealed journal of another replica (I20).
+      // Wait on a nearly full volume: batons, or another replica's unsealed journal, may be what fills it (I20).
       return { goal, awaited: goal instanceof BarrierHeldError && (await reserve.isNearlyFull()) ? goal : undefined };
     };
     const retryLimits = { msMax: BEATS_MAX * limits.heartbeatMs, signal };
@@ -138,7 +145,7 @@ export class Retirement {
 
   /** Reports a round that has waited too long for the same replica. */
   private isLate(round: Round, held: BarrierHeldError): boolean {
-    // Runs lie minutes apart, so a first look says nothing: that replica may just have started.
+    // Start timing at the first observation: runs are minutes apart, and the blocking replica may just have started.
     if (round.wait?.message !== held.message) {
       round.wait = { message: held.message, sinceMs: performance.now() };
       return false;
@@ -187,7 +194,8 @@ export class Retirement {
     const { volume, batons, waiting } = this.dependencies;
     let names = await this.list(directory);
     let baton = newestBaton({ hash }, names);
-    // A reader has published its change, or a replica that died before it moved the baton. The next round notes it.
+    // The change is published, by a reader or by a replica that then died, but the baton still says that it is waiting.
+    // Finish the baton; the next round retires it.
     if (baton && isWaiting(baton) && !(await volume.isThere(volume.control(committedName(baton.last)))))
       await waiting.end([baton]);
     // An operation that died before it had a record has left its baton, and no survivor knows of that path.
@@ -212,8 +220,8 @@ export class Retirement {
     const before = this.retired;
     await eachOf(noted, PARALLEL, async ({ directory, names, last }) => {
       signal?.throwIfAborted();
-      // Its record is lost, and only the baton still tells that the head tables are behind. The span of a pack
-      // proves nothing, since it also covers a lost record between packed ones.
+      // Keep a baton whose last record is lost: it is the only evidence that the head tables are stale. A pack's
+      // sequence span is no substitute for the lookup, since it also covers lost records between packed ones.
       if (last !== NO_OPERATION && !(await archive.find(last).catch(ignoreDamage))) return;
       for (const name of names)
         if (!(await succeeded(volume.unlink(volume.control(`${directory}/${name}`)), GONE))) return;
@@ -224,7 +232,7 @@ export class Retirement {
     return this.retired - before;
   }
 
-  /** A directory of ext4 never shrinks. On a network volume it stays, because making one takes long there. */
+  /** Removes empty shards, since ext4 directories never shrink. Skipped on network volumes, where mkdir is slow. */
   private async removeShards(shards: readonly string[]): Promise<void> {
     if (this.dependencies.volume.kind === "local") await eachOf(shards, PARALLEL, (shard) => this.removeIfEmpty(shard));
   }

@@ -1,19 +1,22 @@
 import { yieldIfDue } from "../../model/event-loop.js";
 import { ANCHOR_BYTES, anchorsIn } from "../packs/chunker.js";
 
-/** An index that has so many anchors forgets them, and begins anew. Each takes about 40 bytes. */
+/** The index is cleared when it reaches this many anchors. Each takes about 40 bytes. */
 const ANCHORS_MAX = 256 * 1024;
-/** The lender is indexed in such pages. */
+/** The delta base is indexed in pages of this size. */
 const PAGE_BYTES = 256 * 1024;
 
-/** Two equal ranges have the same key. A key of 30 bits is no object for V8. */
+/** Hashes the bytes at an anchor. The result has 30 bits, so V8 stores it as an unboxed integer. */
 export function keyAt(bytes: Uint8Array, anchor: number): number {
   let key = 0;
   for (let at = anchor; at < anchor + ANCHOR_BYTES; at++) key = Math.imul(key ^ (key >>> 15) ^ bytes[at]!, 0x2c1b3c6d);
   return key >>> 2;
 }
 
-/** Where the anchors of some ranges of a lender lie. It only proposes: whoever asks compares the bytes. */
+/**
+ * Maps the hashes of anchors (content-defined sample points) to positions in a delta base. A hit is only a candidate:
+ * the caller must compare the bytes.
+ */
 export class Anchors {
   private readonly positions = new Map<number, number>();
   private readonly pages = new Set<number>();
@@ -24,7 +27,7 @@ export class Anchors {
     private readonly bits: number,
   ) {}
 
-  /** An index that has room for all anchors of the lender. */
+  /** An index whose anchors are sparse enough to cover the whole base. */
   static ofAll(bytesAt: Anchors["bytesAt"], sizeBytes: number, bitsMin: number): Anchors {
     const bits = Math.ceil(Math.log2((2 * sizeBytes) / ANCHORS_MAX));
     return new Anchors(bytesAt, sizeBytes, Math.min(30, Math.max(bitsMin, bits)));

@@ -11,8 +11,8 @@ interface BaseExtent {
 }
 
 /**
- * Describes a content as a loan: what lies at the same places as bytes of `baseRuns` is lent, and the other runs stay as
- * they are. It compares places, and reads no byte.
+ * Expresses `runs` as a delta against `baseRuns`: ranges stored at the same pack locations become references to the
+ * base, and the others stay as they are. Compares only locations, and reads no data.
  */
 export function deltaByLocation(
   runs: readonly Run<ByteSource>[],
@@ -30,7 +30,7 @@ export function deltaByLocation(
   for (const { source, offset, length } of runs)
     for (let at = offset, end = offset + length; at < end; ) {
       const has = (each: BaseExtent | undefined) => each?.key === source!.key && each.offset <= at && at < each.end;
-      // A chunk may lie in a content many times. The one behind the last match keeps the loan in one run.
+      // A chunk may occur many times in the base. Prefer the one after the last match, which extends the run.
       const near = [all[last + 1], all[last]].find(has);
       const others = near ? [] : (byKey.get(source!.key) ?? []);
       const found = near ?? others.find(has);

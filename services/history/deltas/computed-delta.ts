@@ -9,7 +9,7 @@ import type { DeltaBase } from "./delta-base.js";
 import { DeltaEncoder, NoDeltaError } from "./encoder.js";
 import type { OwnBytes } from "./pending-delta.js";
 
-/** So many own bytes wait in memory. For more, the content is read once again. */
+/** Literal bytes are buffered up to this size. Beyond it, the content is read a second time. */
 const HELD_BYTES_MAX = 8 * 1024 * 1024;
 /** What a comparison counts against the throttle. It writes nothing, and neither compresses nor reads back. */
 const THROTTLED_SHARE = 1 / 4;
@@ -20,8 +20,8 @@ export interface ComputedDelta {
 }
 
 /**
- * Compares a content that can be read again with a lender. Undefined if it has to be stored whole. `read` must throw
- * ContentCorruptError at its end unless the bytes have the digest of the content.
+ * Computes the delta of a rereadable content against `deltaBase`. Undefined if it must be stored whole. `read` must
+ * throw ContentCorruptError at its end if the digest does not match.
  */
 export async function computeDelta(
   deltaBase: DeltaBase,
@@ -45,7 +45,7 @@ export async function computeDelta(
     const delta = encoder.end();
     return { delta, own: () => (ownBytes <= HELD_BYTES_MAX ? held : ownIn(read(), delta)) };
   } catch (error) {
-    // The caller then stores the content whole, meets its damage again, and knows what to do.
+    // The caller falls back to storing the content whole, and handles any corruption there.
     if (error instanceof NoDeltaError || error instanceof ContentCorruptError) return undefined;
     throw error;
   }
@@ -61,6 +61,6 @@ async function* ownIn(content: AsyncIterable<Uint8Array>, { runs }: Delta): Asyn
       if (!isFromBase(run)) yield bytes;
       spend(bytes.length);
     }
-  // The digest is compared at the end.
+  // Drain the source, which verifies the digest at its end.
   yield* reader.pieces();
 }

@@ -13,7 +13,7 @@ import { Layouts, piecesIn } from "../store/layouts.js";
 
 /** The pieces that a thread unpacks while the one before them is compared. */
 const PIECES_AHEAD = 4;
-/** More than `isScattered` counts on, and those ahead. */
+/** Covers the block cache that `isScattered` assumes, plus the read-ahead. */
 const BLOCKS_KEPT = 24;
 const PAGE_BYTES = 1024 * 1024;
 const PAGES_KEPT = 6;
@@ -23,13 +23,16 @@ export interface DeltaBase {
   readonly id: RevisionId;
   readonly content: Pick<Content, "sha256" | "sizeBytes">;
   /**
-   * Some bytes from `position` on, which lies in the content. Their checksums were compared, so no loan has damage. They are
-   * valid until the next call.
+   * Returns some bytes from `position`, which must be within the content. They are checksum-verified, so a delta never
+   * references corrupt data. Valid until the next call.
    */
   bytesAt(position: number): Promise<Uint8Array>;
 }
 
-/** Opens packed revisions as lenders. It reads their blocks from the volume, since a cache could hide damage. One is read at a time. */
+/**
+ * Opens packed revisions as delta bases. Bypasses the shared block cache, which could hide damage on the volume. Read
+ * only one base at a time.
+ */
 export class PackedDeltaBases {
   private readonly blocks: Blocks;
 
@@ -94,7 +97,7 @@ class LocatedRevision {
   }
 }
 
-/** The blocks that were read last. It frees the others at once, since a comparison goes through gigabytes. */
+/** An LRU cache of blocks. Evicted buffers are freed eagerly, since a comparison may read gigabytes. */
 class Blocks {
   private readonly kept = new LRUCache<string, Promise<Buffer>>({
     max: BLOCKS_KEPT,
@@ -115,7 +118,7 @@ class Blocks {
   }
 }
 
-/** A content in a record or an object. Undefined if only a read of the whole could check a part of it. */
+/** A delta base in a journal record or an object. Undefined if its ranges cannot be verified separately. */
 export function unpackedDeltaBase(store: Store, id: RevisionId, content: Content): DeltaBase | undefined {
   const { body, sizeBytes } = content;
   const sums = "object" in body ? body.sums : undefined;

@@ -1,4 +1,7 @@
-/** Who borrows from a packed revision. Records in journals lean only on the newest packed revision of a path. */
+/**
+ * Finds the packed deltas that depend on a revision. Journals need no search: among packed revisions, their deltas
+ * depend only on the newest of a path.
+ */
 import { keyOf, type RevisionId, type Run } from "../../model/delta.js";
 import type { FilePath } from "../../model/path.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
@@ -18,7 +21,7 @@ interface Revisions {
 export interface PackedDelta {
   readonly deltaBase: Omit<RevisionId, "operation">;
   readonly dependent: RevisionId;
-  /** The pack of the borrower. */
+  /** The pack of the dependent. */
   readonly pack: ListedPack;
 }
 
@@ -30,10 +33,7 @@ export function memberOf(changes: readonly Revisions[]): (id: Omit<RevisionId, "
   return (id) => keys.has(keyOf(id));
 }
 
-/**
- * The loans whose lender is one of `changes`. A pack whose records cannot be read is passed over, or it would stop all
- * retention.
- */
+/** The deltas whose base is one of `changes`. Unreadable packs are skipped, so that they do not block retention. */
 export async function deltasOn(
   packs: Packs,
   manifest: Manifest,
@@ -57,7 +57,7 @@ export async function deltasOn(
       for (const { dependent, ...deltaBase } of await packs.deltas(pack, keys)) add(deltaBase, dependent);
     } catch (error) {
       if (!isPackDamage(error)) throw error;
-      // The table of loans only repeats what the revisions say.
+      // The delta table is only an index, so fall back to scanning the revisions.
       await (async () => {
         for await (const { id, body } of revisionsIn(packs, pack)) if (isDelta(body)) add(body.deltaBase, id);
       })().catch((again: unknown) => {
@@ -69,9 +69,9 @@ export async function deltasOn(
 }
 
 /**
- * The other packed revisions that share stored bytes with `ids`, and so still hold them when those are removed: borrowers,
- * their borrowers, lenders, and equal chunks in the same pack. Equal bytes that were stored twice do not count.
- * It reads the records of the packs in which these bytes lie. Throws the errors of packs.
+ * The other packed revisions that share stored bytes with `ids`, and so still hold them when those are removed:
+ * transitive dependents, delta bases, and equal chunks in the same pack. Equal bytes that were stored twice do not
+ * count. It reads the records of the packs in which these bytes lie. Throws pack errors.
  */
 export async function holdersOf(packs: Packs, manifest: Manifest, ids: readonly RevisionId[]): Promise<RevisionId[]> {
   const layouts = new Layouts(packs, manifest);

@@ -1,8 +1,4 @@
-/**
- * Describes a new content as a loan, in one pass over its bytes. It follows the lender while both are equal, so a small
- * change costs one comparison and no digest. Where they differ it looks for the next equal range: at the same distance, then
- * by the anchors nearby, and at last by those of the whole lender. Only bytes that it has compared are lent.
- */
+/** Computes the delta of a content against an earlier revision. */
 
 import { addRun, DELTA_CONTENT_BYTES_MIN, type Delta, type Run } from "../../model/delta.js";
 import { yieldIfDue } from "../../model/event-loop.js";
@@ -11,30 +7,30 @@ import { anchorsIn } from "../packs/chunker.js";
 import { Anchors, keyAt } from "./anchors.js";
 import type { DeltaBase } from "./delta-base.js";
 
-/** It takes so many bytes in one step. A range that is found reaches back to the start of its window at most. */
+/** Input is processed in windows of this size. A match extends backwards at most to the start of its window. */
 const WINDOW_BYTES = 512 * 1024;
-/** Anchors lie about 512 bytes apart within this distance of the expected place. */
+/** Anchors lie about 512 bytes apart within this distance of the expected position. */
 const NEAR_BYTES = 512 * 1024;
 const NEAR_BITS = 9;
 const IN_PLACE_BYTES_MAX = 32 * 1024;
 const PROOF_BYTES = 4096;
-/** The whole lender is indexed when this share of its size was not found, with no long equal range in between. */
+/** The whole base is indexed once this fraction of its size has gone unmatched since the last long match. */
 const MISSED_SHARE = 1 / 256;
 const LONG_BYTES = 64 * 1024;
-/** Every reader has all runs in memory. So after each such number of them, a lent one must be twice as long. */
+/** Readers hold all runs in memory. So from twice this many runs on, the minimum match doubles at each multiple. */
 const RUNS_STEP = 8 * 1024;
-/** A loan must have this share of the smaller of the two contents. For less, the chunker does better. */
+/** A delta must reuse this fraction of the smaller content. Below that, chunk deduplication does better. */
 const BASE_SHARE_MIN = 1 / 4;
-/** A file whose parts are shuffled could make it read a block of the lender for each of its own anchors. */
+/** Limits distant reads in the base. A shuffled file could otherwise cost one block read per anchor. */
 const JUMPS_MIN = 256;
 const JUMP_BYTES = 128 * 1024;
 
 const NO_BYTES = new Uint8Array();
 
-/** The content is better stored whole: it has too little of the lender, or that cannot be read. */
+/** The content should be stored whole: it shares too little with the base, or the base is unreadable. */
 export class NoDeltaError extends Error {}
 
-/** Gets the bytes that are not lent, in their order. They are valid until it returns. */
+/** Receives the literal bytes in order. They are valid only during the call. */
 export type OwnSink = (bytes: Uint8Array) => Promise<void> | void;
 
 interface Window {
@@ -43,19 +39,32 @@ interface Window {
   anchors?: readonly number[];
 }
 
-/** The byte at `from` of a window is the one at `position` of the lender. */
+/** The byte at `from` of a window is the one at `position` of the delta base. */
 interface Match {
   readonly from: number;
   readonly position: number;
 }
 
+/**
+ * Encodes a new content as a delta in one pass: runs copied from a base, and literal ("own") bytes.
+ *
+ * Invariant: every copied range was compared byte for byte with verified data of the base. So the encoder computes no
+ * digests, and packs need no chunk index. It follows the base while both are equal. After a mismatch it searches for
+ * the next equal range of at least 256 bytes, cheapest method first:
+ *
+ * 1. At the same alignment. This finds an in-place edit, and costs one comparison.
+ * 2. By the anchors within 512 KiB: positions where the chunker's rolling hash starts with nine zero bits. This finds
+ *    an insertion or removal, and hashes about 2 MiB.
+ * 3. By anchors of the whole base, once 1/256 of its size is unmatched. This finds long removals and moved parts. It
+ *    hashes the whole base, and takes up to 10 MB of memory.
+ */
 export class DeltaEncoder {
   private readonly runs: Run<"own">[] = [];
   private readonly baseBytes: number;
   private readonly ownBytesMax: number;
   private readonly near: Anchors;
   private far: Anchors | undefined;
-  /** Where the lender has the next byte, if nothing was inserted or removed since the last equal range. */
+  /** Where the delta base has the next byte, if nothing was inserted or removed since the last equal range. */
   private position = 0;
   private ownBytes = 0;
   private reusedBytes = 0;
@@ -74,13 +83,13 @@ export class DeltaEncoder {
     this.jumpsLeft = JUMPS_MIN + sizeBytes / JUMP_BYTES;
   }
 
-  /** Takes the next bytes of the content, and keeps none of them. Throws NoLoanError. */
+  /** Encodes the next bytes of the content, without retaining the buffer. Throws NoDeltaError. */
   async add(bytes: Uint8Array): Promise<void> {
     for (let at = 0; at < bytes.length; at += WINDOW_BYTES)
       await this.addWindow({ bytes: bytes.subarray(at, at + WINDOW_BYTES) });
   }
 
-  /** Throws NoLoanError. */
+  /** Throws NoDeltaError if nothing matched. */
   end(): Delta {
     if (this.reusedBytes === 0) throw new NoDeltaError();
     return { deltaBase: this.deltaBase.id, baseSha256: this.deltaBase.content.sha256, runs: this.runs };
@@ -107,7 +116,7 @@ export class DeltaEncoder {
     }
   }
 
-  /** Whether so many equal bytes are worth a run, where the window has `leftBytes`. */
+  /** Whether a match of `length` bytes is worth a run, with `leftBytes` remaining in the window. */
   private isWorth(length: number, leftBytes: number): boolean {
     const bytesMin = DELTA_CONTENT_BYTES_MIN * 2 ** Math.max(0, Math.floor(this.runs.length / RUNS_STEP) - 1);
     return length >= Math.max(DELTA_CONTENT_BYTES_MIN, Math.min(bytesMin, leftBytes));
@@ -128,7 +137,7 @@ export class DeltaEncoder {
     if (bytes.length > 0) await this.onOwn(bytes);
   }
 
-  /** The first range of the window from `from` on that the lender has, too. */
+  /** The first range of the window from `from` on that the delta base has, too. */
   private async search(window: Window, from: number): Promise<Match | undefined> {
     const { baseBytes, position } = this;
     if (!window.anchors) {
@@ -139,7 +148,7 @@ export class DeltaEncoder {
     }
     const match = await this.firstMatch(window, from);
     const missedBytes = this.missedBytes + (match?.from ?? window.bytes.length) - from;
-    // A file that has only grown has lent all its old bytes.
+    // Do not index the whole base if nearly all of it has matched already, as after an append.
     const isUnrelated =
       Math.min(missedBytes, baseBytes - this.reusedBytes) >= Math.max(LONG_BYTES, MISSED_SHARE * baseBytes);
     if (this.far || !isUnrelated || baseBytes <= NEAR_BYTES) return match;
@@ -148,13 +157,16 @@ export class DeltaEncoder {
     return await this.firstMatch(window, from);
   }
 
-  /** The end of a short change in place. Anchors cost ten times as much as a comparison, and a database has many such changes. */
+  /**
+   * Finds where matching resumes after a short in-place edit. Databases have many such edits, and computing anchors
+   * costs ten times as much as a comparison.
+   */
   private async afterChangeInPlace(bytes: Uint8Array, from: number): Promise<Match | undefined> {
     const match = await this.firstMatch({ bytes: bytes.subarray(0, from + IN_PLACE_BYTES_MAX) }, from);
     if (!match) return undefined;
     const rest = bytes.subarray(match.from);
     const length = await this.equalBytes(rest, match.position);
-    // Zeros and short patterns are equal at a wrong distance, too.
+    // Require an anchor in the match: zeros and short repeating patterns also match at a wrong alignment.
     const isProof = length >= PROOF_BYTES && anchorsIn(rest.subarray(0, PROOF_BYTES), NEAR_BITS).length > 0;
     return isProof && this.isWorth(length, rest.length) ? match : undefined;
   }
@@ -163,15 +175,16 @@ export class DeltaEncoder {
     const shift = this.position - start;
     let next = firstIndex(anchors.length, (at) => anchors[at]! >= start);
     let old: Uint8Array = NO_BYTES;
-    /** By the distance between window and lender: where an equal range ends that is too short. */
+    /** By alignment (base position minus window position): the end of a match that was rejected as too short. */
     const refused = new Map<number, number>();
-    /** How many bytes before this step are equal at the same distance. */
+    /** How many bytes before this step are equal at the same alignment. */
     let equal = 0;
     for (let from = start; from < bytes.length; ) {
       if (old.length === 0 && from + shift < this.baseBytes) old = await this.bytesAt(from + shift);
       const stepBytes = Math.min(DELTA_CONTENT_BYTES_MIN, old.length || DELTA_CONTENT_BYTES_MIN, bytes.length - from);
       const proposed: Match[] = [];
-      // Records of a fixed width agree in most bytes. A look at the lender for each would take a hundred times as long.
+      // Propose only long equal ranges. Fixed-width records agree in most bytes, and a base lookup for each would be a
+      // hundred times slower.
       let head = 0;
       let tail = 0;
       while (head < stepBytes && old[head] === bytes[from + head]) head += 1;
@@ -195,14 +208,14 @@ export class DeltaEncoder {
         refused.set(distance, each.from + after);
         await yieldIfDue();
       }
-      // A look at the lender ends the life of its earlier bytes.
+      // Checking a proposal calls `bytesAt`, which invalidates `old`.
       old = proposed.length > 0 ? NO_BYTES : old.subarray(stepBytes);
       from += stepBytes;
     }
     return undefined;
   }
 
-  /** How many of the first of these bytes the lender has at `position`. */
+  /** The length of the common prefix of `bytes` and the base from `position`. */
   private async equalBytes(bytes: Uint8Array, position: number): Promise<number> {
     let length = 0;
     while (length < bytes.length && position + length < this.baseBytes) {
@@ -215,7 +228,7 @@ export class DeltaEncoder {
     return length;
   }
 
-  /** How many of the last of these bytes the lender has before `position`. */
+  /** The length of the common suffix of `bytes` and the base up to `position`. */
   private async equalBytesBefore(bytes: Uint8Array, position: number): Promise<number> {
     const lengthMax = Math.min(bytes.length, position);
     let length = 0;
@@ -227,13 +240,13 @@ export class DeltaEncoder {
         while (length < back && old[back - length - 1] === bytes[bytes.length - length - 1]) length += 1;
         if (length < back) break;
       }
-      // If a piece of the lender ends within the step, the bytes behind that end come first.
+      // After a short read, shrink the step to compare the unread bytes first.
       stepBytes = missingBytes > 0 ? missingBytes : 2 * stepBytes;
     }
     return length;
   }
 
-  /** Whatever is wrong with the lender must not keep the new content from being stored. */
+  /** Turns any read error into NoDeltaError: a bad base must not prevent storing the new content. */
   private readonly bytesAt = (position: number): Promise<Uint8Array> =>
     this.deltaBase.bytesAt(position).catch((cause: unknown) => {
       throw new NoDeltaError("the lender cannot be read", { cause });

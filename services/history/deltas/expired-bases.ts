@@ -8,11 +8,14 @@ import { deltasOn } from "./dependents.js";
 
 const NEEDED_SHARE_MIN = 1 / 2;
 
-/** What the expired changes of some packs have lent. */
+/** The expired changes that retained deltas still use as bases. */
 export interface ExpiredBases {
-  /** The changes of whose bytes others need at least half, also by way of other expired ones. To remove them frees little. */
+  /**
+   * Expired bases of which a retained delta references at least half, directly or through other expired revisions.
+   * Removing them frees little.
+   */
   readonly neededBases: ReadonlySet<ExpiredChange>;
-  /** The packs of those others. */
+  /** Packs with retained deltas on an expired base. */
   readonly dependentPacks: ReadonlySet<ListedPack>;
 }
 
@@ -39,7 +42,7 @@ export async function expiredBases(
       dependents.push(dependent);
     }
   }
-  // A set is walked to its end while it grows.
+  // Transitive closure: iterating a Set also visits the elements added meanwhile.
   for (const change of neededBases) if (deltaBases.has(change)) neededBases.add(deltaBases.get(change)!);
   const layouts = new Layouts(packs, manifest);
   for (const [key, share] of await neededShares(layouts, dependents, (id) => changes.has(keyOf(id))))
@@ -47,7 +50,7 @@ export async function expiredBases(
   return { neededBases, dependentPacks };
 }
 
-/** By the key of an expired lender: how much of its own bytes the one of `dependents` needs that needs most. */
+/** For each expired base, the largest fraction of its literal bytes that any one of `dependents` references. */
 async function neededShares(
   layouts: Layouts,
   dependents: readonly RevisionId[],
@@ -56,7 +59,7 @@ async function neededShares(
   const shares = new Map<string, number>();
   for (const dependent of dependents) {
     const { steps, deltaBases, runs } = await layouts.at(dependent);
-    // Where a lender cannot be found, nothing tells how much is needed.
+    // With a missing base, the fraction cannot be computed.
     if (runs.some(({ source }) => !source?.pack)) continue;
     let reused = steps[0]!.filter(isFromBase);
     for (const [at, deltaBase] of deltaBases.entries()) {

@@ -14,23 +14,23 @@ import { computeDelta } from "./computed-delta.js";
 import { type DeltaBase, PackedDeltaBases, unpackedDeltaBase } from "./delta-base.js";
 import { type OwnBytes, PendingDelta } from "./pending-delta.js";
 
-/** Versions up to this size that a pack has whole lie side by side, and compress better than loans. */
+/** Up to this size, whole versions in one pack are stored adjacently and compress better than deltas. */
 const CHUNKED_BYTES_MAX = 4 * 1024 * 1024;
 
-/** The last content of a path that this pack has, unless that borrows in its record. */
+/** The latest content of a path added to this pack, ignoring deltas that exist only inside a journal record. */
 interface Last {
   readonly id: RevisionId;
   readonly content: Content;
   readonly isWhole: boolean;
 }
 
-/** Packs the contents of one batch that borrow, or have much of the revision before them. */
+/** Packs contents of one batch as deltas: those journaled as deltas, and those similar to the previous revision. */
 export class NewDeltas {
-  /** The contents of the batch that one of its others borrows from. */
+  /** The contents of the batch that are the base of another of its contents. */
   private readonly inBatch = new Map<string, Content | undefined>();
   private readonly deltaBases: PackedDeltaBases;
   private last: Last | undefined;
-  /** The lender of the first content of the present path that borrows in its record. */
+  /** The base of the current path's first delta that exists only inside a journal record. */
   private firstBase: { readonly path: string; readonly deltaBase: RevisionId } | undefined;
 
   constructor(
@@ -38,7 +38,7 @@ export class NewDeltas {
     private readonly layouts: Layouts,
     private readonly pack: NewPack,
     records: readonly OperationRecord[],
-    /** On a full volume nothing is compared or copied: a content stays in its object, and keeps no lender from going. */
+    /** Set on a full volume: no new deltas are computed, and no bytes are copied to shorten a delta chain. */
     private readonly isTight: boolean,
   ) {
     this.deltaBases = new PackedDeltaBases(dependencies.archive);
@@ -56,7 +56,9 @@ export class NewDeltas {
         }
   }
 
-  /** Packs a content whose record has a loan. It reads only the own bytes. Undefined for one that has to be stored anew. */
+  /**
+   * Packs a content that was journaled as a delta, reading only its literal bytes. Undefined if that is not possible.
+   */
   async add(id: RevisionId, content: Content): Promise<AddedBody | undefined> {
     const { body } = content;
     const delta = deltaOf(content);
@@ -71,8 +73,8 @@ export class NewDeltas {
   }
 
   /**
-   * Packs a large content as a loan from an earlier revision of its path, if it has much of that. Call this in the order of
-   * the revisions of a path. `read` checks the digest.
+   * Packs a large content as a delta against an earlier revision of its path, if they are similar enough. Call this in
+   * the order of the revisions of a path. `read` checks the digest.
    */
   async addCompared(id: RevisionId, record: OperationRecord, content: Content, read: Bytes, throttle: Throttle) {
     if (this.isTight || content.sizeBytes <= WHOLE_BYTES_MAX || !allows(this.layouts.manifest, "loans"))
@@ -94,7 +96,10 @@ export class NewDeltas {
     if (content.sizeBytes > WHOLE_BYTES_MAX && !("own" in content.body)) this.last = { id, content, isWhole: true };
   }
 
-  /** The packed head of the path, or the revision before that: many programs remove or empty a file before they write it. */
+  /**
+   * The packed head of the path, or the revision before that: many programs remove or empty a file before they write
+   * it.
+   */
   private async packedBefore({ path }: RevisionId, record: OperationRecord): Promise<DeltaBase | undefined> {
     const { archive } = this.dependencies;
     const firstBase = this.firstBase?.path === path && (await this.deltaBases.open(this.firstBase.deltaBase));
@@ -109,7 +114,7 @@ export class NewDeltas {
       : undefined;
   }
 
-  /** A damaged lender counts if nothing else has the bytes: its repair then repairs the borrower, too. */
+  /** Accepts a damaged base if the content has no full copy: repairing the base then repairs the delta too. */
   private async addDelta(
     id: RevisionId,
     content: Content,

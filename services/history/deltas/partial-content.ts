@@ -1,12 +1,16 @@
 /**
- * A damaged content without a copy keeps its sound blocks, since its borrowers may need no others. This *remnant* borrows the
- * rest from a revision that no pack has. So it reads as lost, and so does each borrower that needs those bytes.
+ * When a repair finds no copy of a damaged content, it keeps the intact blocks, which may be all that dependent deltas
+ * need. This partial content is stored as a delta whose damaged ranges refer to a nonexistent base. So it reads as
+ * lost, and so do exactly the dependents that need those ranges.
  */
 import { addRun, isFromBase, type Run } from "../../model/delta.js";
 import type { ByteSource } from "../store/layouts.js";
 import type { BlockVerifier } from "./block-verifier.js";
 
-/** `runs` with the damaged ones lent. Undefined if all are damaged, or if none is and so nothing tells which bytes are wrong. */
+/**
+ * Replaces the damaged runs by references to the base. Undefined if all runs are damaged, or if none is, so that the
+ * damage cannot be located.
+ */
 export async function partialContentOf(
   runs: readonly Run<ByteSource>[],
   verifier: BlockVerifier,

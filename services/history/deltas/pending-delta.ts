@@ -16,39 +16,43 @@ import type { AddedBody } from "../packs/writer.js";
 import { type ByteSource, isScattered, type Layouts, piecesIn, type RevisionLayout } from "../store/layouts.js";
 import type { NewPack } from "../writers/new-pack.js";
 
-/** A read looks each lender up. Merges keep chains shorter than this, so it matters where packs come faster. */
+/** Maximum delta chain length; a read looks up every base. Matters only where new packs outpace merges. */
 const HOPS_MAX = 32;
-/** What a run weighs beside own bytes. */
+/** The cost of one run in `weightOf`, in addition to its literal bytes. */
 const RUN_BYTES = 32;
 /** Stands for the new bytes of a content. */
 const NEW: ByteSource = { key: "new", pack: undefined, block: 0 };
 
-/** Yields the bytes that a loan does not lend, anew at each call. */
+/** Yields a delta's literal bytes, from the start at each call. */
 export type OwnBytes = () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 interface Shortcut {
   readonly deltaBase: RevisionId;
-  /** What has a place in a pack is copied. */
+  /** Runs whose source is a pack block are copied into the new pack. */
   readonly runs: readonly Run<ByteSource>[];
 }
 
 /**
- * A loan from a packed revision, on its way into a pack. If the new revision would be slow to read, it takes a shortcut: it
- * copies what it has of its nearest lenders, and borrows from the one before them. It passes over each lender that weighs at
- * most twice as much as those that it has passed, so a byte is copied about log n times in n changes.
+ * A delta against a packed revision, about to be added to a pack.
+ *
+ * Keeps reads fast without relying on merges. If the chain would be too long or fragmented, the delta takes a
+ * "shortcut": it copies the bytes that it needs from its nearest bases, in file order, and references an older
+ * ancestor. It absorbs each base that weighs at most twice the total so far, so a byte is copied about log n times in n
+ * changes. If no shortcut helps, the content is stored whole. That takes about 100,000 edited ranges, or one in every 2
+ * KiB.
  */
 export class PendingDelta {
   private constructor(
     private readonly layouts: Layouts,
     private readonly delta: Delta,
     private readonly shortcut: Shortcut | undefined,
-    /** False if bytes of the lender cannot be found. */
+    /** False if bytes of the delta base cannot be found. */
     readonly isWhole: boolean,
   ) {}
 
   /**
-   * Undefined if no pack has that lender, or the content has to be stored whole. With `isTight` there is no room for that,
-   * nor for a shortcut. Throws the errors of packs.
+   * Undefined if no pack has the base, or the content must be stored whole. `isTight` (a full volume) skips the
+   * fragmentation check and the shortcut, since both lead to copying. Throws pack errors.
    */
   static async of(layouts: Layouts, delta: Delta, isTight = false): Promise<PendingDelta | undefined> {
     const found = await layouts.find(delta.deltaBase);
@@ -60,17 +64,17 @@ export class PendingDelta {
     return shortcut === "scattered" ? undefined : new PendingDelta(layouts, delta, shortcut, isWhole);
   }
 
-  /** The revision that must stay until the pack counts (H15), besides the lender of the loan. */
+  /** The shortcut's base. Like the original base, it must be retained until the pack is committed (H15). */
   get ancestor(): RevisionId | undefined {
     return this.shortcut?.deltaBase;
   }
 
-  /** Returns the error if the own bytes are damaged. */
+  /** Returns the error if the literal bytes are damaged. */
   async addTo(pack: NewPack, id: RevisionId, content: Content, own: OwnBytes): Promise<AddedBody | Error> {
     const { delta, shortcut } = this;
     const added =
       shortcut && (await pack.addDelta(id, content, shortcut.deltaBase, shortcut.runs, this.copied(shortcut, own)));
-    // A repair of what could not be copied repairs the plain loan, too.
+    // If the copy met damage, store the original delta: a later repair of its bases then repairs it too.
     return added && !(added instanceof Error)
       ? added
       : await pack.addDelta(id, content, delta.deltaBase, delta.runs, own());
@@ -84,7 +88,7 @@ export class PendingDelta {
     for (const run of runs)
       if (run.source === NEW) yield* reader.pieces(run.length);
       else if (!isFromBase(run)) yield await this.layouts.packs.contents.piece(piecesIn([run])![0]!);
-    // The source compares its checksum at its end.
+    // Drain the source, which verifies its checksum at its end.
     yield* reader.pieces();
   }
 }
@@ -92,7 +96,7 @@ export class PendingDelta {
 const weightOf = (runs: readonly Run<unknown>[]): number =>
   RUN_BYTES * runs.length + lengthOf(runs.filter((run) => !isFromBase(run)));
 
-/** Undefined if the loan needs none. `layout` is that of its lender. */
+/** Undefined if the delta needs no shortcut, "scattered" if none helps. `layout` is that of its base. */
 async function shortcutOf(delta: Delta, layout: RevisionLayout): Promise<Shortcut | "scattered" | undefined> {
   const { steps, deltaBases } = layout;
   const sizeBytes = lengthOf(delta.runs);
@@ -114,7 +118,7 @@ async function shortcutOf(delta: Delta, layout: RevisionLayout): Promise<Shortcu
   }
 }
 
-/** About where a pack will have the runs that are not lent. */
+/** Estimates where the literal runs will be stored in the new pack. */
 function inNewBlocks(runs: readonly Run<ByteSource>[]): Run<ByteSource>[] {
   const placed: Run<ByteSource>[] = [];
   let offset = 0;

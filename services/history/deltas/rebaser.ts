@@ -13,8 +13,8 @@ import { deltaByLocation } from "./by-location.js";
 import { partialContentOf } from "./partial-content.js";
 
 /**
- * Stores a content whole from `bytes`, which compare its digest themselves, or else from a copy. Undefined stands for bytes
- * that were lost before.
+ * Stores a content whole from `bytes`, which verifies the digest itself, or else from another copy. `bytes` is
+ * undefined for a content that was already lost.
  */
 export type AddWhole = (content: Content, path: FilePath, bytes: Bytes | undefined) => Promise<AddedBody | "lost">;
 
@@ -34,9 +34,11 @@ interface BaseCandidate {
 }
 
 /**
- * Carries contents from old packs into a new one. A content that borrows gets the lender that has most of its bytes among
- * those that stay, and the rest as its own. So a lender that goes hands its bytes to the first of its heirs, and the
- * later ones borrow from that.
+ * Copies contents from old packs into a new one, so that no delta refers to a base that is being removed (H15).
+ *
+ * For each delta, it compares the pack locations of its bytes with those of earlier retained revisions. The one that
+ * shares most becomes the base, and the rest is copied as literal bytes. So the bytes of a removed base move to its
+ * oldest dependent, and later dependents are rebased onto that one.
  */
 export class DeltaRebaser {
   private before: RevisionId | undefined;
@@ -69,7 +71,7 @@ export class DeltaRebaser {
     return (runs && (await this.addDelta(id, content, { deltaBase: lostPartOf(id), runs }))) ?? "lost";
   }
 
-  /** Undefined if the bytes that it does not borrow cannot be read. */
+  /** Undefined if the literal bytes cannot be read. */
   private async addDelta(id: RevisionId, content: Content, { deltaBase, runs }: Omit<BaseCandidate, "reusedBytes">) {
     const own = piecesIn(runs.filter((run) => !isFromBase(run)));
     const bytes = own && this.layouts.packs.read({ sizeBytes: lengthOf(own) }, own);
@@ -84,7 +86,7 @@ export class DeltaRebaser {
     const candidate = await this.bestBase(id, body, layout);
     const isSound =
       !hasCopy || (candidate && this.sound.has(keyOf(candidate.deltaBase))) || (await this.verifier.of(layout));
-    // Without a copy it goes on borrowing, so that a later repair of its lender repairs it, too.
+    // A damaged delta without a copy stays a delta, so that a later repair of its base repairs it too.
     if (candidate && (isSound || !(await hasCopy?.(content, id.path)))) {
       const added = await this.addDelta(id, content, candidate);
       if (added) {
@@ -104,7 +106,7 @@ export class DeltaRebaser {
     return added;
   }
 
-  /** All that are asked are older than `id`, so loans never form a cycle. Undefined if none has any of its bytes. */
+  /** The candidate that shares most bytes with `id`, if any. All are older than `id`, so deltas never form a cycle. */
   private async bestBase(id: RevisionId, body: DeltaBody, layout: RevisionLayout): Promise<BaseCandidate | undefined> {
     const { isGoing } = this.options;
     let best: BaseCandidate | undefined;
@@ -138,7 +140,7 @@ export class DeltaRebaser {
         const found = newest > (kept?.revision ?? 0) && (await packs.find(pack, path, { revision: newest }));
         if (found) kept = { operation: found.record.operation, path, revision: newest };
       } catch (error) {
-        // Another lender will do.
+        // Skip a damaged pack: another base can be used.
         if (!isPackDamage(error)) throw error;
       }
     return kept;

@@ -7,14 +7,14 @@ import type { RevisionContents } from "../../storage/objects/chain.js";
 import { ContentCorruptError } from "../../storage/objects/store.js";
 import { isDamage } from "../../storage/protocol/heads.js";
 
-/** Finds lenders for the store. */
+/** Finds delta bases for the store. */
 export class RecordedContents implements RevisionContents {
   constructor(private readonly journals: Journals) {}
 
   async find({ operation, path, revision }: RevisionId): Promise<Content | undefined> {
     const { journals } = this;
     try {
-      // Packs come first. A record stays in the cache when it is packed, and its lender may be gone by now.
+      // Prefer the packed record: a cached journal record may refer to a base that has since been removed.
       const packed = journals.packed.mayHave(operation) && (await journals.packed.find(operation, path, revision));
       const record = packed || (await journals.find(operation, path, revision));
       const change = record && changeOf(record, path);

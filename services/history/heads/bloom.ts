@@ -1,6 +1,6 @@
 /** A Bloom filter over the keys of a section. Its bits are part of the storage format, so its hash never changes. */
 
-/** With these, about one absent key in 300 passes. */
+/** These give a false-positive rate of about 1 in 300. */
 const BITS_PER_KEY = 12;
 const PROBES = 8;
 

@@ -84,8 +84,9 @@ export function fromRow({ key, value }: HeadRow): HeadEntry {
 }
 
 /**
- * File systems hold times that 64 bits of nanoseconds do not. A marked time has one of its seconds among the
- * nanoseconds. Version 0.4.0 refuses unknown bits in a row, but reads this as the same time, and writes it unmarked.
+ * Writes seconds and nanoseconds separately, since file times can overflow 64 bits of nanoseconds. `isMarked` encodes a
+ * flag by moving one second into the nanoseconds. Version 0.4.0 rejects unknown flag bits, but reads this as the same
+ * time, and writes it back unmarked.
  */
 function writeTime(value: Buffer, timeNs: bigint, at: number, isMarked = false): void {
   const seconds = timeNs / NS - (isMarked ? 1n : 0n);
@@ -96,7 +97,10 @@ function writeTime(value: Buffer, timeNs: bigint, at: number, isMarked = false):
 const readTime = (value: Buffer, at: number): bigint =>
   value.readBigInt64LE(at) * NS + BigInt(value.readInt32LE(at + 8));
 
-/** The entry for a record with one change. Retention looks at it at once, unless the path has too few revisions (H3). */
+/**
+ * The entry for a record with one change. It is due for retention at once, unless the path has only the two revisions
+ * that are always kept (H3).
+ */
 export function entryOf(record: OperationRecord): HeadEntry {
   const change = record.changes[0] as PathChange;
   const { path, revision, content, inode, mtimeNs, external, captured } = change;
@@ -122,8 +126,8 @@ export function entryOf(record: OperationRecord): HeadEntry {
 }
 
 /**
- * The later of two entries of one path, where no order of tables tells; `kept` if they are the same. A forgotten path
- * begins again with revision 1, so only times can order a mark of forgetting and another entry.
+ * The newer of two entries of one path, when table order cannot decide; `kept` on a tie. Revisions restart at 1 after a
+ * path is forgotten, so a "forgotten" entry is compared by time.
  */
 export function laterOf(kept: HeadEntry | undefined, other: HeadEntry): HeadEntry {
   if (!kept) return other;

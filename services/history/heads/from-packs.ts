@@ -1,4 +1,4 @@
-/** Heads from the packs alone: for a volume without tables, beside a damaged table, and to build tables. */
+/** Derives heads (each path's newest change) from packs: when head tables are absent, damaged or being built. */
 import { type FilePath, isWithin } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { PackRef } from "../packs/pack.js";
@@ -28,7 +28,10 @@ export const laterRow = (kept: HeadRow, other: HeadRow): HeadRow => {
   return laterOf(entry, fromRow(other)) === entry ? kept : other;
 };
 
-/** The heads of a tree from `fromKey` on, in order. Packs may be sorted by hash, so each list reads them all. */
+/**
+ * The heads of a tree from `fromKey` on, in order. Packs may be sorted by hash, so each yielded batch rereads all of
+ * them.
+ */
 export async function* rowsInPacks(packs: Packs, refs: readonly PackRef[], tree: string, fromKey: string) {
   for (let from: string | undefined = fromKey; from !== undefined; ) {
     let found = new Map<string, HeadRow>();

@@ -16,10 +16,11 @@ export const isTableDamage = (error: unknown): error is TableDamage =>
   isPackDamage(error) && error.pack.endsWith(".heads");
 
 /**
- * Answers with the newest packed change of each path, from the tables of a manifest: the newest table that has a path
- * counts. A table that does not read never means "no such path". The packs answer in its place (H13).
+ * Looks up the newest packed change of each path in a manifest's head tables, an LSM tree in which the newest table
+ * with the path wins. An unreadable table never means "no such path": the lookup falls back to searching every pack,
+ * which is slow (H13).
  *
- * Calls throw the errors of packs, also when the manifest is out of date. `Archive.withManifestRetry` repeats those.
+ * Calls throw pack errors, also when the manifest is stale. `Archive.withManifestRetry` retries those.
  */
 export class HeadTables {
   readonly reader: TableReader;
@@ -48,18 +49,18 @@ export class HeadTables {
       }
     }
     const packed = asksPacks && (await headInPacks(this.packs, manifest.packs, path));
-    // The damaged table may be the one that says that this deletion was forgotten, or that a new file has come since.
+    // Distrust a tombstone: the damaged table may have recorded that the path was since forgotten or recreated.
     if (asksPacks && manifest.erasures && (entry?.type === "nothing" || entry?.type === "forgotten")) entry = undefined;
     if (packed) entry = laterOf(entry, packed);
     return entry?.type === "forgotten" ? undefined : entry;
   }
 
-  /** The entries of `tree` and all below it, in the order of their bytes, from behind the path `after`. */
+  /** The entries at and below `tree` in byte order, starting after the path `after`. */
   async *within(manifest: Manifest, tree: string, after = "", scan: TableScan = {}): AsyncGenerator<HeadEntry> {
     for await (const rows of this.rowsWithin(manifest, tree, after, scan)) for (const row of rows) yield fromRow(row);
   }
 
-  /** The same in runs, and not decoded. A run may be empty. */
+  /** As `within`, but yields batches of undecoded rows. A batch may be empty. */
   async *rowsWithin(manifest: Manifest, tree: string, after = "", scan: TableScan = {}): AsyncGenerator<HeadRow[]> {
     const treeKey = headKeyOf(tree);
     const afterKey = headKeyOf(after);
@@ -90,7 +91,7 @@ export class HeadTables {
     }
   }
 
-  /** The rows of `tables` without those of damaged blocks. As in `find`, only the packs tell of deletions then. */
+  /** The readable rows of `tables`. As in `find`, tombstones are dropped if damage may hide that they are outdated. */
   async *whatReads(manifest: Manifest, tables: readonly ListedTable[], scan: TableScan): AsyncGenerator<HeadRow[]> {
     const isInDoubt = manifest.erasures !== undefined && this.damageIn(manifest).length > 0;
     for await (const rows of mergeSorted(tables.map((table) => this.salvaged(table, scan))))
@@ -106,7 +107,10 @@ export class HeadTables {
     return this.damaged.has(name);
   }
 
-  /** Remembers a damaged table for maintenance. Throws any other error, and that of a table that no longer counts. */
+  /**
+   * Remembers a damaged table for maintenance. Throws any other error, and that of a table that is no longer in the
+   * manifest.
+   */
   async note(error: unknown): Promise<void> {
     if (!isTableDamage(error)) throw error;
     const names = new Set((await this.manifests.current()).manifest.heads?.map(({ name }) => name));

@@ -1,6 +1,6 @@
 /**
  * A section lists consecutive leaves, by their last keys. Its first row has the empty key, and the Bloom filter of all
- * their entries. The directory of a table lists only sections, so a reader never holds the place of every leaf.
+ * their entries. The directory of a table lists only sections, so a reader never holds the location of every leaf.
  */
 import { type Block, BlockKind } from "../packs/block.js";
 import type { HeadRow } from "./entry.js";

@@ -19,13 +19,13 @@ export interface TableScan extends ScanOptions {
   readonly fromKey?: string;
   /** The first key that is left out. */
   readonly toKey?: string;
-  /** Is asked for sections and leaves. Those that it refuses are not read. */
+  /** Filters sections and leaves before they are read. */
   readonly wants?: (block: Block) => boolean;
-  /** Lower for a merge of many tables, which holds so many leaves of each. */
+  /** Read-ahead limit. Lower it when merging many tables, since each buffers this many leaves. */
   readonly leavesAheadMax?: number;
 }
 
-/** Reads single head tables. Each method may throw the errors of packs. */
+/** Reads single head tables. Each method may throw pack errors. */
 export class TableReader {
   private readonly sections = new Cache<string, TablePage>("headSections", { unitsOf: (page) => page.memoryBytes });
   private readonly leaves = new Cache<string, TablePage>("headLeaves", { unitsOf: (page) => page.memoryBytes });
@@ -50,7 +50,7 @@ export class TableReader {
       if (!(onDamage && error instanceof PackDamagedError)) throw error;
       onDamage(error);
     };
-    // Beside damage, one leaf at a time: a damaged one must not take its neighbours along.
+    // When skipping damage, read leaves singly, so that a damaged one does not fail its neighbours.
     const aheadMax = onDamage ? 1 : (scan.leavesAheadMax ?? LEAVES_AHEAD_MAX);
     let ahead = 0;
     for (const block of blocksWith(file.blocks, { firstKey: fromKey, lastKey: toKey })) {
@@ -69,7 +69,7 @@ export class TableReader {
     }
   }
 
-  /** Compares each block on the volume with its digest. `spend` hears of the bytes. */
+  /** Compares each block on the volume with its digest. `spend` is called with the number of bytes read. */
   async check(table: PackRef, spend: (sizeBytes: number) => Promise<void>): Promise<void> {
     const file = await this.packs.file(table);
     for (const block of file.blocks) {

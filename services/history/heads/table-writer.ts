@@ -44,7 +44,7 @@ export async function writeTable(packs: Packs, options: TableOptions, rows: Rows
     await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
     return table;
   } catch (error) {
-    // A failure here would hide the one that ended the writer. The next sweep removes a file that stays.
+    // An error from this cleanup would mask the one that ended the writer. The next sweep removes a file that stays.
     await volume.unlink(file).catch(() => undefined);
     throw error;
   }
@@ -55,7 +55,7 @@ class TableWriter {
   private lastKey = "";
   private leaf: HeadRow[] = [];
   private leafBytes = 0;
-  /** Of the open section. */
+  /** The first key of the section being built. */
   private firstKey = "";
   private leaves: Block[] = [];
   private hashes: number[] = [];

@@ -1,11 +1,11 @@
-/** When retention has to look at a path. That only schedules its work: the policy decides what goes. */
+/** Computes when a path is due for a retention check. This is only scheduling: the policy decides what is removed. */
 import { isWithin } from "../../model/path.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import { forgetMsOf } from "./deleted.js";
 import type { Manifest } from "./manifest.js";
 import { NEWEST_KEPT, type Policy } from "./policy.js";
 
-/** More marked trees than this become one mark of the whole volume. Each swap writes them all. */
+/** Above this many due trees, the whole volume is marked instead. Every manifest update writes the list. */
 const TREES_MAX = 100;
 
 /** False if nothing of a path with this head can expire until it changes. Its packs need not be read then. */
@@ -15,8 +15,8 @@ export const mayExpire = (policy: Policy | undefined, { revision }: HeadEntry): 
   revision > (policy.bytesMax > 0 ? NEWEST_KEPT : Math.max(NEWEST_KEPT, policy.last));
 
 /**
- * A time before which nothing of a path can expire, from its entries alone. `step` has the entry before a compaction and
- * those of the changes that it adds; it is false unless they follow each other.
+ * A lower bound on the next expiry in a path, from head entries alone. `step` has the entry before a compaction and
+ * those that it adds, or is false if their revisions are not consecutive.
  */
 export const dueMsAfter = (policy: Policy | undefined, head: HeadEntry, step: Step): number =>
   Math.min(forgetMsOf(policy, head), expiryMsAfter(policy, head, step));
@@ -27,18 +27,18 @@ function expiryMsAfter(policy: Policy | undefined, head: HeadEntry, step: Step):
   if (!mayExpire(policy, head)) return NEVER_MS;
   // These rules let a new change push out one of any age.
   if (!step || policy.bytesMax > 0 || policy.last > NEWEST_KEPT) return 0;
-  // The changes that are no longer among the newest ended when the old head or a new change began.
+  // A change that drops out of the newest two was superseded by the old head, or by one of the added changes.
   const { before, added } = step;
   let endedMs = before && before.revision > 1 ? before.firstTimeMs : NEVER_MS;
   for (const { firstTimeMs } of added) endedMs = Math.min(endedMs, firstTimeMs);
   return Math.min(before?.dueMs ?? NEVER_MS, endedMs + policy.withinMs);
 }
 
-/** Makes retention look at every path of `trees`, whatever its entry says. */
+/** Schedules every path of `trees` for a retention check, regardless of its `dueMs`. */
 export function withDue(manifest: Manifest, trees: readonly string[]): Manifest {
   if (trees.length === 0 || !manifest.heads) return manifest;
   const marked = manifest.dueTrees ?? [];
-  // A new number, so that a visit under way does not take the mark for the one that it began with.
+  // Use a new number, so that a running retention scan does not clear this mark as already processed.
   const mark = 1 + Math.max(0, ...marked.map((each) => each.mark));
   const dueTrees = [
     ...marked.filter(({ path }) => !trees.some((tree) => isWithin(path, tree))),
@@ -47,7 +47,7 @@ export function withDue(manifest: Manifest, trees: readonly string[]): Manifest 
   return { ...manifest, dueTrees: dueTrees.length > TREES_MAX ? [{ path: "", mark }] : dueTrees };
 }
 
-/** The trees in which a swap from `before` to `after` may let more expire, or sooner. */
+/** The trees in which a manifest update from `before` to `after` may let more expire, or sooner. */
 export function treesFreed(before: Manifest, after: Manifest): string[] {
   return [
     ...pathsGone(before.policies, after.policies),

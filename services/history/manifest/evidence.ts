@@ -1,4 +1,4 @@
-/** What the files of a volume prove about its manifest (I19). */
+/** Detects a lost or rolled-back manifest from the other files of the volume (I19). */
 import { formatAllows } from "../../old-formats/capabilities.js";
 import { openFormat } from "../../storage/protocol/format.js";
 import type { Volume } from "../../volume/volume.js";
@@ -14,9 +14,9 @@ const list = async (volume: Volume, directory: string): Promise<string[]> =>
 const highest = (names: readonly string[]): number =>
   names.reduce((most, name) => (PACK.test(name) ? Math.max(most, numberOf(name)) : most), 0);
 
-/** The epoch and the generation that the manifest has reached at least. */
+/** Lower bounds for the current manifest's epoch and generation. */
 export async function leastOf(volume: Volume): Promise<{ epoch: number; generation: number }> {
-  // A manifest is written one epoch ahead of the baton, and a pack is named after the generation that it was made from.
+  // An uncommitted manifest file is at most one epoch ahead. A pack is named after an existing generation.
   const written = highest((await list(volume, MANIFESTS)).map((name) => name.replace(/\.copy$/, "")));
   const epoch = Math.max(await new Witness(volume).epoch(), written - 1);
   return { epoch, generation: highest(await list(volume, PACKS_DIRECTORY)) };

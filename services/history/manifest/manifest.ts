@@ -19,11 +19,11 @@ export const joinedSpan = (span: Span, other = span): Span => ({
   record: Math.max(span.record, other.record),
 });
 
-/** An estimate of what has expired in a pack, by retention's looks up to `atMs`. A change may be counted twice. */
+/** An estimate of what has expired in a pack, from retention scans up to `atMs`. A change may be counted twice. */
 const PackTally = z.object({ changes: whole, sizeBytes: whole, atMs: z.number() });
 export type PackTally = z.infer<typeof PackTally>;
 
-/** The revisions that a pack has, and the paths of which it has revision 1 or its gap. So each path counts in one pack. */
+/** A pack's revisions and paths. A path is counted only in the pack that covers its revision 1, even if removed. */
 const PackCounts = z.object({ paths: whole, revisions: whole });
 export type PackCounts = z.infer<typeof PackCounts>;
 
@@ -45,18 +45,18 @@ const ListedPack = z.object({
   /** The sizes of its revisions, added up. */
   logicalBytes: whole,
   receipts: whole,
-  /** The time of its newest receipt that still answers a request id; 0 for none. */
+  /** The time of its newest receipt that still has its request id (idempotency key); 0 for none. */
   requestMs: z.number(),
   /** As `requestMs`, for the receipts of large transactions; undefined if it has none. Only in format 3. */
   largeMs: z.number().optional(),
   hasGaps: z.boolean(),
   /** The sizes of the contents that it has left in their objects (loose.ts). Only in format 3. */
   looseBytes: whole.optional(),
-  /** False spares retention a look at its table of loans. Only in format 3. */
+  /** Whether the pack has deltas. If false, retention need not open its delta table. Only in format 3. */
   hasLoans: z.boolean().optional(),
-  /** Spares reports a look into the pack. Only in format 3. */
+  /** Lets usage reports avoid opening the pack. Only in format 3. */
   counts: PackCounts.optional(),
-  /** Those of its receipts, which spare the log of a tree a look into the pack. Only in format 3. */
+  /** The time range of its receipts, by which the log of a tree can skip the pack. Only in format 3. */
   times: Times.optional(),
   /** Repeats the flag in its header, so that maintenance opens no pack to choose its work. */
   isInPathOrder: z.literal(true).optional(),
@@ -71,9 +71,9 @@ const ListedTable = z.object({
   sizeBytes: whole,
   sha256: ListedPack.shape.sha256,
   entries: whole,
-  /** No entry is due before this time, but for those that a newer table has replaced. */
+  /** No entry is due for retention before this time, except those superseded by a newer table. */
   dueMs: z.number(),
-  /** How many entries retention has read because of such replaced ones. A merge ends that. */
+  /** How many entries retention has reread because superseded ones still appear due. A high count triggers a merge. */
   rereads: whole.optional(),
 });
 export type ListedTable = z.infer<typeof ListedTable>;
@@ -144,12 +144,15 @@ const Manifest = z.strictObject({
   exactTrees: z.literal(true).optional(),
   /** Likewise for the feature `path-order`. Without it, all packs are in hash order. */
   pathOrder: z.literal(true).optional(),
-  /** Grows whenever packs, tables or marks change. A pack can only follow the generation with which its name begins. */
+  /**
+   * Grows whenever packs, tables or marks change. A pack can be committed only on top of the generation with which its
+   * name begins.
+   */
   generation: whole,
   packs: z.array(ListedPack),
   /** The head tables, oldest first; undefined until they are built. They change only with the generation. */
   heads: z.array(ListedTable).optional(),
-  /** The trees of which retention has to look at every path (retention/due.ts). */
+  /** The trees in which retention must check every path (due.ts). */
   dueTrees: z.array(z.object({ path: z.string(), mark: whole })).optional(),
   /** By incarnation. */
   journals: z.record(z.string(), PackedJournal),
@@ -163,17 +166,20 @@ const Manifest = z.strictObject({
   paused: whole.optional(),
   /** No retired baton had a higher epoch. Undefined while every path has a baton of format 2. */
   epochFloor: whole.optional(),
-  /** The cold paths about which a replica is deciding, by the starts of their hashes (reservation.ts). */
+  /** The optimistic reservation of cold paths, as prefixes of their hashes (coordination/reservation.ts). */
   offer: z.object({ id: z.string(), paths: z.array(z.string()) }).optional(),
   /** The large transactions under way. Only in format 3. */
   claims: z.array(TreeClaim).optional(),
-  /** Counts the swaps that have forgotten paths or purged revisions. A replica empties its caches when it changes. */
+  /**
+   * Counts the manifest updates that have forgotten paths or purged revisions. A replica empties its caches when it
+   * changes.
+   */
   erasures: whole.optional(),
-  /** Packs that no longer count, and of whose paths some are forgotten. They hold nothing that is missing elsewhere. */
+  /** Superseded packs that contain forgotten paths. Sweep and repair must not treat their revisions as lost data. */
   forgottenPacks: z.array(z.string()).optional(),
   /**
-   * The instant for a snapshot that an incarnation is making. `id` and `struck` are barriers, and `spoiled` counts its
-   * earlier attempts (snapshots/consistent-cuts.ts).
+   * The consistent cut of a snapshot in progress. `id` and `struck` are the numbers of the barriers that announce and
+   * mark the cut. `spoiled` counts invalidated attempts (snapshots/consistent-cuts.ts).
    */
   instant: z
     .object({ id: whole, incarnation: z.string(), struck: whole.optional(), spoiled: whole.optional() })
@@ -183,7 +189,7 @@ const Manifest = z.strictObject({
   /** The complete captures. Only with the feature `exact-trees`. */
   captures: z.array(StoredCaptures).optional(),
   policies: z.array(Policy).readonly(),
-  /** Unpacked moves whose policies have gone along already (retention/policy-moves.ts). */
+  /** Unpacked moves whose policies were already copied to their targets (retention/policy-moves.ts). */
   carriedMoves: z.array(z.string()).optional(),
   pins: z.array(z.object({ path: z.string(), revision: whole })),
   holds: z.array(
@@ -198,7 +204,7 @@ const Manifest = z.strictObject({
     }),
   ),
 });
-/** Says which packs count, how far each journal is packed, and what retention has to keep. */
+/** Says which packs are live, how far each journal is packed, and what retention has to keep. */
 export type Manifest = Readonly<z.infer<typeof Manifest>>;
 
 export const EMPTY: Manifest = {
@@ -217,9 +223,10 @@ export function encodeManifest(name: string, manifest: Manifest): Buffer {
   const inHex = (file: ListedPack | ListedTable) => ({ ...file, sha256: Buffer.from(file.sha256).toString("hex") });
   const { packs, heads } = manifest;
   const fields = { ...manifest, packs: packs.map(inHex), ...(heads && { heads: heads.map(inHex) }) };
-  // A manifest that does not read would close the whole history.
+  // Validate before writing: an unparsable manifest would make the whole history unreadable.
   Manifest.parse(fields);
-  // Version 0.4.0 could remove the snapshot to whose list others refer. It does not run with this feature.
+  // Deduplicate lists only with `pathOrder`, which excludes version 0.4.0. That version could remove a snapshot whose
+  // list others refer to.
   const stored = manifest.pathOrder ? withSharedLists(fields) : fields;
   const json = `${JSON.stringify({ name, ...stored })}\n`;
   return Buffer.from(withChecksum(json));
@@ -238,8 +245,8 @@ export function packsOf({ packs }: Pick<Manifest, "packs">, operation: Operation
 }
 
 /**
- * Sorts packs by their newest changes. A rewrite gives old changes a new pack, so its time says nothing. Request ids date
- * the recent packs, and incarnations, whose ids begin with a time, the others.
+ * Sorts packs by their newest change. `writtenMs` is unsuitable, since rewrites put old changes into new packs. Uses
+ * `requestMs` for recent packs, and otherwise incarnation ids, which sort by time.
  */
 export function newestPackFirst(packs: readonly ListedPack[]): readonly ListedPack[] {
   const dated = packs.map((pack) => {

@@ -16,12 +16,18 @@ import { ManifestLostError, Witness } from "./witness.js";
 export const HISTORY = "history";
 export const MANIFESTS = `${HISTORY}/manifests`;
 export const BATON = "baton.";
-/** Nothing reads it. Tools that tidy up delete empty files. */
+/** Never read. It keeps the file non-empty, since cleanup tools delete empty files. */
 const BATON_TEXT = "The name of this file says which manifest counts.\n";
-/** A listing beside a rename may miss the baton, and a manifest may be removed between the listing and the read. */
+/**
+ * A listing concurrent with a rename may miss the baton, and a manifest may be removed between the listing and the
+ * read.
+ */
 const READS_MAX = 20;
 const ATTEMPTS_MAX = 100;
-/** A swap that would spoil an instant waits this long, and twice as long for each attempt that was spoiled before. */
+/**
+ * How long an update waits before it invalidates a snapshot's consistent cut. Doubles with each invalidated attempt, so
+ * that snapshots do not starve.
+ */
 const CUT_WAIT_MS = 2_000;
 const CUT_WAIT_MS_MAX = 32_000;
 
@@ -39,7 +45,7 @@ const cutWaitMsOf = ({ instant }: Manifest): number =>
 /** The number with which the name of a manifest or a pack begins. */
 export const numberOf = (name: string): number => Number.parseInt(name, 10);
 
-/** The name that exists while the manifest of that name counts. */
+/** The pointer file that exists while the manifest `name` is current. */
 export const batonOfManifest = (name: string): string => `${HISTORY}/${BATON}${name}`;
 
 const copiesOf = (name: string, directory = MANIFESTS): string[] => [
@@ -48,8 +54,11 @@ const copiesOf = (name: string, directory = MANIFESTS): string[] => [
 ];
 
 /**
- * Reads and replaces the manifest. `history/baton.<name>` names the one that counts. A writer makes a new manifest
- * durable, then renames the baton from the name that it saw. Each name is used once, so a late writer fails (H1).
+ * Reads the manifest, and replaces it by compare-and-swap (a "swap").
+ *
+ * Exactly one pointer file, `history/baton.<name>`, names the current manifest (H1). A writer makes a new manifest
+ * durable, then renames the pointer from the name that it read. Names are never reused, so a stale writer's rename
+ * fails, and it rereads and retries. No lease is involved, and no replica needs to know whether another is alive.
  */
 export class Manifests {
   private seen: Current = { name: "", manifest: EMPTY };
@@ -58,9 +67,9 @@ export class Manifests {
   private synced = "";
   /** Manifests up to this epoch are out of date. */
   private refused: { readonly epoch: number; readonly why: string } | undefined;
-  /** A manifest shows that revisions were erased. Listeners hear of it before any caller gets that manifest. */
+  /** Emitted when a new manifest shows that revisions were erased, before any caller receives that manifest. */
   readonly erased = new Emitter();
-  /** Likewise for a struck instant. */
+  /** Emitted when a new manifest marks a snapshot's consistent cut, before any caller receives that manifest. */
   readonly struck = new Emitter<[id: number]>();
 
   constructor(
@@ -68,12 +77,12 @@ export class Manifests {
     private readonly nextOperation: () => OperationId,
   ) {}
 
-  /** The manifest of the last look, which may be out of date. */
+  /** The cached manifest, which may be stale. */
   get known(): Current {
     return this.seen;
   }
 
-  /** The manifest that counts. While that stays the same, this costs one call to the volume. Throws ManifestLostError. */
+  /** The current manifest. While that stays the same, this costs one call to the volume. Throws ManifestLostError. */
   async current(): Promise<Current> {
     const current = await this.load();
     if (this.refused && numberOf(current.name) <= this.refused.epoch) throw new ManifestLostError(this.refused.why);
@@ -112,7 +121,7 @@ export class Manifests {
     );
   }
 
-  /** As `current`, and no power cut brings back an earlier one. Another replica may not have synced its rename (H8). */
+  /** As `current`, but also fsyncs the pointer, since another replica may not have synced its rename yet (H8). */
   async durable(): Promise<Current> {
     const current = await this.current();
     if (current.name) await this.sync(HISTORY, ".");
@@ -141,7 +150,7 @@ export class Manifests {
     }
   }
 
-  /** For a repair, while no replica runs: makes `manifest` count, with an epoch after `epoch`. Older batons stay. */
+  /** For a repair, while no replica runs: makes `manifest` current, with an epoch after `epoch`. Older batons stay. */
   async install(epoch: number, manifest: Manifest): Promise<void> {
     const name = `${epoch + 1}.${this.nextOperation()}`;
     await this.write(name, manifest, MANIFESTS);
@@ -157,15 +166,15 @@ export class Manifests {
 
   /**
    * Replaces the manifest by what `change` makes of it, durably; false if that returns undefined. `change` is called
-   * again when another writer was first, or when the reply to the rename was lost. A change that would spoil a struck
-   * instant lets that go first, for a time.
+   * again when another writer was first, or when the reply to the rename was lost. A change that would invalidate a
+   * snapshot's consistent cut first waits a limited time for the snapshot.
    */
   async update(change: Change): Promise<boolean> {
     for (const beganMs = performance.now(); ; ) {
       const leftMs = (): number => beganMs + cutWaitMsOf(this.known.manifest) - performance.now();
       const updated = await this.swap(change, leftMs() > 0);
       if (updated !== "waits") return updated;
-      // It waits outside the queue, in which the swaps of the snapshot may stand.
+      // Wait outside `swaps`, since the snapshot's own updates may need that queue.
       const makerIn = ({ manifest: { instant } }: Current) => (instant?.struck ? instant.incarnation : undefined);
       await waitForReplica("instant", { msMax: leftMs() }, () => this.current(), makerIn);
     }
@@ -182,7 +191,7 @@ export class Manifests {
           changed &&
           withDue(invalidates ? { ...changed, instant: undefined } : changed, treesFreed(seen.manifest, changed));
         if (next && this.volume.roots) await new Witness(this.volume).assertTreeIsCurrent();
-        // After a power cut, a manifest that is two epochs ahead of the baton would prove a loss.
+        // Sync the pointer first. After a power cut, a manifest two epochs ahead of it would look like a rollback.
         if (next && seen.name !== this.synced) await this.sync(HISTORY, ".");
         if (next && !(await orFromReserve(() => this.replace(seen.name, next)))) continue;
         const { name } = this.seen;

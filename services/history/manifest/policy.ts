@@ -22,7 +22,7 @@ export const Policy = z.object({
   bytesMax: count,
   /** A deleted path is forgotten after this time, whatever the other rules keep. Only in format 3. */
   deletedMs: count.optional(),
-  /** Set when a move has made this policy: the path of the one that went along. */
+  /** For a policy created by a move: the path of the policy that it was copied from. */
   movedFrom: z.string().optional(),
 });
 export type Policy = Readonly<z.infer<typeof Policy>>;
@@ -74,14 +74,14 @@ export function unionOf(own: Policy, other: Policy | undefined): Policy {
     Math.max(own[rule] ?? 0, other?.[rule] ?? 0);
   const none = Object.fromEntries(COUNTS.map((rule) => [rule, 0])) as Record<(typeof COUNTS)[number], number>;
   const kept = { path: own.path, ...none, ...(own.deletedMs && other?.deletedMs && { deletedMs: most("deletedMs") }) };
-  // What the rules of one keep would use up the bytes of the other.
+  // Keep a byte limit only if the other rules are equal: one policy's revisions could use up the other's budget.
   const isBounded = own.bytesMax > 0 && other?.bytesMax && COUNTS.every((rule) => own[rule] === other[rule]);
   const bytesMax = isBounded ? most("bytesMax") : 0;
   // A limit of bytes alone keeps revisions of any age.
   const isOfAnyAge = (policy: Policy): boolean => policy.keepAll || COUNTS.every((rule) => policy[rule] === 0);
   if (!other || isOfAnyAge(own) || isOfAnyAge(other)) return { ...kept, keepAll: bytesMax === 0, bytesMax };
   const counts = Object.fromEntries(COUNTS.map((rule) => [rule, most(rule)]));
-  // Every policy keeps that many.
+  // `own.last` adds nothing up to NEWEST_KEPT, which every policy keeps anyway.
   const last = own.last > NEWEST_KEPT ? most("last") : other.last;
   return { ...kept, ...counts, last, keepAll: false, bytesMax };
 }

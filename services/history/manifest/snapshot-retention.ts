@@ -3,7 +3,7 @@ import { isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import type { Manifest } from "./manifest.js";
 
-/** The generations in which a change was the newest of its path: from the first, and before the second. */
+/** The generations in which a change was the newest of its path: [generation, untilGeneration). */
 export interface GenerationRange {
   readonly path: string;
   readonly generation: number;
@@ -40,7 +40,10 @@ function withoutSnapshots(manifest: Manifest, isGone: (snapshot: Snapshot) => bo
 export const withoutExpired = (manifest: Manifest, nowMs: number): Manifest =>
   withoutSnapshots(manifest, ({ expireMs }) => expireMs !== undefined && expireMs <= nowMs);
 
-/** Whether a swap adds changes that come from no journal. Those have no place before or after a struck instant. */
+/**
+ * Whether an update adds changes that bypass the journals (a capture or large transaction) while a snapshot's
+ * consistent cut is marked. Such changes cannot be ordered relative to the cut.
+ */
 export function invalidatesCut(before: Manifest, after: Manifest): boolean {
   if (!after.instant?.struck || changesIn(after) <= changesIn(before)) return false;
   return Object.entries(after.journals).every(

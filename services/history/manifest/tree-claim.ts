@@ -9,14 +9,15 @@ export const Pages = z.object({ clear: whole, put: whole, gone: whole, rights: w
 export type Pages = z.infer<typeof Pages>;
 
 /**
- * The entry of a large transaction in the manifest (docs/internals/large-transactions.md). Each change of state is a swap.
+ * The entry of a large transaction in the manifest (docs/internals/large-transactions.md). Each change of state is a
+ * compare-and-swap of the manifest.
  *
  *     staging ──▶ committed ──▶ published ──▶ (removed)
  *        └──────▶ stopped ───────────────────▶ (removed)
  *
  *   staging     No cold path of its trees changes. A writer that makes a baton there stops the transaction first.
- *   committed   Its packs count. A writer that makes a baton there publishes the transaction first.
- *   published   The live paths show it, durably. Redis has yet to hear of it.
+ *   committed   Its packs are live. A writer that makes a baton there publishes the transaction first.
+ *   published   The live paths show it, durably. Redis is not updated yet.
  *   stopped     It can never commit. Its files have yet to be removed.
  */
 export const TreeClaim = z.object({
@@ -47,15 +48,17 @@ export const isClaimed = (manifest: Claiming, path: string): boolean => claimAt(
 
 export const isPackOf = (operation: OperationId, pack: string): boolean => pack.includes(`.${operation}.`);
 
-/** Whether a file of `history/packs/` belongs to a transaction that has not committed. No other file has its changes. */
+/**
+ * Whether a file of `history/packs/` belongs to a transaction that has not committed. No other file has its changes.
+ */
 export function isUncommitted(manifest: Claiming, pack: string): boolean {
   const state = claimOf(manifest, pack.split(".").slice(1, 3).join("."))?.state;
   return state === "staging" || state === "stopped";
 }
 
 /**
- * The manifest with `next` in the place of the claim of `operation`. It comes first, and so before each stuck claim that it
- * has passed: readers, and the writers of older versions, heed only the first claim at a path.
+ * Replaces the claim of `operation` by `next`, or removes it. `next` is put first, ahead of any blocked claim that it
+ * has bypassed: readers, and writers of older versions, honour only the first claim that covers a path.
  */
 export function withClaim<Manifest extends Claiming>(
   manifest: Manifest,

@@ -3,12 +3,12 @@ import { isFull } from "../../volume/reserve-use.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 
 const WITNESS = /^witness\.(\d{1,15})$/;
-/** A listing beside a rename may show only an older witness. */
+/** A listing concurrent with a rename may show only an older witness. */
 const READS_MAX = 5;
 
 /**
- * The manifest is missing, or older than other files prove it to be. That is no damage to pass over: it would give paths
- * wrong heads and the volume a wrong policy (I19).
+ * The manifest is missing, or older than other files prove it to be. Unlike other damage this is fatal, since
+ * continuing would give paths wrong heads and the volume a wrong policy (I19).
  */
 export class ManifestLostError extends VolumeUnavailableError {
   constructor(why: string) {
@@ -17,7 +17,7 @@ export class ManifestLostError extends VolumeUnavailableError {
   }
 }
 
-/** The batons and journals of such a tree would give paths wrong heads (I19). */
+/** `.safefile` was rolled back relative to the history root. Its batons and journals would yield wrong heads (I19). */
 export class OutdatedTreeError extends VolumeUnavailableError {
   constructor() {
     const advice = "stop all replicas and start one, which names the command that brings the volume back";
@@ -26,11 +26,11 @@ export class OutdatedTreeError extends VolumeUnavailableError {
 }
 
 /**
- * `witness.<epoch>` says that a manifest of that epoch has counted. It lies outside `history/`, so it shows when that
- * directory is lost or comes back from a backup. It may lag, and is never ahead.
+ * Detects rollbacks. The file `witness.<epoch>` records that a manifest of that epoch was committed. It lies outside
+ * `history/`, so it reveals when that directory is lost or restored from a backup. It may lag, but is never ahead.
  *
- * A history root has a second witness, which is raised only when that of the tree is durable. So it shows when
- * `.safefile` comes back from a backup.
+ * A separate history root has a second witness, raised only after the one in the served tree is durable. That one
+ * reveals when `.safefile` is restored from a backup.
  */
 export class Witness {
   constructor(private readonly volume: Volume) {}
@@ -57,10 +57,12 @@ export class Witness {
     if (await this.isTreeOutdated()) throw new OutdatedTreeError();
   }
 
-  /** The manifest of `epoch` must be durable. Without room the witness lags, so that a full volume can be pruned. */
+  /**
+   * Raises the witness to `epoch`, whose manifest must be durable. Ignores a full volume, so that prunes still work.
+   */
   async note(epoch: number): Promise<void> {
     const { roots } = this.volume;
-    // To raise the witness of an outdated tree would hide that.
+    // Raising the witness of a rolled-back tree would hide the rollback.
     if (roots && (await this.isTreeOutdated())) return;
     try {
       await raise(this.volume, epoch);

@@ -1,13 +1,14 @@
 /**
- * The gaps and periods of a path may lie in any pack, so a restore asks each pack for each of its paths. Most answers
- * are "not here". Four bytes for each path of a block that was read once give that answer without the block.
+ * A negative-lookup filter: a CRC-32 of each path in a block that was read before. A path's removed ranges and time
+ * index may be in any pack, so a restore probes every pack for every path. Most probes miss, and the filter answers
+ * those without reading the block.
  */
 import { crc32 } from "node:zlib";
 import type { Block } from "./block.js";
 import { isPathKey } from "./key-order.js";
 import { entriesInBlock } from "./table.js";
 
-/** They go with the directory of the pack, and count as part of it. */
+/** The filters live as long as the pack's cached directory, and are budgeted as part of it. */
 const known = new WeakMap<Block, Uint32Array>();
 
 export function notePaths(block: Block, raw: Buffer): void {

@@ -15,9 +15,12 @@ import { entriesInBlock } from "./table.js";
 /** In the order of the file. */
 const TABLES = [BlockKind.revisions, BlockKind.receipts, BlockKind.loans];
 const NEIGHBOURS_MAX = 16;
-/** How many operations after its transaction are tried as the writer of a pack. Each costs some digests of the directory. */
+/**
+ * How many operation ids are tried when guessing the header of a transaction's pack. Each hashes the directory several
+ * times.
+ */
 const SEQUENCES_MAX = 4_096;
-/** Sorts behind every key. */
+/** Sorts after every key. */
 const LAST_KEY = "\xff".repeat(256);
 
 /** The operation that wrote a pack, by its name; undefined for a name that does not tell. */
@@ -33,7 +36,7 @@ export function isHeaderOf(name: string, header: Buffer): boolean {
   return (writerOf(name) ?? writer) === writer;
 }
 
-/** What the header of a pack can have been, the likeliest first. The digest in its trailer tells which one it was. */
+/** Candidates for a pack's damaged header, likeliest first. The digest in the trailer identifies the right one. */
 export async function* headersOf({ volume, keys }: PackDependencies, name: string, damaged: Buffer) {
   if (damaged.length < HEADER_BYTES) return;
   for (let bit = 0; bit < 8 * HEADER_BYTES; bit++) {
@@ -41,7 +44,7 @@ export async function* headersOf({ volume, keys }: PackDependencies, name: strin
     other[bit >> 3]! ^= 1 << (bit & 7);
     if (isHeaderOf(name, other)) yield other;
   }
-  // A copied or rebuilt volume has another id than its older packs. Their neighbours know it.
+  // A copied or rebuilt volume has a different id from its older packs, so also try the ids of neighbouring packs.
   const own = incarnationOf(damaged.subarray(16, 32));
   const ids = new Set([await readVolumeId(volume), own, ...(await idsBeside(volume, name))]);
   for (const operation of writersOf(name, damaged)) {
@@ -52,7 +55,10 @@ export async function* headersOf({ volume, keys }: PackDependencies, name: strin
   }
 }
 
-/** The name of a large transaction's pack has the transaction. A later operation of that incarnation has written it. */
+/**
+ * Candidate operation ids for the header. A large transaction's pack is named after the transaction, but written under
+ * a later id of the same incarnation.
+ */
 function* writersOf(name: string, damaged: Buffer): Generator<OperationId> {
   const named = name.split(".").slice(1, 3).join(".");
   if (!isOperationId(named)) return;
@@ -77,8 +83,9 @@ async function idsBeside(volume: Volume, name: string): Promise<string[]> {
 }
 
 /**
- * Lists the blocks of a pack by their checksums, up to the first that is damaged. `directoryAt` is known if the trailer is
- * sound. A table that may have more blocks ends with one that never reads, so that no key counts as absent.
+ * Lists the blocks of a pack by their checksums, up to the first that is damaged. `directoryAt` is known if the trailer
+ * is sound. A possibly truncated table gets an unreadable sentinel block, so that lookups report damage instead of
+ * absence.
  */
 export async function walkBlocks(handle: Handle, key: Uint8Array | undefined, directoryAt?: number): Promise<Block[]> {
   const { sizeBytes } = await handle.stat();
@@ -89,7 +96,7 @@ export async function walkBlocks(handle: Handle, key: Uint8Array | undefined, di
     const stored = offset === directoryAt ? undefined : await soundAt(handle, offset, sizeBytes);
     const kind = stored?.readUInt8(12) ?? 0;
     const sha256 = stored && sha256Of(stored);
-    // Parity comes behind all tables.
+    // Parity comes after all tables.
     isWhole = offset === directoryAt || kind === BlockKind.directory || kind === BlockKind.parity;
     if (isWhole || !stored || !sha256 || !(kind in BlockKind)) break;
     const block = { number: blocks.length, kind, offset, length: stored.length, sha256, dueMs: 0 };

@@ -20,13 +20,15 @@ export const CONTENTS_BYTES_MAX = 512 * 1024;
 const UNSYNCED_BYTES_MAX = 32 * 1024 * 1024;
 /** Small blocks are written together. */
 const UNWRITTEN_BYTES_MAX = 256 * 1024;
-/** A block up to this size is compressed in less time than the trip to a thread takes. */
+/** A block up to this size is compressed in less time than a round trip to a thread takes. */
 const INLINE_BYTES_MAX = 32 * 1024;
-/** The blocks of contents that the threads have while the event loop fills the next one. */
+/** How many content blocks worker threads may compress while the event loop fills the next one. */
 const SEALING_MAX = 4;
-/** The blocks that the directory does not list count from here, so that no two blocks of a file share a nonce. */
+/**
+ * The blocks that the directory does not list are numbered from here, so that no two blocks of a file share a nonce.
+ */
 const FIRST_UNLISTED = 2 ** 31;
-/** So many blocks share one block of parity. A second copy of each would double the largest part of the metadata. */
+/** This many blocks share one block of parity. A second copy of each would double the largest part of the metadata. */
 const PARITY_BLOCKS_MAX = 8;
 
 const NO_KEYS: KeyRange = { firstKey: "", lastKey: "" };
@@ -35,7 +37,7 @@ export interface BlockOptions {
   readonly volumeId: string;
   /** Never used for another file, not even after a failure: the file's key is derived from it. */
   readonly operation: OperationId;
-  /** Of zstd. */
+  /** The zstd compression level. */
   readonly level: number;
   /** Adds parity for the blocks of revisions. Only format 3 does. */
   readonly hasParity?: boolean;
@@ -47,7 +49,7 @@ export interface BlockOptions {
 export class BlockWriter {
   readonly order: KeyOrder;
   private readonly blocks: PackBlock[] = [];
-  /** The blocks whose parity is still to be written. It comes last, away from them. */
+  /** The blocks whose parity is pending. Parity is written last, physically apart from the blocks that it protects. */
   private readonly guarded: { readonly block: PackBlock; readonly stored: Uint8Array }[] = [];
   /** Full blocks of contents, which follow `blocks` in this order. */
   private readonly sealing: Promise<Sealed>[] = [];
@@ -116,7 +118,7 @@ export class BlockWriter {
     return { sizeBytes: this.sizeBytes, sha256: sha256Of(trailer) };
   }
 
-  /** Neighbours go into different stripes where there are several, since one damage often takes both. */
+  /** Interleaves the stripes, since damage often hits adjacent blocks. */
   private async addParity(): Promise<void> {
     const count = Math.ceil(this.guarded.length / PARITY_BLOCKS_MAX);
     for (const stripe of Map.groupBy(this.guarded.splice(0), (_, at) => at % count).values()) {

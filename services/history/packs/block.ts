@@ -16,7 +16,7 @@ export enum BlockKind {
   /** Of head tables: a leaf, and a list of leaves. */
   heads = 5,
   section = 6,
-  /** The stored bytes of some blocks of revisions, joined by XOR. It makes any one of them again. */
+  /** The XOR of several stored revision blocks, from which any one of them can be reconstructed. */
   parity = 15,
 }
 
@@ -45,15 +45,15 @@ function nonceOf(block: number): Buffer {
   return nonce;
 }
 
-/** The raw bytes of a block after compression. They are as they were if that has saved nothing. */
+/** A block's compressed bytes, or its raw bytes if compression saved nothing. */
 export interface Compressed {
   readonly bytes: Uint8Array;
   readonly rawBytes: number;
 }
 
 /**
- * Runs a call of zlib whose result is at most `bytesMax`, and takes that result out of zlib's buffer. Only a collection
- * of the whole heap would free the buffer otherwise. A smaller one would be a part of Node's shared pool.
+ * Runs a zlib call whose result is at most `bytesMax`, and detaches zlib's output buffer, which otherwise only a full
+ * GC would free. The buffer is at least `Buffer.poolSize`, so that it is not a slice of Node's shared pool.
  */
 function outOfZlib(bytesMax: number, call: (options: { chunkSize: number }) => Buffer): Buffer {
   const { buffer, length } = call({ chunkSize: Math.max(Buffer.poolSize, bytesMax + 1) });
@@ -77,7 +77,7 @@ const inflate = (bytes: Uint8Array, rawBytes: number): Buffer =>
 export const decompress = ({ bytes, rawBytes }: Compressed): Buffer =>
   bytes.length < rawBytes ? inflate(bytes, rawBytes) : concatenated([bytes]);
 
-/** For a block whose contents the writer of the pack does not read back. */
+/** Compresses and verifies the round trip, for blocks that the pack writer's read-back does not decompress. */
 export function compressChecked(raw: Uint8Array, level: number): Compressed {
   const compressed = compress(raw, level);
   if (compressed.bytes === raw) return compressed;

@@ -50,17 +50,17 @@ export class Chunker implements Disposable {
   }
 }
 
-/** The rolling hash depends on so many bytes. */
+/** The rolling hash depends on this many bytes. */
 export const ANCHOR_BYTES = 32;
 
 /**
- * Where ranges of ANCHOR_BYTES begin whose rolling hash starts with `bits` zeros, about one in 2 ** `bits`. Unlike the end of
- * a chunk, an anchor does not depend on the one before it, so a search may begin anywhere.
+ * Where ranges of ANCHOR_BYTES begin whose rolling hash starts with `bits` zeros, about one in 2 ** `bits`. Unlike the
+ * end of a chunk, an anchor does not depend on the one before it, so a search may begin anywhere.
  */
 export function anchorsIn(bytes: Uint8Array, bits: number): number[] {
   const anchors: number[] = [];
   const shift = 32 - bits;
-  // Bytes that repeat could otherwise be an anchor at each position.
+  // A minimum distance between anchors: repetitive data could otherwise produce one at every position.
   const gap = ANCHOR_BYTES + (1 << (bits - 4));
   let rolling = 0;
   let next = ANCHOR_BYTES - 1;

@@ -3,21 +3,21 @@ import { freeBuffer } from "../../model/spent-buffers.js";
 import type { BlockWriter } from "./block-writer.js";
 import type { PackLocation } from "./entries.js";
 
-/** New chunks of a path wait in memory up to this size, to be put side by side. */
+/** A path's new chunks are buffered up to this size for sorting. */
 const WINDOW_BYTES_MAX = 32 * 1024 * 1024;
-/** They wait in buffers of this size, four times that of the largest chunk. */
+/** The size of each buffer: four times the largest chunk. */
 const SLAB_BYTES = 1024 * 1024;
 
 export interface Chunk {
-  /** About how many chunks come before it in its file. All versions of one place in a file have the same position. */
+  /** The chunk's approximate index in its file. Versions of the same file region have the same position. */
   readonly position: number;
-  /** Undefined while it waits. */
+  /** Its location in the pack; undefined while it is buffered. */
   place: PackLocation | undefined;
 }
 
 /**
- * Stores each chunk once. It sorts the new chunks of a path by position, so that all versions of a place lie side by
- * side in one block, where the compressor finds what they share.
+ * Deduplicates the chunks of a pack. A path's new chunks are sorted by file position, then by revision. Versions of the
+ * same region thus become adjacent in a block, and zstd stores little more than their differences.
  */
 export class Chunks {
   /** Set while a path has a single content. Its chunks come in their order, and need not wait. */
@@ -25,7 +25,7 @@ export class Chunks {
   private readonly known = new Map<string, Chunk>();
   private window: { chunk: Chunk; bytes: Uint8Array }[] = [];
   private readonly slabs: Buffer[] = [];
-  /** Of the last slab. */
+  /** Bytes used in the last slab. */
   private usedBytes = 0;
 
   constructor(private readonly blocks: BlockWriter) {}
@@ -43,7 +43,7 @@ export class Chunks {
     return chunk;
   }
 
-  /** Gives every chunk its place. */
+  /** Writes all buffered chunks to blocks, which assigns their locations. */
   async place(): Promise<void> {
     for (const { chunk, bytes } of this.window.sort((left, right) => left.chunk.position - right.chunk.position))
       chunk.place = await this.blocks.addChunk(bytes);
@@ -64,7 +64,7 @@ export class Chunks {
   }
 }
 
-/** The places of chunks. Neighbours in a block become one. */
+/** The locations of `chunks`, with adjacent ones coalesced. */
 export function locationsOf(chunks: readonly Chunk[]): PackLocation[] {
   const locations: PackLocation[] = [];
   for (const { place } of chunks) {

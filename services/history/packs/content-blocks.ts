@@ -9,7 +9,7 @@ const AHEAD_BLOCKS = 6;
 /** Blocks that were read ahead and are not used yet, of all readers together. They take at most 3/8 of the cache. */
 const UNUSED_BLOCKS_MAX = 12;
 
-/** By its offset: a salvaged pack has a block that never reads under the number of a sound one. */
+/** Keyed by offset: in a salvaged pack, an unreadable sentinel block may have the number of an intact one. */
 const keyOf = ({ ref }: PackFile, { offset, length }: Block): string => `${ref.name}/${offset}/${length}`;
 
 /**

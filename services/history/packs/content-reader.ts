@@ -56,7 +56,7 @@ export class ContentReader {
     }
   }
 
-  /** No digest of a block covers a loose content, so a part of it is used only after a read of the whole. */
+  /** Verifies a whole loose content (one left in an object file). It has no block digests to verify a partial read. */
   async checkLoose(piece: Omit<Piece, "offset" | "length">, content: NonNullable<Piece["deltaBase"]>): Promise<void> {
     for await (const _part of this.read(content, [{ ...piece, offset: 0, length: content.sizeBytes }]));
   }

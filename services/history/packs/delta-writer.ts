@@ -24,15 +24,16 @@ import type { Throttle } from "./throttle.js";
 const PART_BYTES = 64 * 1024;
 
 /**
- * Writes the contents of one pack that borrow. Their own bytes go into blocks as they come, without the chunker.
+ * Writes the deltas of one pack. Their literal bytes are appended to blocks without chunking.
  *
- * A content takes over the runs of a lender in this pack while those are at most twice as many as its own. So the
- * number of runs at least doubles with each hop: n edits make at most log n hops, and about n log n runs in all.
+ * To bound chain length, a delta absorbs the runs of a base in the same pack while that base has at most twice as many
+ * runs. So the run count at least doubles with each hop: n edits give at most log n hops and about n log n runs in all.
+ * Each revision of an append-only log has about two runs.
  */
 export class DeltaWriter {
-  /** By lender, then by borrower. */
+  /** The delta table, sorted by base and then by dependent. */
   readonly table = new TableBuilder();
-  /** All own bytes, in the order of the pack, to read them back. */
+  /** All literal bytes, in the order of the pack, to read them back. */
   private readonly locations: Run<number>[] = [];
   private crc = 0;
   private readonly added = new Map<string, StoredDelta>();
@@ -42,7 +43,7 @@ export class DeltaWriter {
     private readonly throttle: Throttle,
   ) {}
 
-  /** `own` has the bytes of the runs that are not lent. Throws what it throws; the writer can go on after that. */
+  /** `own` yields the literal bytes. Its errors propagate, and leave the writer usable. */
   async add(
     id: RevisionId,
     deltaBase: RevisionId,
@@ -51,7 +52,7 @@ export class DeltaWriter {
   ): Promise<StoredDelta> {
     const locations = await this.place(own);
     let ownBytes = 0;
-    // `compose` replaces what has no source. Here those are the own runs, and -1 stands for the lender.
+    // `compose` resolves the runs without a source. To resolve the literal runs, give base runs the dummy source -1.
     const swapped = given.map((run) => {
       if (isFromBase(run)) return { source: -1, offset: run.offset, length: run.length };
       ownBytes += run.length;
@@ -65,7 +66,7 @@ export class DeltaWriter {
       if (!next || next.runs.length > 2 * delta.runs.length) break;
       delta = { deltaBase: next.deltaBase, runs: compose(delta.runs, next.runs) };
     }
-    // The borrowers of a remnant go on naming it, so that its repair repairs them, too.
+    // Never absorb a partially lost content: dependents must keep referring to it, so that its repair fixes them.
     if (!isLostPart(delta.deltaBase)) this.added.set(keyOf(id), delta);
     const key = [delta.deltaBase, id]
       .map(({ path, revision }) => revisionKey(BY_HASH.prefixOf(path), revision))
@@ -74,7 +75,7 @@ export class DeltaWriter {
     return delta;
   }
 
-  /** The own bytes of all loans, as one content. */
+  /** The literal bytes of all deltas, as one content. */
   written(): WrittenBytes {
     const locations = this.locations.map(({ source, offset, length }) => ({ block: source!, offset, length }));
     return { crc: this.crc, locations };

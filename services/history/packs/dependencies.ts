@@ -8,6 +8,6 @@ export interface PackDependencies {
   /** The first encrypts new packs. */
   readonly keys: readonly PackKey[];
   readonly work: Work;
-  /** Hears of damage that has cost nothing so far. */
+  /** Called for damage that has caused no data loss so far. */
   readonly onDamage?: ((error: PackDamagedError) => void) | undefined;
 }

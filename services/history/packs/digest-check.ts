@@ -19,7 +19,7 @@ export class DigestCheck {
     this.hash.update(part);
   }
 
-  /** Changes nothing, so the last part can be read again. */
+  /** Whether the digest matches with `last` appended. Changes no state, so the last part can be retried. */
   matchesWith(last: Uint8Array): boolean {
     return (this.hash?.copy().update(last).digest() ?? sha256Of(last)).equals(this.sha256);
   }

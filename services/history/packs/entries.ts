@@ -12,7 +12,7 @@ import { decodeRevisionId, encodeRevisionId } from "../../storage/journal/stored
 import type { DeltaBody, PackedBody, PackedChange, PackedPath, PackRef, Piece } from "./pack.js";
 import { stamped, stampOf } from "./stamp.js";
 
-/** The parts of a receipt follow each other, before any other operation. */
+/** The parts of one receipt sort consecutively. */
 export const receiptKey = (operation: OperationId, part = 0): string =>
   part === 0 ? operation : `${operation}/${String(part).padStart(6, "0")}`;
 
@@ -118,7 +118,7 @@ export const encodePackedChange = (change: PackedChange<StoredBody>): Uint8Array
 export function decodeChange(value: Uint8Array, pack: PackRef): PackedChange {
   const change = fromBinary(stored.PackedChangeSchema, value);
   return {
-    // From a copy, unless `value` is one: the digests of a record are views, and would keep the whole block in memory.
+    // Decode from a copy unless `value` owns its buffer: decoded digests are views, and would pin the whole block.
     record: stamped(
       decodeOperation(value.length === value.buffer.byteLength ? change.record : Buffer.from(change.record)),
       pack,

@@ -44,11 +44,11 @@ export function encodePackHeader(
 const isHeader = (bytes: Buffer): boolean =>
   bytes.length >= HEADER_BYTES && bytes.readUInt32LE(60) === crc32c(bytes.subarray(0, 60));
 
-/** Undefined for bytes that are no sound header. */
+/** Undefined for bytes that are not a valid header. */
 export const volumeIdOf = (header: Buffer): string | undefined =>
   isHeader(header) ? incarnationOf(header.subarray(16, 32)) : undefined;
 
-/** The id of the key that a header names; undefined for a plain pack, and for bytes that are no sound header. */
+/** The id of the key that a header names; undefined for a plain pack, and for bytes that are not a valid header. */
 export function keyIdOf(header: Buffer): number | undefined {
   if (!isHeader(header)) return undefined;
   return (header.readUInt16LE(10) & ENCRYPTED) === 0 ? undefined : header.readUInt32LE(12);
@@ -74,7 +74,7 @@ export interface Trailer {
   readonly length: number;
   /** The directory's number, which is the count of all other blocks. */
   readonly block: number;
-  /** Of the pack's header and the directory block, one after the other. */
+  /** SHA-256 of the pack's header followed by the directory block. */
   readonly sha256: Uint8Array;
 }
 

@@ -2,7 +2,7 @@ import { VolumeUnavailableError } from "../../errors/index.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { PackDamagedError, PackMissingError, PackRefusedError } from "./pack.js";
 
-/** What the failure of a pack means for a read. */
+/** Whether `error` reports a damaged or missing pack. */
 export const isPackDamage = (error: unknown): error is PackDamagedError | PackMissingError =>
   error instanceof PackDamagedError || error instanceof PackMissingError;
 

@@ -55,6 +55,6 @@ export function keysOf(order: KeyOrder, path: FilePath, first: number, last = Nu
 
 export const isPathKey = (key: string): boolean => key.endsWith("\0\0\0\0\0\0\0\0");
 
-/** For a key of the table of loans, which is in hash order in every pack. */
+/** For a key of the delta table, which is in hash order in every pack. */
 export const deltaBaseRevisionIn = (key: string): number =>
   Number(Buffer.from(key, "latin1").readBigUInt64BE(HASH_BYTES));

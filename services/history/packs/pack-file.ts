@@ -22,7 +22,7 @@ import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, type PackRef } fro
 import { asKey } from "./table.js";
 import { giveUp, inline } from "./work.js";
 
-/** A block up to this size is decompressed in less time than the trip to a thread takes. */
+/** A block up to this size is decompressed in less time than a round trip to a thread takes. */
 const INLINE_BYTES_MAX = 96 * 1024;
 /** The blocks of tables are no larger than this when they are stored. */
 const PIECE_BYTES_MAX = 32 * 1024;
@@ -59,8 +59,8 @@ export class PackFile {
   }
 
   /**
-   * Opens a pack that `open` refuses. A damaged header is made again, and blocks are found without a directory. It needs
-   * no `ref.sha256`. Throws PackDamagedError if the header is damaged together with directory or trailer.
+   * Opens a pack that `open` refuses. A damaged header is made again, and blocks are found without a directory. It
+   * needs no `ref.sha256`. Throws PackDamagedError if the header is damaged together with directory or trailer.
    */
   static salvage(dependencies: PackDependencies, ref: PackRef): Promise<PackFile> {
     return withFile(dependencies.volume, ref, async (handle) => {
@@ -160,7 +160,7 @@ export class PackFile {
 
   private stored({ offset, length }: Block): Promise<Buffer> {
     const { volume } = this.dependencies;
-    // One call in the place of three, which is most of what a lookup costs. A network volume would pass its caches by.
+    // One call instead of open, read and close, which dominate a lookup. On a network volume it would bypass caches.
     if (historyOf(volume).kind === "local" && length <= PIECE_BYTES_MAX)
       return onFile(volume, this.ref, async (file) => asBuffer(await volume.readPiece(file, length, offset)));
     return withFile(volume, this.ref, (handle) => readAt(handle, offset, length));
@@ -184,7 +184,7 @@ function blocksIn({ name }: PackRef, stored: Buffer, trailer: Trailer, key: Uint
   });
 }
 
-/** A pack that no manifest names, on the word of its own trailer. Only the digests of its contents prove anything. */
+/** Builds a reference to an unlisted pack from its own trailer. Only its content digests can authenticate it. */
 export function refOf(volume: Volume, name: string): Promise<PackRef> {
   return withFile(volume, { name }, async (handle) => {
     const { sizeBytes } = await handle.stat();
@@ -206,7 +206,7 @@ async function onFile<T>(volume: Volume, { name }: Pick<PackRef, "name">, use: (
   // A repair also reads packs in `found/`.
   const file = volume.control(name.includes("/") ? name : `${PACKS_DIRECTORY}/${name}`);
   try {
-    // A repair replaces a pack under its name.
+    // Retry on a stale handle: a repair may replace a pack under the same name.
     return await untilFresh(() => use(file));
   } catch (error) {
     throw codeOf(error) === "ENOENT" ? new PackMissingError(name) : error;

@@ -5,7 +5,7 @@ import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { RevisionPeriod } from "../../storage/journal/packed.js";
 
-/** Names a pack and vouches for each of its bytes. */
+/** Identifies a pack. Its digest covers every byte, through the trailer and the directory. */
 export interface PackRef {
   /** Its name in `history/packs/`. The pack does not contain it, so a link under another name reads the same. */
   readonly name: string;
@@ -27,11 +27,11 @@ export interface Piece {
   readonly length: number;
   /** The bytes lie in this object instead, and `block` means nothing (history/writers/loose.ts). */
   readonly object?: string;
-  /** The content in that object, for a piece that another content has borrowed. */
+  /** The digest and size of that object's content, set when a delta references the piece. */
   readonly deltaBase?: { readonly sha256: Uint8Array; readonly sizeBytes: number };
 }
 
-/** A body with bytes of another revision. The source of an own run is a block of `pack`. `Layouts` finds its pieces. */
+/** A body stored as a delta. The source of a literal run is a block of `pack`. `Layouts` resolves it into pieces. */
 export interface DeltaBody {
   readonly pack: PackRef;
   readonly deltaBase: RevisionId;
@@ -43,7 +43,7 @@ export type PackedBody = readonly Piece[] | DeltaBody | "lost";
 
 export const isDelta = (body: PackedBody): body is DeltaBody => body !== "lost" && "deltaBase" in body;
 
-/** Consecutive revisions of a path that a pack answers for. */
+/** Consecutive revisions of a path that a pack holds, or records as removed. */
 export interface CoveredRange {
   readonly first: number;
   readonly last: number;
@@ -53,7 +53,7 @@ export interface CoveredRange {
   readonly baseOperation: OperationId;
   /** Retention has removed these revisions. */
   readonly isRemoved?: boolean;
-  /** For removed revisions: the generation in which revision `first` first counted. A snapshot from then on may name one. */
+  /** For removed revisions: the generation in which `first` was packed. Snapshots since then may refer to the range. */
   readonly firstGeneration?: number | undefined;
 }
 
@@ -61,11 +61,11 @@ export interface CoveredRange {
 export interface PackedChange<Body = PackedBody> {
   /** Has exactly one change. A pack stores its contents without their bodies, as `withoutBytes` does. */
   readonly record: OperationRecord;
-  /** Of the change's own revision. No pieces when it has no content. */
+  /** The body of the change's own revision; empty if it has no content. */
   readonly body: Body;
-  /** Of the external change before it. No pieces when there is none, or when it has no content. */
+  /** The body of the preceding revision, made by an external program; empty if there is none, or it has no content. */
   readonly externalBody: Body;
-  /** The generation of the first manifest in which it counted; 0 or undefined if it was packed before format 3. */
+  /** The generation of the first manifest that included it; 0 or undefined if it was packed before format 3. */
   readonly generation?: number | undefined;
 }
 

@@ -3,13 +3,18 @@ import type { FilePath } from "../../model/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
 import { isDelta, type PackedBody, type PackedChange, type Piece } from "./pack.js";
 
-/** Caches of records do not count the pieces. Beside the bytes of more of them, a second lookup costs nothing. */
+/**
+ * Only short piece lists are remembered, since record caches do not budget for them. For larger contents, a second
+ * lookup is negligible next to reading the data.
+ */
 const PIECES_KEPT_MAX = 8;
 
-/** By `ObjectBody.packed`. It is no part of a content: two reads of one revision are equal, whichever pack had it. */
+/** Keyed by `ObjectBody.packed`. Kept outside `Content`, so that a revision compares equal whichever pack held it. */
 const locations = new WeakMap<object, readonly Piece[]>();
 
-/** Where the bytes of a content lay when its record was read, if that is known. The pack may have been replaced since. */
+/**
+ * Where the bytes of a content lay when its record was read, if that is known. The pack may have been replaced since.
+ */
 export const piecesSeenOf = ({ body }: Content): readonly Piece[] | undefined =>
   "object" in body && body.packed ? locations.get(body.packed) : undefined;
 

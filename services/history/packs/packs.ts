@@ -30,14 +30,14 @@ import { inThread, type Work } from "./work.js";
 
 const DIRECTORIES_BYTES_MAX = CACHES.packDirectories.limit;
 const DIRECTORY_ENTRY_BYTES = 200;
-/** What a directory counts at least, so that those of small packs that were merged away do not pile up. */
+/** Minimum cache charge per directory, so that those of small, merged-away packs do not pile up. */
 const DIRECTORY_BYTES_MIN = 128 * 1024;
 
-/** How many receipts of at least so many changes stay decoded. */
+/** The cache of decoded receipts: its capacity, and how many changes a receipt needs to be cached. */
 const DECODED_MAX = 64;
 const DECODED_CHANGES_MIN = 16;
 
-/** Where the loans from one path lie in a table of loans. */
+/** The key range in a delta table for the bases of one path. */
 export interface DeltaBaseKeys extends KeyRange {
   readonly path: FilePath;
 }
@@ -58,7 +58,10 @@ export class Packs implements PackDependencies {
   });
   readonly contents: ContentReader = new ContentReader(this);
   private readonly tables = new Cache<string, Buffer>("packTables", { unitsOf: ({ buffer }) => buffer.byteLength });
-  /** The sweep asks for the receipt of each object, and one move may have a thousand. Held weakly, so they need no budget. */
+  /**
+   * The sweep asks for the receipt of each object, and one move may have a thousand. Held weakly, so they need no
+   * budget.
+   */
   private readonly decoded = new LRUCache<string, WeakRef<OperationRecord>>({ max: DECODED_MAX });
 
   constructor(
@@ -76,7 +79,7 @@ export class Packs implements PackDependencies {
     return new Packs(this.volume, this, onDamage);
   }
 
-  /** For a fresh reader. Its caches would count in the budget, and crowd out others, until they have been idle. */
+  /** Releases the caches of a reader from `fresh`, which would otherwise use the memory budget until they idle out. */
   [Symbol.dispose](): void {
     for (const cache of [this.files, this.contents, this.tables]) cache.clear();
   }
@@ -165,12 +168,15 @@ export class Packs implements PackDependencies {
     );
   }
 
-  /** All paths, in key order. A path with entries in a skipped block has no ranges: its gaps were not removed. */
+  /**
+   * All paths, in key order. A path with entries in a skipped block reports no ranges, so that its lost revisions are
+   * not mistaken for removed ones.
+   */
   async *paths(ref: PackRef, scan: ScanOptions = {}): AsyncGenerator<PackedPath> {
     for await (const stored of this.storedPaths(ref, scan)) yield stored.decode();
   }
 
-  /** The same, for a caller that keeps them all. */
+  /** As `paths`, but undecoded, to save memory. */
   async *storedPaths(ref: PackRef, scan: ScanOptions = {}): AsyncGenerator<StoredPath> {
     const file = await this.file(ref);
     const incomplete = new Set<string>();
@@ -196,7 +202,7 @@ export class Packs implements PackDependencies {
     return (await this.file(ref)).blocksOf(BlockKind.loans).length > 0;
   }
 
-  /** The revisions of this pack that borrow from `deltaBases`. It reads each block once at most, however many those are. */
+  /** The revisions of this pack that are deltas against `deltaBases`. Reads each block at most once. */
   async deltas(
     ref: PackRef,
     deltaBases: readonly DeltaBaseKeys[],
@@ -274,7 +280,7 @@ export class Packs implements PackDependencies {
   }
 
   private cached(file: PackFile, block: Block): Promise<Buffer> {
-    // By its place: a salvaged pack has a block that never reads under the number of a sound one.
+    // Keyed by offset: in a salvaged pack, an unreadable sentinel block may have the number of an intact one.
     const key = cacheKeyOf(block, () => `${file.ref.name}/${block.offset}/${block.length}`);
     return this.tables.load(key, () => file.read(block));
   }
@@ -282,7 +288,7 @@ export class Packs implements PackDependencies {
 
 const cacheKeys = new WeakMap<PackRef | Block, string>();
 
-/** V8 hashes each new string anew, and a tree asks for the same few packs and blocks many times for each path. */
+/** Memoizes cache keys: V8 hashes every new string, and a tree walk looks up the same few keys many times per path. */
 function cacheKeyOf(of: PackRef | Block, make: () => string): string {
   const known = cacheKeys.get(of);
   if (known) return known;
@@ -295,7 +301,7 @@ function cacheKeyOf(of: PackRef | Block, make: () => string): string {
 export function deltaBaseKeysOf(
   deltaBases: readonly { path: FilePath; first: number; last: number }[],
 ): DeltaBaseKeys[] {
-  // The keys of loans are longer, so those of `last` come before the bare key of the next revision.
+  // Delta keys have the dependent as a suffix, so all those of `last` sort before the bare key of `last + 1`.
   const keys = deltaBases.map(({ path, first, last }) => ({ path, ...keysOf(BY_HASH, path, first, last + 1) }));
   return keys.sort((left, right) => (left.firstKey < right.firstKey ? -1 : 1));
 }
@@ -303,7 +309,7 @@ export function deltaBaseKeysOf(
 const directoryBytesOf = (blocks: readonly Block[]): number =>
   blocks.reduce((sum, { firstKey }) => sum + DIRECTORY_ENTRY_BYTES + 2 * firstKey.length, DIRECTORY_BYTES_MIN);
 
-/** Reads a block past the cache, which a scan would only empty. Undefined for one that is skipped. */
+/** Reads a block without the cache, which a scan would thrash. Undefined for a skipped, damaged block. */
 async function scanned(file: PackFile, block: Block, { onDamage, throttle }: ScanOptions): Promise<Buffer | undefined> {
   await throttle?.spend(block.length);
   try {

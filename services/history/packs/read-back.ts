@@ -1,4 +1,4 @@
-/** The sources of a pack are removed on its word (I4), so all of it is read back first. */
+/** Verifies a new pack by reading all of it back, since its sources are deleted once it is committed (I4). */
 import { eachOf } from "../../model/each.js";
 import { BlockKind } from "./block.js";
 import type { PackLocation } from "./entries.js";
@@ -17,8 +17,8 @@ export interface WrittenBytes {
 }
 
 /**
- * Compares each block on the volume with its SHA-256, and the pieces of each content, joined, with its checksum. Each block
- * is decompressed once, however the contents share it. Throws PackDamagedError.
+ * Compares each block on the volume with its SHA-256, and the pieces of each content, joined, with its checksum. Each
+ * block is decompressed once, however the contents share it. Throws PackDamagedError.
  */
 export async function readBack(
   file: PackFile,
@@ -35,7 +35,7 @@ export async function readBack(
   await eachOf(file.blocks, PARALLEL, async (block) => {
     const own = ranges.get(block.number);
     if (own) sums.set(block.number, (await file.sumRanges(block, own)).reverse());
-    // A read would pass over a damaged block that has parity.
+    // `read` would mask damage by reconstructing the block from parity.
     else if (block.kind === BlockKind.contents || block.parity) await file.check(block);
     if (block.kind !== BlockKind.contents) await file.read(block);
     await throttle.spend(block.length);
@@ -58,7 +58,7 @@ function times(left: number, right: number): number {
   return product;
 }
 
-/** x^8, x^16, x^32 and so on: what 1, 2, 4 and more bytes do to a checksum before them. */
+/** x^8, x^16, x^32 and so on: the factors that shift a CRC past 1, 2, 4 and more appended bytes. */
 const SHIFTS = [1 << 23];
 while (SHIFTS.length < 32) SHIFTS.push(times(SHIFTS.at(-1)!, SHIFTS.at(-1)!));
 

@@ -12,10 +12,10 @@ const contentsOf = ({ content, external }: PathChange) =>
   [content, external?.deleted === false ? external.content : undefined] as const;
 
 /**
- * Makes lost entries of a pack's table of revisions again (I18). A receipt has the whole record while its request id is
- * valid. The contents lie side by side in their blocks, so their digests find those that are in one piece.
+ * Reconstructs lost entries of a pack's revision table (I18). Records come from receipts, which are complete until
+ * their request id expires. Contents are stored back to back, so contiguous ones can be located by their digests.
  *
- * `sound` is what still reads of the table. The result has no ranges, and a content that was not found is "lost".
+ * `sound` is the readable part of the table. The result has no ranges, and a content that was not found is "lost".
  */
 export async function salvageTable(
   packs: Packs,
@@ -91,7 +91,7 @@ async function search(
         : contentAt(raw.subarray(offset), sizes, digests);
       if (found) locations.set(found.digest, [{ pack: ref, block: block.number, offset, length: found.length }]);
       const length = found?.length ?? taken.get(`${block.number} ${offset}`);
-      // Behind bytes that nothing explains, the next known piece is the next certain beginning.
+      // After unidentified bytes, resume at the start of the next known piece.
       offset = length
         ? offset + length
         : starts.reduce((least, at) => (at > offset && at < least ? at : least), raw.length);

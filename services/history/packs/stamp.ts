@@ -1,6 +1,6 @@
 /**
- * A large transaction writes its packs before it knows when, and in which generation, they will count. So their names
- * say that: `<generation>.<operation>.<number>.<time>`. A rewrite stores both with each change, as all other packs do.
+ * A large transaction writes its packs before it knows its commit time and generation. So those are put into the pack's
+ * name: `<generation>.<operation>.<number>.<time>`. A rewrite stores both with each change, as usual.
  */
 import type { OperationRecord } from "../../model/record.js";
 import type { PackRef } from "./pack.js";

@@ -5,7 +5,7 @@ import type { PackedChange, PackedPath, PackRef } from "./pack.js";
 
 type RecordFilter = ReturnType<typeof recordFilterOf>;
 
-/** For `mayMatch`. A record has each digest as it is, so the first three bytes rule out nearly all other records. */
+/** A filter for `mayMatch`. Encoded records contain digests verbatim, so three bytes rule out nearly all others. */
 export const recordFilterOf = (paths: Iterable<FilePath>, digests: Iterable<string>) => ({
   prefixes: new Set([...paths].flatMap((path) => [BY_HASH.prefixOf(path), BY_PATH.prefixOf(path)])),
   starts: new Set(Array.from(digests, (digest) => Buffer.from(digest, "latin1").readUIntBE(0, 3))),
@@ -28,7 +28,7 @@ export class StoredPath {
     return (this.head ? decodePath(this.head) : this.decode()).path;
   }
 
-  /** The change whose own revision that is. It decodes no older one. */
+  /** The change that made `revision`. Decodes from the newest change, and stops on reaching that number. */
   changeAt(revision: number): PackedChange | undefined {
     for (let at = this.changes.length - 1; at >= 0; at--) {
       const change = decodeChange(this.changes[at]!, this.pack);
@@ -38,7 +38,7 @@ export class StoredPath {
     return undefined;
   }
 
-  /** False only if it is none of the paths, and has none of the digests. It decodes nothing. */
+  /** False only if this path matches none of the filter's paths and digests. Decodes nothing. */
   mayMatch({ prefixes, starts }: RecordFilter): boolean {
     if (prefixes.has(this.prefix)) return true;
     for (const value of this.changes)

@@ -3,9 +3,9 @@ import { giveWayIfPausable } from "../../scheduler/waits.js";
 
 /** Timers are no more exact than this, so a shorter wait is added to the next one. */
 const WAIT_MS_MIN = 2;
-/** Unused time counts for this long, so that a pause does not allow a burst. */
+/** Unused rate accumulates for at most this long, which limits the burst after a pause. */
 const CREDIT_MS = 100;
-/** A wait looks at the signal this often. */
+/** A wait checks the signal this often. */
 const WAIT_MS_MAX = 100;
 
 /** Limits background work to `bytesPerSecond`; 0 is no limit. It also gives the event loop its turns. */

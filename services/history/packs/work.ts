@@ -11,7 +11,7 @@ export type Work = <Name extends keyof PackJobs>(
 
 const given = new WeakSet<ArrayBufferLike>();
 
-/** Marks bytes with a buffer of their own that the caller of a job does not use again. They travel without a copy. */
+/** Marks a buffer for transfer to the worker thread without a copy. The caller must not use any part of it again. */
 export function giveUp<Bytes extends Uint8Array>(bytes: Bytes): Bytes {
   given.add(bytes.buffer);
   return bytes;
@@ -22,7 +22,10 @@ export const inline: Work = async (name, ...values) => runJob({ name, values }) 
 
 /** Jobs that a thread has at once, so that it does not wait for the event loop between two of them. */
 const JOBS_AHEAD_MAX = 64;
-/** The second thread takes about 20 MiB. It gets a job when the first has so many more, and memory is not tight. */
+/**
+ * The second thread costs about 20 MiB, so it is used only when the first has this many more jobs queued, and memory is
+ * not tight.
+ */
 const BACKLOG_MIN = availableParallelism() > 1 ? 2 : Number.POSITIVE_INFINITY;
 
 const options = {

@@ -7,7 +7,7 @@ const isLarge = ({ byteLength }: ArrayBuffer): boolean => byteLength > Buffer.po
 
 /**
  * A job leaves about a megabyte outside the heap, and hardly anything in it, so V8 sees no reason to collect. So the
- * result travels without a copy, and the job's own values are freed at once.
+ * result is transferred without a copy, and the job's arguments are freed at once.
  */
 export default function run(job: PackJob): unknown {
   const result = runJob(job);

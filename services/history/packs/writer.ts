@@ -22,7 +22,10 @@ import { readBack, type WrittenBytes } from "./read-back.js";
 import { asKey, TableBuilder } from "./table.js";
 import { Throttle } from "./throttle.js";
 
-/** A change of a cold path reads one such block for its head. Four times this saves a few bytes for each path. */
+/**
+ * Small, since each write to a cold path reads one block to find its newest revision. Blocks of four times the size
+ * would save only a few bytes per path.
+ */
 const REVISIONS_BLOCK_BYTES = 16 * 1024;
 
 export interface PackOptions extends BlockOptions {
@@ -31,7 +34,7 @@ export interface PackOptions extends BlockOptions {
   readonly throttle?: Throttle | undefined;
 }
 
-/** A content that a writer has taken. It means nothing to another writer. */
+/** A handle for an added content, valid only for the writer that returned it. */
 export interface AddedContent {
   readonly digest: string;
   readonly sizeBytes: number;
@@ -128,13 +131,13 @@ export class PackWriter implements AsyncDisposable {
     if (readBytes !== sizeBytes || matches === false) throw new ContentMismatchError();
     if (chunker) await this.addChunks(chunker.end(), chunks);
     else if (whole.length > 0) chunks.push(await this.chunks.add(whole, digest, undefined));
-    // A copy of the list has no spare room.
+    // `slice` drops the array's spare capacity.
     const added = { digest, sizeBytes, chunks: chunks.slice(), crc };
     this.contents.set(digest, added);
     return added;
   }
 
-  /** Takes a content that borrows, as `DeltaWriter.add` does. The caller vouches that `deltaBase` is in a pack that counts. */
+  /** Adds a delta, as `DeltaWriter.add` does. The caller guarantees that `deltaBase` is in a live pack. */
   async addDelta(
     id: RevisionId,
     { sizeBytes }: Pick<Content, "sizeBytes">,
@@ -195,7 +198,8 @@ export class PackWriter implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.state === "finished") return;
-    // A failure here would hide the one that ended the writer. The next compaction removes a file that stays.
+    // An error from this cleanup would mask the one that ended the writer. The next compaction removes a file that
+    // stays.
     await this.close().catch(() => undefined);
     await this.packs.volume.unlink(this.name).catch(() => undefined);
   }

@@ -12,9 +12,9 @@ import { asKey } from "../packs/table.js";
 import type { Archive } from "../store/archive.js";
 import { byRevision, type Named, type Numbered, sortKeyOf } from "./selection.js";
 
-/** Each pass reads the records of all packs. What lies further away is found by the purge of those on the way. */
+/** Each pass reads the records of all packs. More indirect copies are found when the reported ones are purged. */
 const PASSES_MAX = 4;
-/** With more digests and paths, the sieve would let most records pass. */
+/** With more digests and paths, the record filter would let most records pass. */
 const FILTERED_MAX = 50_000;
 
 interface Seen extends Numbered {
@@ -25,7 +25,7 @@ interface Seen extends Numbered {
 type Relation = "SAME_CONTENT" | "SHARED_BYTES";
 
 interface Holder extends Numbered {
-  /** Undefined for a named revision that no pass has found in the packs. */
+  /** Undefined for a purge target that no pass has found in the packs. */
   readonly reason?: Relation;
 }
 
@@ -38,7 +38,7 @@ interface Holder extends Numbered {
  * a Bloom filter selects candidates, which are sorted, so that the exact lookups read each spilled page once.
  */
 export class CopySearch {
-  /** Whether a pack that may have more is damaged. */
+  /** Whether a damaged pack may hide more copies. */
   isDoubtful = false;
   private readonly holders: SpillMap<string, Holder>;
   private readonly digests: SpillMap<string, Relation>;
@@ -53,7 +53,7 @@ export class CopySearch {
     this.paths = spill.set();
   }
 
-  /** `named` need not be in the packs any more. It reads the whole store, so its task gives way meanwhile. */
+  /** `named` are the purge targets, which may be removed already. Scans the whole store, yielding to other tasks. */
   async *run(named: Items<Named>, containing: Items<Named>): AsyncGenerator<Required<Holder>> {
     for await (const each of containing) await this.add(each, "SHARED_BYTES");
     await this.addDigests(containing, "SHARED_BYTES");
@@ -91,7 +91,7 @@ export class CopySearch {
       await giveWay();
       for (const seen of !recordFilter || stored.mayMatch(recordFilter) ? revisionsIn(stored.decode()) : []) {
         if (seen.digest && mayHold(filter, bloomHashOf(seen.digest))) await byDigest.push(seen);
-        // `addEdits` needs all revisions of a path, and the sieve promises that only for its own paths.
+        // `addEdits` needs all revisions of a path, which `recordFilter` guarantees only for members of `paths`.
         if (mayHold(filter, bloomHashOf(seen.path)) && (!recordFilter || (await paths.has(seen.path))))
           await byPath.push(seen.isEdit ? seen : { ...seen, digest: undefined });
       }

@@ -11,7 +11,7 @@ import { byRevision, type Named } from "./selection.js";
 
 /** Of a larger content, only the beginning is searched for. */
 const SEARCHED_BYTES_MAX = 64 * 1024;
-/** Fewer bytes stand in many files by chance, so they count only at the beginning of one. */
+/** Shorter contents occur in many files by chance, so they match only at the start of a file. */
 const ANYWHERE_BYTES_MIN = 8;
 /** A purge holds up compaction while it reads. */
 const READ_BYTES_MAX = 1024 ** 3;
@@ -25,8 +25,8 @@ export interface LaterHolders {
 }
 
 /**
- * The later revisions of a file that contain the content of `purged`. No record tells that when another program has
- * added to the file, or a client has written it anew. So this reads them, and must come before the removal.
+ * Finds the later revisions of a file that contain the content of `purged`. Metadata does not reveal that after an
+ * external append or a full overwrite. So this reads the contents, and must run before the removal.
  */
 export async function laterHoldersOf(
   parts: Parts,

@@ -1,4 +1,4 @@
-/** What a purge needs to forget paths whose files stay. */
+/** Support for purging the history of paths whose live files remain. */
 import { isBelow, isWithin } from "../../model/path.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { Needs } from "../compaction/forgetting.js";
@@ -8,8 +8,9 @@ import { isInSnapshot } from "../manifest/snapshot-retention.js";
 import { lackingAlso, withUncaptured } from "../snapshots/captured-states.js";
 
 /**
- * Tells whether a snapshot or a hold needs any change of a path at or below `top`. Retention also keeps what a snapshot
- * excludes. Here that must not count: the restore points of a schedule would keep a mistake for ever.
+ * Returns a predicate: whether a snapshot or hold needs any of the given changes at or below `top`. Unlike retention,
+ * it ignores snapshots that exclude the path. Otherwise scheduled snapshots would keep a mistakenly captured file
+ * forever.
  */
 export async function needsBelow({ snapshots = [] }: Manifest, top: string): Promise<Needs> {
   // The pattern `name/` excludes all below `name`, and not a file of that name.
@@ -30,8 +31,9 @@ export async function needsBelow({ snapshots = [] }: Manifest, top: string): Pro
 }
 
 /**
- * Runs `forget`, and names `top` as left out wherever a path without a revision would prove that its file was absent: a
- * restore could delete it. A snapshot that is made later takes the name from the captures.
+ * Runs `forget`, and marks `top` as uncaptured in the captured states and in snapshots made meanwhile. Otherwise a
+ * restore would infer from the missing revisions that the files did not exist, and could delete them. Later snapshots
+ * inherit the mark from the captured states.
  */
 export async function asUncaptured({ archive }: HistoryDependencies, top: string, forget: () => Promise<void>) {
   const { manifests } = archive;
@@ -47,6 +49,6 @@ export async function asUncaptured({ archive }: HistoryDependencies, top: string
     });
   await mark();
   await forget();
-  // A capture may have ended in between, and a snapshot of it.
+  // A capture, and a snapshot based on it, may have completed meanwhile.
   await mark();
 }

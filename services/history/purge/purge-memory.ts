@@ -4,10 +4,10 @@ import { memory } from "../../memory/budget.js";
 import type { Items } from "../../model/sequences.js";
 import { SPILL_LIMITS } from "../../volume/spill/limits.js";
 
-/** About what a revision takes as an object. */
+/** The approximate heap size of one revision. */
 export const REVISION_BYTES = 420;
 
-/** Cuts `items` into parts for the steps that need arrays. A part takes about as much memory as a spill. */
+/** Splits `items` into arrays, each about as large as the memory limit of a spill (a disk-backed collection). */
 export async function* purgePartsOf<Item>(items: Items<Item>, revisionsOf = (_: Item) => 1): AsyncGenerator<Item[]> {
   const part: Item[] = [];
   let sizeBytes = 0;
@@ -21,15 +21,15 @@ export async function* purgePartsOf<Item>(items: Items<Item>, revisionsOf = (_: 
   if (part.length > 0) yield part;
 }
 
-/** What one purge draws from the budget. */
+/** The reservation of one purge in the memory budget. */
 export class PurgeMemory implements Disposable {
-  /** Once it removes revisions, a purge is not refused: another attempt could no longer find their copies. */
+  /** Once set, the purge may exceed the budget: a retry could no longer find the copies of removed revisions. */
   isRemoving = false;
   private readonly admitted = drawFor(OWN_WORK, "purges");
   private admittedBytes = 0;
   private readonly further = memory.draw("purges", 0);
 
-  /** For the purge's spill. One part counts, too. */
+  /** Called with the memory use of the purge's spill. Also charges for one array of `purgePartsOf`. */
   readonly onHeld = (spillBytes: number): void => {
     const heldBytes = spillBytes + Math.min(spillBytes, SPILL_LIMITS.residentBytes);
     if (!this.isRemoving) {

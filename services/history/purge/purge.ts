@@ -47,15 +47,20 @@ interface Result {
 export interface PurgeSteps {
   /** Passes a new barrier: all that any replica has begun is packed, and its segments and objects are gone. */
   settle(): Promise<void>;
-  /** Makes these paths cold. True if that has passed a new barrier. */
+  /** Retires the batons of these paths. True if that included passing a new barrier. */
   retire(hashes: readonly PathHash[]): Promise<boolean>;
 }
 
 /**
- * Removes revisions from every file of the store (docs/internals/forgetting.md). It may break off anywhere.
+ * Removes revisions from every file of the store (docs/internals/forgetting.md). Safe to interrupt at any point.
  *
- * All that grows with the tree is in a spill. It is one purge and not one for each part of the tree, because each part
- * would pass three barriers, read the whole store, and report the copies that a later part removes.
+ * A purge passes three barriers. The first packs all earlier changes, so that their segments and objects are swept. The
+ * second ensures that no journal record builds on a revision older than the heads just read, so all of those may be
+ * removed, even the ones that retention must keep (H3, H11). The third, after the removal, makes every replica drop its
+ * caches, and packs any copies made meanwhile so that they can be reported.
+ *
+ * All state that grows with the tree spills to disk. Splitting the tree into several purges would be worse: each would
+ * pass three barriers, read the whole store, and report copies that a later one removes.
  */
 export class Purge implements AsyncDisposable {
   private readonly memory = new PurgeMemory();
@@ -98,7 +103,7 @@ export class Purge implements AsyncDisposable {
     }
   }
 
-  /** A path whose last change is not published still shows what the purge is to remove. */
+  /** Throws if a committed change has not reached its live file, which would still hold the content to be purged. */
   private async assertPublished(): Promise<void> {
     for (const error of await this.dependencies.waiting.retryAll())
       if (error.paths.some((path) => isWithin(path, this.target.path))) throw toClientError(error);
@@ -130,7 +135,7 @@ export class Purge implements AsyncDisposable {
     return await this.report(survey, { removed: run.removed, gone, leftovers, isDoubtful });
   }
 
-  /** Makes the paths cold that are to be forgotten. True if that has passed a new barrier. */
+  /** Retires the batons of the paths to be forgotten. True if that included passing a new barrier. */
   private async retire(heads: Items<PurgeHead>): Promise<boolean> {
     const { revision, keepsLive } = this.target;
     const deleted = mapped(revision === 0 ? heads : [], ({ path, type }) =>
@@ -147,7 +152,7 @@ export class Purge implements AsyncDisposable {
   /** Removes the revisions before the heads. */
   private async erase(heads: Items<PurgeHead>, { deleted }: PurgeSurvey): Promise<void> {
     const { dependencies, run, target } = this;
-    // A snapshot that excludes a path lets it go only as a whole.
+    // Leave these paths to `forget`: a snapshot that excludes a path still protects its individual revisions.
     using whole = await this.spill.setOf(target.keepsLive ? deleted : [], ({ path }) => [path]);
     const others = mapped(heads, async (head) => ((await whole.has(head.path)) ? undefined : head));
     await run.erasing.remove(async (manifest) =>
@@ -169,17 +174,17 @@ export class Purge implements AsyncDisposable {
     await (keepsLive && deleted.length > 0 ? asUncaptured(dependencies, top, forgetAll) : forgetAll());
   }
 
-  /** Notes the named revisions that are still there, and returns their keys. */
+  /** Adds the target revisions that still exist to `remaining`, and returns their keys. */
   private findLeft(heads: Items<PurgeHead>) {
     return this.run.withManifestRetry(async (manifest) => {
       const selection = new PurgeSelection(this.dependencies, manifest, this.run.throttle);
-      // Nothing is noted before all is read, since another writer may make this begin again.
+      // Read everything before adding to `remaining`, since a manifest change may restart this callback.
       using named = this.spill.list<Named>();
       await named.pushAll(selection.of(this.target, heads));
       const left = this.spill.set();
       for await (const each of named) {
         await left.add(sortKeyOf(each));
-        // Without a reason it should have gone: its path was not cold, or a pin has come and gone.
+        // An unprotected revision survives if its path had a baton, or was briefly pinned.
         await this.remaining.add(each, each.reason ?? "IN_USE", each.snapshots);
       }
       return { left, isDoubtful: selection.isDoubtful };
@@ -200,7 +205,7 @@ export class Purge implements AsyncDisposable {
     });
   }
 
-  /** The sharers have to be found before the rewrite, which hands the bytes over to them. */
+  /** Must precede the removal: after the rewrite, it is no longer visible which revisions shared the purged bytes. */
   private survey(heads: Items<PurgeHead>): Promise<PurgeSurvey> {
     return this.run.withManifestRetry(async (manifest) => {
       using onFailure = new DisposableStack();
@@ -216,7 +221,7 @@ export class Purge implements AsyncDisposable {
     const { removed, gone, leftovers } = result;
     const copies = new CopySearch(dependencies.archive, this.spill);
     for await (const copy of copies.run(named, later.found)) await remaining.add(copy, copy.reason);
-    // After the copies: a new file at a forgotten path has the numbers of revisions that are gone.
+    // Add copies first, since the first entry wins: a new file at a forgotten path reuses removed revision numbers.
     if (sharers.length > 0) for await (const each of gone) await remaining.exclude(each);
     for await (const each of sharers) await remaining.add(each, "SHARED_BYTES");
     const isDoubtful = result.isDoubtful || copies.isDoubtful;
@@ -224,7 +229,7 @@ export class Purge implements AsyncDisposable {
     const warnings = await transfersOf(dependencies);
     if (this.target.keepsLive)
       warnings.push("The live files stay, unprotected. Exclude them, or the next capture stores them again.");
-    // A client repeats a purge that broke off without telling its caller.
+    // The gaps may come from an interrupted purge that the client has silently retried.
     if (selection.hasGaps)
       warnings.push("Retention or another purge has removed some revisions before. Their copies were not looked for.");
     const { unsearched } = later;
@@ -256,7 +261,7 @@ export class Purge implements AsyncDisposable {
   }
 }
 
-/** The errors of the volume say that nothing was changed, which is no longer true. */
+/** Rewords an error after a partial purge, for which the usual "Nothing was changed" is false. */
 function unfinished(cause: unknown): unknown {
   const error = toClientError(cause);
   if (!(error instanceof SafeOperationError)) return cause;
@@ -264,7 +269,7 @@ function unfinished(cause: unknown): unknown {
   return Object.assign(error, { message: `The purge has removed some revisions, and is not finished. ${why}` });
 }
 
-/** Lets exactly these deletions go. A path that has changed since has revisions which the purge has not named. */
+/** Accepts only paths that still have these heads. A path that has changed since has revisions outside the purge. */
 function expiryAt(heads: readonly PurgeHead[]): TombstoneExpiry {
   const operations = new Map(heads.map(({ path, operation }) => [path, operation]));
   return (manifest) => {

@@ -1,16 +1,16 @@
 import type { Spill, SpillList } from "../../volume/spill/spill.js";
 import { byRevision, type Named, type Numbered } from "./selection.js";
 
-/** About as many as an answer has room for. */
+/** About as many entries as fit into a response. */
 const LISTED_MAX = 100_000;
 
 export interface Remaining extends Numbered {
   readonly reason: NonNullable<Named["reason"]> | "IN_USE" | "SAME_CONTENT" | "SHARED_BYTES";
-  /** For a named revision: the snapshots that have it. */
+  /** For a revision that the purge targeted: the snapshots that contain it. */
   readonly snapshots: readonly string[];
 }
 
-/** Collects the revisions that still hold a purged content. The first note on a revision counts. */
+/** Collects the revisions that still hold a purged content. The first entry for a revision wins. */
 export class RemainingList {
   private readonly notes: SpillList<Remaining | Numbered>;
 

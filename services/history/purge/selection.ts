@@ -16,7 +16,7 @@ import type { Throttle } from "../packs/throttle.js";
 import { type ExpiredChange, lifetimesOf, packedPath, protectionOf } from "../retention/retention.js";
 import { needsBelow } from "./live-paths.js";
 
-/** On a full volume, a purge has all that it names in memory, compressed. */
+/** Bounded because a purge cannot spill on a full volume, and then holds all its revisions in memory, compressed. */
 const REVISIONS_MAX = 1_000_000;
 
 export interface PurgeTarget {
@@ -28,15 +28,15 @@ export interface PurgeTarget {
   readonly keepsLive?: boolean | undefined;
 }
 
-/** A packed revision that a purge names. `first` and `last` are its number. */
+/** A packed revision that a purge targets. `first` and `last` are its number. */
 export interface Named extends ExpiredChange, RevisionId {
   /** Undefined without content, and for an empty file, which holds nothing. */
   readonly digest: string | undefined;
-  /** Why it stays; undefined if it goes. */
+  /** Why it must be kept; undefined if it can be removed. */
   readonly reason: "NEWEST" | "PINNED" | "SNAPSHOT" | "HELD" | undefined;
   /** The names of the snapshots that have it. */
   readonly snapshots: readonly string[];
-  /** It is the deletion of a path, and goes by forgetting that. */
+  /** It is the path's newest revision, which can be removed only by forgetting the whole path. */
   readonly isLast: boolean;
   /** The path from which a move has brought it. */
   readonly formerPath: FilePath | undefined;
@@ -52,7 +52,7 @@ export const sortKeyOf = ({ path, revision }: Numbered): string => `${path}\0${S
 
 export type PurgeHead = Pick<HeadEntry, "path" | "type" | "revision" | "operation" | "timeMs">;
 
-/** A path that goes altogether. */
+/** A path whose whole history is removed. */
 export interface PurgedPath extends PurgeHead {
   /** How many of its changes are left when it is forgotten. */
   readonly changes: number;
@@ -66,7 +66,7 @@ export async function* targetHeadsOf({ archive }: HistoryDependencies, target: P
   for await (const head of archive.headsIn(target.path)) {
     if (head.path !== target.path && !target.isRecursive) {
       if (target.revision > 0 || first?.type === "file" || first?.type === "link") break;
-      // A deleted file has taken the place of a directory, and nothing below it has changed since.
+      // The target is a deleted file. Ignore older paths below it, from when it was a directory.
       if (wasFile && head.timeMs <= (first?.timeMs ?? 0)) continue;
       const problem = "must be set, because paths below this one have revisions; the command has -r";
       throw new ArgumentInvalidError({ field: "recursive", problem });
@@ -85,7 +85,7 @@ export async function* targetHeadsOf({ archive }: HistoryDependencies, target: P
 
 /** Reads the revisions that a purge names from the packs of one manifest. */
 export class PurgeSelection {
-  /** Whether a pack that may have more is damaged. */
+  /** Whether a damaged pack may hide more revisions. */
   isDoubtful = false;
   /** Whether any revision that the target names is removed already. */
   hasGaps = false;
@@ -131,10 +131,10 @@ export class PurgeSelection {
           for (let revision = lifetime.first; revision <= Math.min(lifetime.last, head.revision); revision++) {
             const content = contentAt(change, revision);
             const isHead = revision === head.revision;
-            // A directory, or a deletion that a pin or a snapshot needs, holds nothing.
+            // Skip a retained directory or tombstone: it has no content to report.
             if ((only > 0 && revision !== only) || ((isHead || keepsLive) && !content && !isGoing)) continue;
             const one = { ...lifetime, first: revision, last: revision, sizeBytes: content?.sizeBytes ?? 0 };
-            // The change that found one from outside has ended that.
+            // An external revision is superseded by the same change that recorded it.
             const held =
               revision < lifetime.last ? { ...one, untilMs: record.timeMs, untilGeneration: one.generation } : one;
             const snapshots = snapshotsWith(manifest, held).map(({ name }) => name);
@@ -145,7 +145,7 @@ export class PurgeSelection {
                 : isProtected(held)
                   ? "HELD"
                   : undefined;
-            // The newest revision of a live path that stays waits for whatever keeps an older one.
+            // With `keepsLive`, the head can be removed only with the whole path, so any protected revision keeps it.
             const ofHead = keepsLive ? (protection ?? "NEWEST") : content && "NEWEST";
             const reason = isGoing && keepsLive ? undefined : isHead ? ofHead : protection;
             const digest = content?.sizeBytes ? asKey(content.sha256) : undefined;

@@ -15,10 +15,13 @@ import { sharesOf } from "../store/pack-shares.js";
 import { REVISION_BYTES } from "./purge-memory.js";
 import { type Named, PurgeSelection } from "./selection.js";
 
-/** The gap of a removed revision takes about as much as its record, so only what exceeds this is freed. */
+/** Subtracted from the freed bytes: the marker of a removed revision is about as large as its record. */
 const RECORD_BYTES = 256;
 
-/** The snapshots that the service makes by itself may hold damage, except the one that an alarm goes back to. */
+/**
+ * Whether a snapshot may lose revisions. Automatic snapshots may, since they can hold the damage being undone. The
+ * exception is the good state of an alarm.
+ */
 const givesWay = ({ role }: Snapshot): boolean => role !== undefined && !(role.is === "good state" && role.finding);
 
 type Wanted = Omit<RevisionId, "operation"> & Partial<RevisionId>;
@@ -34,7 +37,7 @@ export class StoredDrops {
     private readonly holdId: string,
   ) {}
 
-  /** What the removal of each revision would free, by `keyOf`. It lacks those that have to stay. */
+  /** The bytes that removing each revision would free, by `keyOf`. Omits revisions that must be kept. */
   async weigh(wanted: readonly Wanted[]): Promise<Map<string, number>> {
     if (wanted.length === 0) return new Map();
     const { packs } = this.dependencies.archive;
@@ -65,7 +68,7 @@ export class StoredDrops {
     });
   }
 
-  /** Removes those that nothing protects and that a later revision follows. It may break off anywhere. */
+  /** Removes the `wanted` revisions that are unprotected and not the newest of their path. Safe to interrupt. */
   async erase(wanted: readonly Wanted[]): Promise<void> {
     await this.settle();
     const heads = await this.headsOf(wanted);
@@ -78,7 +81,7 @@ export class StoredDrops {
     }, this.keepers);
   }
 
-  /** All that keeps a revision from being dropped. */
+  /** The manifest without this restore's own hold, and without the snapshots that may lose revisions. */
   private readonly keepers = (manifest: Manifest): Manifest => ({
     ...manifest,
     holds: manifest.holds.filter(({ id }) => id !== this.holdId),
@@ -88,7 +91,7 @@ export class StoredDrops {
   private async unprotected(manifest: Manifest, heads: readonly HeadEntry[], wanted: readonly Wanted[]) {
     const operations = new Map(wanted.map((each) => [keyOf(each), each.operation]));
     const isProtected = protectionOf(this.keepers(manifest));
-    // The selection would index all pins anew for each path.
+    // Omit the pins, which `isProtected` checks: the selection would reindex them for each path.
     const selection = new PurgeSelection(this.dependencies, { ...manifest, pins: [] }, this.run.throttle);
     using drawn = drawFor(OWN_WORK, "purges");
     const found: Named[] = [];
@@ -110,7 +113,7 @@ export class StoredDrops {
     return heads;
   }
 
-  /** A restore point keeps its other files, and must not look whole. */
+  /** Marks the paths of `going` as uncaptured in automatic snapshots, so that those do not appear complete. */
   private async markRestorePoints(going: readonly Named[]): Promise<void> {
     await this.dependencies.archive.manifests.update(async (now) => {
       const snapshots = [];

@@ -17,15 +17,15 @@ import {
   type PurgeTarget,
 } from "./selection.js";
 
-/** `holdersOf` keeps the location of each chunk. Those of so many bytes take about the memory of a revision. */
+/** `holdersOf` keeps each chunk's location. For this much content, that costs about the memory of one revision. */
 const LOCATED_BYTES = 128 * 1024;
 
 /** What a purge has to find out before it removes anything. */
 export class PurgeSurvey implements Disposable {
-  /** In the order of the heads. */
+  /** The revisions that the purge targets, in the order of the heads. */
   readonly named: SpillList<Named>;
   readonly deleted: SpillList<PurgedPath>;
-  /** The revisions that share stored bytes with those that go. Some may go themselves, or come twice. */
+  /** Revisions that share stored bytes with purged ones. May include duplicates and purged revisions. */
   readonly sharers: SpillList<Numbered>;
   readonly selection: PurgeSelection;
   later: LaterHolders = { found: [], unsearched: 0 };
@@ -48,7 +48,7 @@ export class PurgeSurvey implements Disposable {
 
   async run(target: PurgeTarget, heads: Items<PurgeHead>): Promise<void> {
     await this.named.pushAll(this.selection.of(target, heads, this.deleted));
-    // A purge of all revisions names each one that stays.
+    // Only a single-revision purge searches later revisions. A full purge reports each survivor anyway.
     const [only] = target.revision > 0 ? await Array.fromAsync(this.named) : [];
     if (only?.digest) {
       const all = new PurgeSelection(this.dependencies, this.manifest, this.throttle).of(
@@ -69,11 +69,11 @@ export class PurgeSurvey implements Disposable {
     const { packs } = this.dependencies.archive;
     let hasLoans = false;
     for (const pack of manifest.packs) hasLoans ||= pack.hasLoans ?? (await packs.hasDeltas(pack).catch(() => true));
-    // Without a loan, a small content is shared only as a whole, and its digest finds that.
+    // Without deltas, a small content can be shared only as a whole, which the search by digest finds.
     const shared = mapped(this.going, (each) =>
       each.digest && (hasLoans || each.sizeBytes > WHOLE_BYTES_MAX) ? each : undefined,
     );
-    // Each part reads the records of all packs with its bytes, so it should lie in few.
+    // Group by pack, since each batch reads all records of every pack that it touches.
     const lists = [...(await byPack(this.spill, shared)).values()];
     for await (const part of purgePartsOf(flattened(lists), ({ sizeBytes }) => 1 + sizeBytes / LOCATED_BYTES))
       await this.sharers.pushAll(await holdersOf(packs, manifest, part));

@@ -16,7 +16,7 @@ import { PACKS_DIRECTORY } from "../packs/pack.js";
 import { isLoose } from "../writers/loose.js";
 import type { Named } from "./selection.js";
 
-/** The names that hold what nothing reads any more, and only a person may remove. */
+/** The quarantined files and directories, which only an operator may remove. */
 export async function keptForPeople({ volume }: HistoryDependencies, manifest: Manifest): Promise<string[]> {
   const names: string[] = [];
   for (const found of inEachRoot(volume, "found"))
@@ -35,8 +35,8 @@ async function objectsOf({ volume }: HistoryDependencies): Promise<{ name: strin
 }
 
 /**
- * The objects that have the size of one of these contents. If one outlasts a barrier, a change that failed could not
- * remove it, and no sweep does while its replica runs.
+ * Finds objects with the size of a purged content. One that survives a barrier was leaked by a failed change, and is
+ * not swept while its replica runs.
  */
 export async function suspectsOf(dependencies: HistoryDependencies, named: Items<Named>): Promise<Set<string>> {
   const { volume } = dependencies;
@@ -61,7 +61,7 @@ export async function leftoversOf(
   dependencies: HistoryDependencies,
   manifest: Manifest,
   generation: number,
-  /** Those of the removed revisions. */
+  /** The operations of the removed revisions. */
   operations: SpillMap<string, true>,
   suspects: ReadonlySet<string>,
 ): Promise<string[]> {
@@ -91,7 +91,7 @@ export async function leftoversOf(
   return names;
 }
 
-/** What callers are still sending or importing is in no revision yet. */
+/** Warns of uploads and imports in progress: they are not revisions yet, so a purge does not search them. */
 export async function transfersOf({ volume }: HistoryDependencies): Promise<string[]> {
   const warnings: string[] = [];
   for (const directory of ["uploads", "imports"])

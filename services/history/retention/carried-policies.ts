@@ -1,17 +1,19 @@
-/** The retention policies that go along with a move. docs/history.md has the rules. */
+/** Copies ("carries") retention policies from the source of a move to its target. docs/history.md has the rules. */
 import type { Move } from "../../model/move.js";
 import { isWithin, treesAbove } from "../../model/path.js";
 import { hasSameRules, type Policy, unionOf } from "../manifest/policy.js";
 
-/** Each swap writes all policies. Those that moves have made have this limit of their own. */
+/** A separate limit for policies created by moves. Every manifest update writes all policies. */
 export const CARRIED_MAX = 1000;
 
 export const isCarried = ({ movedFrom }: Policy): boolean => movedFrom !== undefined;
 
 /**
- * The policies after `moves`; the same array if nothing changes. The policies of the sources stay, for the revisions
- * there. `mayKeepLess` says that a target has no history but that of its move, and that an administrator has made the
- * move. Nobody else may give a name a policy that keeps less than the name had, since others may write there later.
+ * The policies after `moves`; the same array if nothing changes. Source policies stay, for the old revisions there.
+ *
+ * A target normally gets the union of both policies, so that no caller can shorten retention by a move: others may
+ * write to that name later. `mayKeepLess` allows the exception, where an administrator has made the move and the target
+ * has no other history.
  */
 export function carriedPolicies(
   policies: readonly Policy[],
@@ -39,7 +41,7 @@ class PolicyTable {
     for (const policy of policies) this.add(policy);
   }
 
-  /** For a source that leaves the tree of a policy, and does not enter that of another. */
+  /** Carries an inherited policy, if the move leaves that policy's tree without entering another policy's tree. */
   carryInherited({ source, target }: Move): void {
     const left = this.above(source);
     const found = this.at(target);
@@ -58,14 +60,14 @@ class PolicyTable {
       const there = this.byPath.get(path);
       const found = this.at(path);
       if (there && !isCarried(there)) continue;
-      // An administrator has made this exception from these very rules, and it reaches no other file's revisions.
+      // A plain rename keeps the exact policy: it overrides the same inherited rules, and affects no other file.
       const isRenamed = mayKeepLess && !there && hasSameRules(this.above(policy.path), found);
       const rules = isRenamed ? policy : unionOf(policy, found);
       if (!there || !hasSameRules(rules, there)) this.set(path, rules, policy.path);
     }
   }
 
-  /** Replaces carried policies by one of a directory above them, which keeps what any of them keeps. The deepest go first. */
+  /** Enforces `carriedMax` by merging carried policies into their union at a common ancestor, deepest first. */
   narrowedTo(carriedMax: number): Policy[] {
     const byTree = new Map<string, string[]>();
     let carried = 0;

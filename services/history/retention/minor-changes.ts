@@ -1,11 +1,14 @@
-/** Unsteady and minor revisions displace no others: a policy also keeps what it would keep without them. */
+/**
+ * Minor changes and fuzzy reads (files that changed while being captured) must not push other revisions out of
+ * retention. So a policy also keeps whatever it would keep if those changes did not exist.
+ */
 import { expiredOf, type Lifetime, nextExpiryMsOf, type Policy } from "../manifest/policy.js";
 import type { ExpiredChange, RevisionRange } from "./retention.js";
 
 type Renumbered = Lifetime & { readonly change: ExpiredChange };
 
 export class MinorChanges {
-  /** The other changes as if those had never been, newest first. Empty for a path without light ones. */
+  /** The regular changes, renumbered without the minor ones, newest first. Empty if the path has no minor changes. */
   private readonly others: Renumbered[] = [];
 
   constructor(
@@ -26,7 +29,7 @@ export class MinorChanges {
     }
   }
 
-  /** Those of `expired` that the light changes have not merely displaced. */
+  /** Filters `expired`, dropping the regular changes that the policy would keep without the minor ones. */
   among(expired: ExpiredChange[]): ExpiredChange[] {
     if (this.others.length === 0) return expired;
     const kept = new Set(this.others.map(({ change }) => change.last));

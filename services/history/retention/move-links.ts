@@ -23,8 +23,8 @@ const arrivalIn = (ranges: readonly RevisionRange[], revision = Number.POSITIVE_
   );
 
 /**
- * Lets the newest move to a path stand for the file's time under its old name. Rules that keep the start of a period then
- * keep the move for as long as they reach back to before it, and with it the way to the revisions that they keep there.
+ * Extends the lifetime of the newest move into a path back to the beginning of time. Periodic rules (hourly, daily and
+ * so on) then keep the move while they reach back before it, and so keep the link to the old name's revisions.
  */
 function withFormerTime(lifetimes: ExpiredChange[], ranges: readonly RevisionRange[]): ExpiredChange[] {
   const arrival = arrivalIn(ranges);
@@ -32,14 +32,17 @@ function withFormerTime(lifetimes: ExpiredChange[], ranges: readonly RevisionRan
   return lifetimes.map((each) => (each.last === arrival.last ? { ...each, fromMs: 1 } : each));
 }
 
-/** All the time for which readers of the past get each change. */
+/**
+ * Extends lifetimes to all times at which a point-in-time read needs the change: before a move, and until the next
+ * external change was detected.
+ */
 export function withAllTimes(lifetimes: ExpiredChange[], ranges: readonly RevisionRange[]): ExpiredChange[] {
   const former = withFormerTime(lifetimes, ranges);
   if (!former.some(({ untilFoundMs }) => untilFoundMs)) return former;
   return former.map((each) => ({ ...each, untilMs: Math.max(each.untilMs, each.untilFoundMs ?? 0) }));
 }
 
-/** As `expiredOf`. A change that stays only for those other times uses none of the bytes that older revisions may take. */
+/** As `expiredOf`, but also keeps changes for their extended lifetimes, without charging those to `bytesMax`. */
 export function expiredWithMove(
   policy: Policy,
   lifetimes: ExpiredChange[],
@@ -82,7 +85,7 @@ export class MoveLinks {
     for (let names = 0; source && names < NAMES_MAX; names++) {
       const { path, revision }: MoveEnd = source;
       const { ranges, isWhole } = await packedPath(this.dependencies, packs, path, undefined, this.throttle);
-      // A file that had this name before, and was moved away, is another one.
+      // Ignore revisions up to an earlier move away from this name: they belong to a different file.
       const since = ranges.reduce(
         (most, { last, movedTo }) => (movedTo && last < revision ? Math.max(most, last) : most),
         0,
@@ -96,7 +99,7 @@ export class MoveLinks {
   }
 }
 
-/** Whether the path of `head` was moved away, and the revision that this made is still kept. It then is not deleted. */
+/** Whether the tombstone `head` comes from a move whose target revision is retained. If so, the path must be kept. */
 export async function livesOn({ archive }: HistoryDependencies, head: HeadEntry): Promise<boolean> {
   const changeAt = async (manifest: Manifest, path: FilePath, revision: number, operation: OperationId) => {
     for (const pack of archive.packs.hints.likeliest(packsOf(manifest, operation), path)) {

@@ -21,9 +21,9 @@ import {
 } from "./retention.js";
 import { UnreadableDeltas } from "./unreadable-deltas.js";
 
-/** A plan remembers about this many expired changes. It judges the paths of the others again when their pack is rewritten. */
+/** About how many expired changes a plan caches. Other paths are evaluated again when their pack is rewritten. */
 const REMEMBERED_MAX = 200_000;
-/** A path with changes in a damaged pack is looked at again after this time. */
+/** A path with changes in a damaged pack is checked again after this time. */
 const RETRY_MS = 24 * 3_600_000;
 
 /** By the name of a pack. */
@@ -50,15 +50,15 @@ interface Verdict {
 }
 
 /**
- * Says which packed changes in `tree` the policies, pins and holds of `manifest` do not keep at `nowMs`. It changes
- * nothing, and holds one path at a time besides what it remembers.
+ * Determines which packed changes in `tree` the policies, pins and holds of `manifest` do not keep at `nowMs`.
+ * Read-only. Apart from a bounded cache, it holds one path in memory at a time.
  */
 export class RetentionPlan {
   /** What `survey` has found. */
   readonly tallies: Tallies = new Map();
   revisionsSeen = 0;
   isSurveyed = false;
-  /** Whether a visit has met a deleted path whose time is over. */
+  /** Whether `schedule` has found an expired tombstone. */
   hasMetLapsed = false;
   readonly hasLapsed: (head: HeadEntry) => boolean;
   private readonly isProtected: (change: ExpiredChange) => boolean;
@@ -80,7 +80,7 @@ export class RetentionPlan {
     this.hasLapsed = tombstoneExpiryOf(manifest, nowMs);
   }
 
-  /** Judges every path of the tree, by its head. A whole volume in hash order is read in that order instead. */
+  /** Evaluates every path of the tree through the head tables. A whole volume in hash order is read from its packs. */
   async survey(onExpired?: (change: ExpiredChange) => void): Promise<void> {
     const { dependencies, manifest, tree, throttle } = this;
     const count = ({ expired, revisions }: Verdict): void => {
@@ -92,7 +92,7 @@ export class RetentionPlan {
     };
     if (allows(manifest, "pathOrder") || (manifest.heads && tree !== "")) {
       const isCounted = tree === "" && manifest.packs.every(({ counts }) => counts);
-      // Retention keeps two revisions, so up to two the head's number is the count.
+      // Retention always keeps two revisions, so a head's revision number up to 2 is also the path's revision count.
       for await (const head of dependencies.archive.tables.within(manifest, tree, "", { throttle }))
         count(await this.judge(head, !isCounted && head.revision > 2));
       if (isCounted) this.revisionsSeen = manifest.packs.reduce((sum, { counts }) => sum + counts!.revisions, 0);
@@ -111,28 +111,31 @@ export class RetentionPlan {
     return isWhole ? verdict : { ...verdict, dueMs: Math.min(verdict.dueMs, this.nowMs + RETRY_MS) };
   }
 
-  /** As `judge`, for a visit: all changes of a path that may be forgotten count, and the time for that is due, too. */
+  /**
+   * As `judge`, for a retention scan. Also covers tombstone expiry: it bounds `dueMs`, and expires all changes of the
+   * path.
+   */
   async schedule(head: HeadEntry): Promise<Omit<Verdict, "revisions">> {
     const { nowMs } = this;
     const forgetMs = forgetMsOf(this.policyOf(head.path), head);
     const lapsed = await this.lapsedChangesOf(head);
     if (!lapsed) {
       const { expired, dueMs } = await this.judge(head);
-      // A path that a pin, a hold or a snapshot needs is marked as due when that goes.
+      // A path that a pin, a hold or a snapshot needs is marked as due when that protection is removed.
       return { expired, dueMs: forgetMs > nowMs ? Math.min(dueMs, forgetMs) : dueMs };
     }
-    // The path stays for now if it is hot, or its pack is not worth the copying. The pauses between the looks double.
+    // Recheck with exponential backoff: the path stays while it has a baton, or its pack is not worth rewriting.
     const pauseMs = Math.min(RETRY_MS, Math.max(this.dependencies.limits.compactMs, nowMs - forgetMs));
     if (await this.isStillNeeded(head)) {
       const { expired, dueMs } = await this.judge(head);
-      // Nothing marks this path when the revision at its new name expires, or a missing pack comes back.
+      // Poll: nothing makes this path due when its move target expires, or a missing pack is restored.
       return { expired, dueMs: Math.min(dueMs, nowMs + pauseMs) };
     }
     this.hasMetLapsed = true;
     return { expired: lapsed, dueMs: nowMs + pauseMs };
   }
 
-  /** Whether a deleted path whose time is over stays for a revision of another path. */
+  /** Whether a path with an expired tombstone must stay, as the source of a move or as a possible delta base. */
   async isStillNeeded(head: HeadEntry): Promise<boolean> {
     const { dependencies, manifest, throttle } = this;
     return (await livesOn(dependencies, head)) || (await this.unreadableDeltas.mayNeed(manifest, head, throttle));
@@ -166,7 +169,7 @@ export class RetentionPlan {
     return expired;
   }
 
-  /** A pack was written anew with all its changes, to take over the bytes of a lender. */
+  /** Updates the plan after a pack was rewritten, with all its changes, to rebase its deltas. */
   rename(name: string, successor: string): void {
     const tally = this.tallies.get(name);
     if (tally) this.tallies.set(successor, tally);
@@ -197,7 +200,7 @@ export class RetentionPlan {
     return (await this.verdictOf(now, path, ranges)).expired;
   }
 
-  /** A journal of format 1 may need the content of any packed revision. */
+  /** Undefined (keep everything) while journals of format 1 remain, since they may refer to any packed content. */
   private policyOf(path: FilePath) {
     return this.manifest.sharing.length > 0 ? undefined : policyOf(this.manifest.policies, path);
   }

@@ -1,6 +1,7 @@
 /**
- * When policies go along with a move: right after its commit, so that its caller sees them. If that fails, the swap that
- * packs the move does it. Retention judges only packed changes, so it never sees the moved files without them.
+ * Copies ("carries") retention policies to the target of a move, right after its commit so that the caller sees them.
+ * If that fails, the manifest update that packs the move does it. Retention evaluates only packed changes, so it never
+ * sees moved files without their policies.
  */
 import { movesIn } from "../../model/move.js";
 import type { LinkRights } from "../../model/operation-request.js";
@@ -11,10 +12,10 @@ import type { Manifest } from "../manifest/manifest.js";
 import type { Manifests } from "../manifest/manifests.js";
 import { carriedPolicies, hasPolicyBelowRoot } from "./carried-policies.js";
 
-/** A move that drops out of the list is carried once more, which can only keep more. */
+/** Limits `carriedMoves`. An evicted move has its policies carried again, which can only lengthen retention. */
 const NOTED_MAX = 200;
 
-/** For the swap that packs `records`. */
+/** Carries the policies of moves in `records` that were not handled yet. For the update that packs `records`. */
 export function withCarried(manifest: Manifest, records: readonly OperationRecord[]): Manifest {
   const { carriedMoves, ...others } = manifest;
   if (!carriedMoves && !hasPolicyBelowRoot(manifest.policies)) return manifest;
@@ -24,7 +25,10 @@ export function withCarried(manifest: Manifest, records: readonly OperationRecor
   return { ...others, policies, ...(noted.size > 0 && { carriedMoves: [...noted] }) };
 }
 
-/** For a committed `record`. `managedIn` yields the paths of a tree that have revisions. */
+/**
+ * Carries the policies for the moves of a committed `record`. `managedIn` yields the paths of a tree that have
+ * revisions.
+ */
 export async function carryPolicies(
   manifests: Manifests,
   { operation, changes }: Pick<OperationRecord, "operation" | "changes">,

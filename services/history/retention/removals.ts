@@ -1,7 +1,7 @@
 import { byText } from "../../model/event-loop.js";
 import type { ExpiredChange } from "./retention.js";
 
-/** More runs than any answer has room for. */
+/** More runs than fit into a response. */
 const RUNS_MAX = 100_000;
 
 /** Consecutive revisions of a path. */

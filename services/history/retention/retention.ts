@@ -23,13 +23,13 @@ export interface RevisionRange
   /** The pack that has the change; undefined for removed ones. */
   readonly pack: string | undefined;
   readonly sizeBytes: number;
-  /** It was packed in a closed cut, or judged before. */
+  /** Whether all earlier revisions are known to be packed or lost: true for a closed cut, and for a removed range. */
   readonly isClosed: boolean;
-  /** In which its first revision first counted. */
+  /** The generation in which its first revision was packed. */
   readonly generation: number;
   /** When the service found it, if it begins with a change of another program. */
   readonly foundMs?: number | undefined;
-  /** It is unsteady or minor, and must displace no other change. */
+  /** It is a minor change or a fuzzy read, and must not push other changes out of retention. */
   readonly isLight?: boolean;
   /** See `isBaseAtAnySize`. */
   readonly mayBeDeltaBase?: boolean;
@@ -39,7 +39,9 @@ export interface RevisionRange
 export interface ExpiredChange extends Lifetime, GenerationRange, Pick<RevisionRange, "mayBeDeltaBase"> {
   readonly path: FilePath;
   readonly pack: string;
-  /** In a captured tree: when the change that another program made next was found. Points until then still have this one. */
+  /**
+   * In a captured tree: when the next, external change was detected. Point-in-time reads return this one until then.
+   */
   readonly untilFoundMs?: number | undefined;
 }
 
@@ -61,7 +63,7 @@ export function protectionOf(manifest: Manifest): (change: ExpiredChange) => boo
   };
 }
 
-/** For the swap that removes `expired`. A pin, hold or policy that came since has been answered, so it wins (H4). */
+/** Revalidates `expired` at commit. A pin, hold or policy added meanwhile was acknowledged, so it wins (H4). */
 export function assertStillExpired(
   now: Manifest,
   policies: Manifest["policies"] | undefined,
@@ -76,12 +78,12 @@ export const revisionsIn = (ranges: readonly Pick<Lifetime, "first" | "last">[])
   ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0);
 
 /**
- * The changes that retention may judge, newest first: those before the first revision that is not packed. So a replay
- * finds an unbroken chain from any record of a journal to the head (H11). Below a closed cut, a missing revision is lost
- * and will never be packed, so retention goes on above it (I18).
+ * The changes that retention may evaluate, newest first: those before the first revision that is not packed. So a
+ * replay finds an unbroken chain from any record of a journal to the head (H11). A revision missing before a range with
+ * `isClosed` is lost and will never be packed, so retention continues past it (I18).
  */
 export function lifetimesOf(manifest: Manifest, path: FilePath, ranges: readonly RevisionRange[]): ExpiredChange[] {
-  // By then the upgrade has packed all that came before closed cuts.
+  // Once the upgrade to format 3 is complete, no packed change has an unpacked predecessor.
   const isAllClosed = hasColdPaths(manifest);
   let packedLast = 0;
   for (const { first, last, isClosed } of ranges.toSorted((left, right) => left.first - right.first)) {
@@ -122,8 +124,8 @@ export function lifetimesOf(manifest: Manifest, path: FilePath, ranges: readonly
 const LAST_MS = Date.UTC(9999, 0);
 
 /**
- * Each path of the packs once, with what all of them have of it. What is damaged is reported and left out. Several
- * packs must be in hash order.
+ * Merges the packs by path, yielding each path once with all its revision ranges. Damage is reported and skipped. If
+ * there are several packs, they must be in hash order.
  */
 export async function* packedPaths(dependencies: HistoryDependencies, manifest: Manifest, throttle: Throttle) {
   const readers = [];
@@ -171,8 +173,8 @@ async function* pathsOf(
 }
 
 /**
- * What the packs have of one path. From a known head it follows the bases from pack to pack, and asks all packs only where
- * that leads nowhere. What is damaged is reported and left out.
+ * Collects the packed revision ranges of one path. Follows base operations from `head` from pack to pack, and searches
+ * all packs only if that chain breaks. Damage is reported and skipped.
  */
 export async function packedPath(
   dependencies: HistoryDependencies,
@@ -232,7 +234,7 @@ const revisionRangesOf = ({ ranges, changes }: PackedPath, { name }: ListedPack)
     .map((gap) => ({ ...gap, pack: undefined, sizeBytes: 0, isClosed: true, generation: gap.firstGeneration ?? 0 })),
 ];
 
-/** Reports a damaged pack. Throws any other error, and OvertakenError for a pack that no longer counts. */
+/** Reports a damaged pack. Throws any other error, and OvertakenError for a pack that is no longer in the manifest. */
 async function passOver({ archive, warn }: HistoryDependencies, pack: ListedPack, error: unknown): Promise<void> {
   const { manifest } = await archive.manifests.current();
   if (!manifest.packs.some(({ name }) => name === pack.name)) throw new OvertakenError();

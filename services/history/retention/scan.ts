@@ -10,20 +10,25 @@ import { OvertakenError, successorOf } from "../writers/new-pack.js";
 import { commitPacks, newTable, rowsOf } from "../writers/new-table.js";
 import { addTo, type RetentionPlan, sumOf, type Tallies } from "./plan.js";
 
-/** So many new entries are in memory at most. Then they become a table. */
+/** New head entries are flushed to a table at this count. */
 const ENTRIES_MAX = 20_000;
-/** After so many paths of marked trees, the progress is worth a swap. */
+/** Progress through due trees is committed only after at least this many paths, or at the end. */
 export const JUDGED_MIN = 5_000;
 
 export const isVisitDue = ({ heads = [], dueTrees = [] }: Manifest, nowMs: number): boolean =>
   dueTrees.length > 0 || heads.some(({ dueMs }) => dueMs <= nowMs);
 
 /**
- * One look of retention at the paths that are due. It removes nothing. It notes in the manifest how much of each pack has
- * expired, and gives each path a new entry with the time of its next expiry, in the same swap. Throws OvertakenError.
+ * One retention pass over the paths that are due. It removes nothing. Throws OvertakenError.
+ *
+ * Nothing of a path can expire before the `dueMs` of its head entry. Leaves, sections and the manifest store the
+ * minimum, so an idle replica compares a few numbers and opens no pack.
+ *
+ * Invariant: every expired change belongs to a path that is due, or is counted in its pack's `expired` estimate (H14).
+ * So a scan advances `dueMs` and raises the estimates in the same manifest update. The estimates trigger rewrites.
  */
 export class RetentionScan {
-  /** The manifest of the plan, then that of this visit's last swap. */
+  /** The plan's manifest at first, then the one that this scan last committed. */
   private manifest: Manifest;
   private entries: HeadEntry[] = [];
   private readonly tallies: Tallies = new Map();
@@ -35,7 +40,7 @@ export class RetentionScan {
     this.manifest = plan.manifest;
   }
 
-  /** The generation that this visit builds on by now. */
+  /** The generation on which this scan's next commit builds. */
   get generation(): number {
     return this.manifest.generation;
   }
@@ -43,7 +48,7 @@ export class RetentionScan {
   async run(): Promise<void> {
     const { tables } = this.dependencies.archive;
     const { nowMs, throttle } = this.plan;
-    // Those of the plan, whose policies, pins and holds judge the paths.
+    // Only the trees that were due in the plan's manifest, since its policies, pins and holds are the ones applied.
     const { dueTrees = [] } = this.manifest;
     const tops = dueTrees.filter(({ path }) => !dueTrees.some((other) => isBelow(path, other.path)));
     let done: typeof tops = [];
@@ -54,11 +59,11 @@ export class RetentionScan {
         judged += 1;
       }
       done.push(...dueTrees.filter(({ path }) => isWithin(path, top.path)));
-      // Small trees share a swap, since each swap overtakes the packs that other replicas are writing.
+      // Batch small trees: each commit invalidates the packs that other replicas are writing.
       if (judged < JUDGED_MIN && top !== tops.at(-1)) continue;
       const isLeft = (each: typeof top): boolean => !done.some((one) => isDeepStrictEqual(one, each));
       await this.swap((now) => ({ ...now, dueTrees: now.dueTrees?.filter(isLeft) }));
-      // A tree that is marked again may get the number that it had.
+      // Reset `done`: a tree that becomes due again may reuse its mark number.
       [done, judged] = [[], 0];
     }
     const { manifest } = this;
@@ -73,7 +78,7 @@ export class RetentionScan {
     await this.swap((now) => ({ ...now, heads: now.heads?.map((table) => after.get(table.name) ?? table) }));
   }
 
-  /** The rows of a table that have become due since its last visit. At the end it notes what the table is then. */
+  /** Yields the rows that became due since the table's last scan, then stores its updated metadata in `after`. */
   private async *dueIn(table: ListedTable, after: Map<string, ListedTable>): AsyncGenerator<HeadRow[]> {
     const { nowMs, throttle } = this.plan;
     let nextMs = NEVER_MS;

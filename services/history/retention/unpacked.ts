@@ -16,8 +16,9 @@ function hasDelta(change: Change): boolean {
 }
 
 /**
- * The changes in `tree` that a compaction need not pack, because they have expired (I20). It judges each path as if it
- * had only the changes of this closed cut. So the two newest of them stay (H11), and later changes can only expire more.
+ * The changes in `tree` that have expired before packing, and so need no space on a full volume (I20). Each path is
+ * evaluated as if it had only the changes of this batch. That is conservative: the newest two stay (H11), and later
+ * changes could only make more expire.
  */
 export function expiredUnpacked<Each extends Change>(
   manifest: Manifest,
@@ -26,7 +27,7 @@ export function expiredUnpacked<Each extends Change>(
 ): Map<Each, ExpiredChange> {
   const found = new Map<Each, ExpiredChange>();
   if (!allows(manifest, "closedCuts") || manifest.sharing.length > 0) return found;
-  // Only a rewrite hands the bytes of a lender over, and a move borrows from another path.
+  // Drop nothing if the batch has a delta: only a rewrite can rebase it, and its base may be in any path.
   if ([...paths.values()].some((changes) => changes.some(hasDelta))) return found;
   const isProtected = protectionOf(manifest);
   for (const [path, changes] of paths) {
@@ -39,10 +40,10 @@ export function expiredUnpacked<Each extends Change>(
       sizeBytes: recordSizeOf(record),
       isClosed: true,
       foundMs: foundMsOf(record),
-      // No snapshot has them yet, and a later one names only the newest.
+      // No snapshot contains these changes yet, and a later snapshot needs only the newest.
       generation: manifest.generation + 1,
     }));
-    // Only a plan can tell whether a move still leads to something that is kept.
+    // Keep all moves: only a `RetentionPlan` can tell whether one links to retained revisions at the old name.
     for (const expired of expiredWithMove(policy, lifetimesOf(manifest, path, ranges), ranges, nowMs))
       if (!isProtected(expired) && !changeIn(byRevision.get(expired.last) as Each).movedFrom)
         found.set(byRevision.get(expired.last) as Each, expired);

@@ -9,28 +9,28 @@ import type { Throttle } from "../packs/throttle.js";
 import { type ExpiredChange, lifetimesOf, packedPath } from "./retention.js";
 
 /**
- * The loans of packs that are missing or do not open. Such a pack may come back, and is useless without its delta bases
- * (I19). Nothing says which those are, and a copy may build on any path. So every change stays that is large enough
- * for a base, and no younger than that pack. Retention goes on for all others (I18).
+ * Protects the possible delta bases of missing or unreadable packs. Such a pack may be restored, and is useless without
+ * its bases (I19). They are unknown, and a copied file may have its base in any path. So retention keeps every change
+ * that could be a base and is no newer than the pack, and proceeds with all others (I18).
  */
 export class UnreadableDeltas {
-  /** By name: whether a pack hides its loans. */
+  /** By pack name: whether the pack is unreadable. */
   private readonly probed = new Map<string, Promise<boolean>>();
   private readonly hiding = new WeakMap<Manifest, ListedPack[]>();
 
   constructor(private readonly dependencies: HistoryDependencies) {}
 
-  /** Those of `changes` that such a pack may build on. */
+  /** Those of `changes` that may be delta bases of an unreadable pack. */
   async basesAmong(manifest: Manifest, changes: readonly ExpiredChange[]): Promise<Set<ExpiredChange>> {
-    // Captures and large transactions borrow from smaller files than journals do.
+    // Captures and large transactions store deltas against smaller files than journals do.
     const bytesMin = Math.min(DELTA_CONTENT_BYTES_MIN, this.dependencies.limits.inlineBytesMax + 1);
     const large = changes.filter(({ sizeBytes, mayBeDeltaBase }) => mayBeDeltaBase || sizeBytes >= bytesMin);
     const packs = large.length > 0 ? await this.hidingIn(manifest) : [];
-    // A pack is named after the generation before the one in which it first counted.
+    // A pack is named after the generation before the one in which it was committed.
     return new Set(large.filter(({ generation }) => packs.some(({ name }) => generation <= numberOf(name) + 1)));
   }
 
-  /** Whether such a pack may build on any revision of a deleted path. */
+  /** Whether any revision of a deleted path may be a delta base of an unreadable pack. */
   async mayNeed(manifest: Manifest, head: HeadEntry, throttle: Throttle): Promise<boolean> {
     if ((await this.hidingIn(manifest)).length === 0) return false;
     const { ranges } = await packedPath(this.dependencies, manifest, head.path, head, throttle);
@@ -59,7 +59,7 @@ export class UnreadableDeltas {
       await packs.fresh().file(pack);
       return false;
     } catch (error) {
-      // The successor of a pack that was replaced tells its loans.
+      // The pack was replaced, not lost. Its successor lists its deltas.
       if (!(await manifests.current()).manifest.packs.some(({ name }) => name === pack.name)) return false;
       if (!isPackDamage(error)) throw error;
       return true;

@@ -1,4 +1,4 @@
-/** Adds to what the manifest knows of complete captures, and keeps that small (docs/internals/captured-states.md). */
+/** Maintains the manifest's bounded list of completed captures, or "states" (docs/internals/captured-states.md). */
 import type { CapturedState, CapturedTree, Lacking } from "../../model/captured-state.js";
 import {
   bytesWithoutLongLists,
@@ -11,13 +11,15 @@ import { isCaptured, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import { Uncaptured } from "./uncaptured.js";
 
-/** Every swap of the manifest writes all of them. A state takes about 200 bytes. */
+/** Every manifest update writes all states. One takes about 200 bytes. */
 export const STATES_MAX = 100;
 export const TREES_MAX = 200;
 export const BYTES_MAX = 256 * 1024;
-/** So many of a tree are merged last, since people choose among them. */
+/** This many of a tree's newest states are merged last, since users pick restore points from them. */
 const RECENT = 20;
-/** Longer excludes would push out the states of other trees. Such a capture counts as one that has excluded everything. */
+/**
+ * Longer excludes would push out the states of other trees. Such a capture counts as one that has excluded everything.
+ */
 const EXCLUDE_BYTES_MAX = 16 * 1024;
 
 const isSame = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
@@ -26,7 +28,7 @@ const lacksSame = (one: Lacking, other: Lacking): boolean =>
 const lastMsOf = ({ states }: CapturedTree): number => Math.max(...states.map(({ lastMs }) => lastMs));
 const isRepeated = ({ states }: CapturedTree): boolean => states.length > 1 || states[0]!.lastMs > states[0]!.endMs;
 
-/** `isIdle` says that the capture has recorded nothing. Then it only prolongs the state before it. */
+/** Adds the state of a capture. If it recorded no change (`isIdle`), it extends the previous state where possible. */
 export function withState(
   trees: readonly CapturedTree[],
   { path, exclude: asked }: Omit<CapturedTree, "states">,
@@ -47,7 +49,7 @@ export function withState(
   );
 }
 
-/** Trees that were captured only once go first, so that many of them do not push out that of a schedule. */
+/** Enforces the limits. Trees captured only once are evicted first, so that they do not displace scheduled ones. */
 function bounded(others: readonly CapturedTree[], newest: CapturedTree): CapturedTree[] {
   const byWorth = others.toSorted(
     (left, right) => Number(isRepeated(left)) - Number(isRepeated(right)) || lastMsOf(left) - lastMsOf(right),
@@ -70,7 +72,7 @@ function bounded(others: readonly CapturedTree[], newest: CapturedTree): Capture
   return trees;
 }
 
-/** Merges two old states. Those that lack the same come first: with others, one of them gets doubts that it never had. */
+/** Merges two adjacent old states. Prefers a pair with the same uncaptured paths, since the result gets their union. */
 function shorter(tree: CapturedTree): CapturedTree {
   const { states } = tree;
   const alike = states.slice(0, -RECENT).findIndex((each, at) => lacksSame(each, states[at + 1]!));
@@ -91,7 +93,7 @@ export function mergeUncaptured(...lists: readonly (readonly string[])[]): strin
   return uncaptured.paths;
 }
 
-/** For a purge of the live `path`: no state may take it for absent afterwards. */
+/** Marks a purged live `path` as uncaptured, so that no state implies that the file did not exist. */
 export async function withUncaptured(trees: readonly CapturedTree[], path: string): Promise<CapturedTree[]> {
   const marked: CapturedTree[] = [];
   for (const tree of trees.filter((each) => !isWithin(each.path, path))) {
@@ -106,7 +108,7 @@ export async function withUncaptured(trees: readonly CapturedTree[], path: strin
   return newest ? bounded(marked, newest) : [];
 }
 
-/** The snapshot with those of `paths` that touch it as left out. */
+/** Adds those of `paths` that overlap the snapshot to its uncaptured paths. */
 export async function lackingAlso<T extends Pick<Snapshot, "path" | "exclude"> & Lacking>(
   snapshot: T,
   paths: readonly string[],

@@ -9,36 +9,48 @@ import { isClosed } from "../coordination/members.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Manifest } from "../manifest/manifest.js";
 
-/** A replica that dies, or a capture that ends a batch, spoils an attempt. */
+/** An attempt is invalidated when a replica dies, or a capture commits a batch. */
 const ATTEMPTS_MAX = 20;
-/** Each step waits this long at most. A replica notes a barrier only after its changes under way, which may be large. */
+/**
+ * Each step waits this long at most. A replica notes a barrier only after its changes under way, which may be large.
+ */
 const WAIT_MS_MAX = 600_000;
-/** How often packing may end short of the instant. All its records are resolved, so only damage holds it up. */
+/** How often packing may stop short of the cut. All earlier records are resolved, so only damage can cause that. */
 const PACKINGS_MAX = 3;
-/** After a series of instants of this length, a replica leaves a gap. Another that waits looks every 100 ms. */
+/** After taking cuts back to back for this long, a replica pauses for GAP_MS. Waiting replicas poll every 100 ms. */
 const SERIES_MS_MAX = 1_000;
 const GAP_MS = 200;
 
 export interface CutSteps {
-  /** Packs what is resolved. */
+  /** Packs all resolved records. */
   compact(): Promise<void>;
-  /** Makes the swap that ends the instant, from a manifest that has exactly the changes before it. */
+  /** Returns the manifest to commit, given one whose packs hold exactly the changes before the cut. */
   use(manifest: Manifest, id: number): Manifest | Promise<Manifest>;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** By incarnation: the sequence of its last record before the instant; Infinity for one that was closed by then. */
+/** By incarnation: the sequence of its last record before the cut; Infinity for one that was closed by then. */
 type Ends = ReadonlyMap<string, number>;
 
 /**
- * Brings about a manifest that has all changes before one instant, and none after it (docs/internals/snapshots.md).
+ * Takes a consistent cut across all journals (`instant` in the manifest) without stopping writers. The result has every
+ * change acknowledged before the cut, and none that took its batons (path ownership) after it (H17).
  *
- *     announced   a replica that knows of it looks at the manifest before each record. A barrier proves that all do
- *     struck      the instant is this swap. A replica that first sees it notes where its journal ends, and goes on
- *     packed      compaction stops at those ends
- *     used        one swap checks the marks against the ends, adds the snapshot, and ends the instant
+ * A barrier alone is not enough, since replicas acknowledge it at different times. Suppose A acknowledges, a caller
+ * writes a data file through A and its index through B, and then B acknowledges: the index is packed without the data.
  *
- * No writer waits for another replica, and no clock or lease takes part. Any replica may end an instant at any step.
+ * 1. Announce. A replica that has seen this checks the manifest before each record. A barrier proves that all do.
+ * 2. Mark (`struck`). This manifest update is the cut, at time T. On first seeing it, a replica records where its
+ *    journal ends, and continues.
+ * 3. Pack. Compaction stops at those ends.
+ * 4. Use. One update checks that the journals are packed exactly to the ends, adds the snapshot, and clears the cut.
+ *
+ * A record before its journal's end followed a check that saw no mark, so its change held its batons before T. A record
+ * after the end became durable, and was acknowledged, after T. So no change in the snapshot began after one outside it
+ * was acknowledged, and none builds on one outside it.
+ *
+ * No writer waits for another replica, and no clock or lease is involved. Any replica may cancel a cut at any step
+ * (docs/internals/snapshots.md).
  */
 export class ConsistentCuts {
   private isTaking = false;
@@ -60,7 +72,7 @@ export class ConsistentCuts {
           if (await this.attempt(steps, attempt)) return;
         } finally {
           this.isTaking = false;
-          // `endAbandoned` is called at each heartbeat, too.
+          // A failure is harmless: `endAbandoned` also runs at each heartbeat.
           await this.endAbandoned().catch(() => undefined);
           this.series.endedMs = performance.now();
         }
@@ -69,7 +81,7 @@ export class ConsistentCuts {
     });
   }
 
-  /** Ends an instant at which no replica works any more. It would hold compaction back. */
+  /** Clears a cut that its owner has abandoned, since it would block compaction. */
   async endAbandoned(): Promise<void> {
     const { volume, archive, incarnation } = this.dependencies;
     const { instant } = archive.manifests.known.manifest;
@@ -79,7 +91,7 @@ export class ConsistentCuts {
     await archive.manifests.update(({ instant: now, ...rest }) => (now?.id === instant.id ? rest : undefined));
   }
 
-  /** Replicas have no queue among them, so one with many snapshots would keep the others from theirs. */
+  /** Pauses between series of cuts. Replicas share no queue, so a busy one could otherwise starve the others. */
   private async leaveGap(signal: AbortSignal | undefined): Promise<void> {
     const { series } = this;
     const nowMs = performance.now();
@@ -90,7 +102,7 @@ export class ConsistentCuts {
     series.beganMs = performance.now();
   }
 
-  /** False if the instant was spoiled. */
+  /** False if the cut was invalidated. */
   private async attempt(steps: CutSteps, spoiled: number): Promise<boolean> {
     const { manifests } = this.dependencies.archive;
     const retryLimits = { msMax: WAIT_MS_MAX, signal: steps.signal };
@@ -119,14 +131,14 @@ export class ConsistentCuts {
     );
   }
 
-  /** Returns the id of the instant. A volume has one at a time. */
+  /** Returns the id of the announced cut. A volume has one at a time. */
   private async announce(spoiled: number): Promise<number | BarrierHeldError> {
     const { archive, incarnation } = this.dependencies;
     const { manifests } = archive;
     const isOther = (instant: Manifest["instant"]) => instant !== undefined && instant.incarnation !== incarnation.id;
     await manifests.current();
     await this.endAbandoned();
-    // An update syncs, also if it changes nothing.
+    // Check first, since even an update that changes nothing costs an fsync.
     if (!isOther(manifests.known.manifest.instant))
       await manifests.update((now) => {
         const id = (now.barrier ?? 0) + 1;
@@ -140,13 +152,13 @@ export class ConsistentCuts {
     return instant.id;
   }
 
-  /** Returns a manifest from right before the instant, with the number of its second barrier. */
+  /** Marks the cut and begins the second barrier. Returns that manifest, or undefined if the attempt must restart. */
   private async markCut(id: number): Promise<Manifest | undefined> {
     let struck: Manifest | undefined;
     await this.dependencies.archive.manifests.update((now) => {
       const { instant } = now;
       struck = undefined;
-      // With a number, the reply to an earlier rename was lost. What was packed since is not known.
+      // If `struck` is set, an earlier rename succeeded but its reply was lost. What was packed since is unknown.
       if (instant?.id !== id || instant.struck) return undefined;
       const barrier = (now.barrier ?? 0) + 1;
       struck = { ...now, barrier, instant: { ...instant, struck: barrier } };
@@ -156,13 +168,15 @@ export class ConsistentCuts {
     return struck;
   }
 
-  /** Undefined if the instant has ended, or a replica was closed without telling where its journal ended. */
+  /**
+   * Each journal's end at the cut. Undefined if the cut was cancelled, or a replica closed without recording its end.
+   */
   private async endsOf(id: number, struck: Manifest, closed: Map<IncarnationId, number>) {
     const { volume, checkpoints, archive } = this.dependencies;
     await this.barrier.note();
     if (archive.manifests.known.manifest.instant?.id !== id) return undefined;
     const ends = new Map(closed);
-    // A replica that becomes a member after this listing has seen the instant before its first record.
+    // A replica that becomes a member after this listing has seen the cut before its first record.
     const members = await membersOf(volume);
     for (const each of new Set([...members, ...(await namesIn(volume, "journal")).filter(isIncarnationId)])) {
       if (ends.has(each) || struck.journals[each]?.isOver) continue;
@@ -175,7 +189,7 @@ export class ConsistentCuts {
   }
 }
 
-/** Whether anything from after the instant is packed. Compaction avoids that, but only this check is relied on. */
+/** Whether anything from after the cut is packed. Compaction avoids that, but only this check is relied on. */
 const hasPassed = ({ journals }: Manifest, struck: Manifest, ends: Ends): boolean =>
   Object.entries(journals).some(
     ([incarnation, { at }]) => at.sequence > (ends.get(incarnation) ?? struck.journals[incarnation]?.at.sequence ?? 0),

@@ -34,7 +34,7 @@ interface MaintenanceSteps {
 /** Adds snapshots to the manifest, and removes them. */
 export class Snapshots {
   readonly cuts: ConsistentCuts;
-  /** A volume has one instant at a time, so callers take turns. */
+  /** A volume has one consistent cut at a time, so callers take turns. */
   private readonly turns = new CallerQueues(1);
 
   constructor(
@@ -45,7 +45,10 @@ export class Snapshots {
     this.cuts = new ConsistentCuts(dependencies, barrier);
   }
 
-  /** The snapshot that an earlier call has made for `spec`, which is durable. Throws if no new one can be made. */
+  /**
+   * For idempotent retries: the durable snapshot already made for `spec`, if any. Throws on a name conflict or an
+   * exhausted quota.
+   */
   async earlier(spec: SnapshotSpec, permit: Permit): Promise<Snapshot | undefined> {
     const { archive, time } = this.dependencies;
     const manifest = withoutExpired((await archive.manifests.current()).manifest, time.nowMs);
@@ -55,7 +58,7 @@ export class Snapshots {
     return found;
   }
 
-  /** Names the state of an instant during this call. `left` is what the capture before it has left out. */
+  /** Creates a snapshot at a consistent cut during this call. `left` is what the preceding capture has left out. */
   async create(
     spec: SnapshotSpec,
     permit: Permit,
@@ -74,8 +77,8 @@ export class Snapshots {
   }
 
   /**
-   * The same for the service itself, unless the name exists. `thin` may drop others in that swap. It takes no share, so
-   * no caller can crowd it out: its maker bounds their number.
+   * Creates an automatic snapshot, unless the name exists. `thin` may drop others in the same update. No quota applies,
+   * so users cannot crowd it out; the calling code must bound the number.
    */
   createOwn(own: OwnSnapshot, thin: Change, signal: AbortSignal | undefined): Promise<Snapshot> {
     return this.add(own.name, signal, (manifest, instant) =>
@@ -94,7 +97,7 @@ export class Snapshots {
   ): Promise<Snapshot> {
     const { volume, incarnation, time } = this.dependencies;
     await this.maintenance.upgrade(signal);
-    // Expiry goes by the earlier of these clocks. So one that is behind must not date the snapshot.
+    // Expiry uses the earlier of the host's and volume's clocks. Date by the later, so that it never comes early.
     const volumeMs = await beatMs(volume, incarnation.id);
     let made: Snapshot | undefined;
     const use = async (now: Manifest, id: number): Promise<Manifest> => {
@@ -120,7 +123,10 @@ export class Snapshots {
     });
   }
 
-  /** Removes snapshots or changes their roles, in one durable swap. `change` may run again. False if it changes nothing. */
+  /**
+   * Removes snapshots or changes their roles, in one durable manifest update. `change` may run again. False if it
+   * changes nothing.
+   */
   revise(change: Change): Promise<boolean> {
     return this.dependencies.archive.manifests.update((now) => {
       const next = withSnapshots(now, change);
@@ -147,7 +153,7 @@ function earlierIn({ snapshots = [] }: Manifest, spec: SnapshotSpec): Snapshot |
   return found;
 }
 
-/** Each snapshot names its maker, so every replica counts the same shares. */
+/** Each snapshot records its creator, so all replicas compute the same quota usage. */
 function checkQuota({ snapshots: all = [] }: Manifest, added: object, permit: Permit): void {
   const snapshots = all.filter(({ role }) => !role);
   const own = snapshots.filter(({ identity }) => identity === permit.identity);

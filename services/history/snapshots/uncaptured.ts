@@ -1,6 +1,6 @@
 import { isWithin, parentOf } from "../../model/path.js";
 
-/** Every swap of the manifest writes them, for each snapshot. */
+/** Small, because every manifest update writes this list for each snapshot. */
 const BYTES_MAX = 2048;
 
 const depthOf = (path: string): number => path.split("/").length;
@@ -11,7 +11,7 @@ export class Uncaptured {
 
   add(path: string): void {
     this.put(path);
-    // It ends at the latest with one path, so no fold leads out of the tree.
+    // Stopping at one path ensures that folding never climbs above the captured tree.
     while (this.paths.length > 1 && Buffer.byteLength(this.paths.join()) > BYTES_MAX) {
       const deepest = this.paths.reduce((most, each) => (depthOf(each) > depthOf(most) ? each : most));
       this.put(parentOf(deepest as never));

@@ -32,7 +32,7 @@ import { RevisionAt } from "./revision-at.js";
 
 /**
  * Reads records and contents from the packs that the manifest names. Compaction may replace a pack at any moment, so a
- * failure counts only if the packs are still the same afterwards (H6).
+ * failure is reported only if the generation is unchanged, and is retried otherwise (H6).
  */
 export class Archive implements Packed, PackedContents {
   readonly packs: Packs;
@@ -44,7 +44,7 @@ export class Archive implements Packed, PackedContents {
   constructor(
     readonly manifests: Manifests,
     packs: Packs,
-    /** Hears of damage that was passed over (I18), maybe many times. */
+    /** Called, possibly repeatedly, for damage that a read has skipped (I18). */
     readonly onDamage: (error: unknown) => void = () => undefined,
   ) {
     this.packs = packs.fresh((error) => onDamage(fromPack(this.noted(error))));
@@ -94,7 +94,7 @@ export class Archive implements Packed, PackedContents {
     });
   }
 
-  /** The change that made a revision, with the place of its bytes. Undefined if it is lost. */
+  /** The change that made a revision, with the location of its bytes. Undefined if it is lost. */
   changeAt({ operation, path, revision }: RevisionId) {
     return this.withManifestRetry(async (manifest) => {
       const found = await this.changeIn(manifest, operation, path, { revision });
@@ -187,7 +187,7 @@ export class Archive implements Packed, PackedContents {
     }
   }
 
-  /** A damaged pack hides its gaps. Their revisions then count as damaged, and the other packs stay in use. */
+  /** The removed revision ranges of `path`. Damaged packs are skipped, so their removed revisions appear as damaged. */
   async gapsOf(path: FilePath, freshness?: "known"): Promise<readonly Gap[]> {
     if (!freshness) await this.refresh();
     for (;;) {
@@ -214,7 +214,7 @@ export class Archive implements Packed, PackedContents {
   }
 
   async periodsOf(path: FilePath): Promise<RevisionPeriod[]> {
-    // They only shorten a walk, so a pack that does not read counts as one without any.
+    // Periods only speed up searches by time, so unreadable packs are skipped.
     const found: RevisionPeriod[] = [];
     for (const pack of this.packs.hints.candidates(this.known.packs, path))
       found.push(...(await this.packs.periods(pack, path).catch(() => [])));
@@ -236,14 +236,14 @@ export class Archive implements Packed, PackedContents {
     const { packs } = this;
     const read = async function* (pack: ListedPack, scan: ScanOptions) {
       for await (const { changes } of packs.paths(pack, scan)) for (const { record } of changes) yield record;
-      // Without gaps, the changes have brought all request ids.
+      // If retention has removed nothing from this pack, its changes have already yielded every request id.
       if (pack.requestMs === 0 || !pack.hasGaps) return;
       for await (const receipt of packs.receipts(pack, scan)) if (receipt.requestId) yield { ...receipt, changes: [] };
     };
     return this.throughAll(read);
   }
 
-  /** What each pack has of each path, not yet decoded. `onDamage` tells the caller that some were passed over. */
+  /** What each pack has of each path, not yet decoded. `onDamage` tells the caller that some were skipped. */
   storedPaths(onDamage: () => void): AsyncGenerator<StoredPath> {
     return this.throughAll((pack, scan) => this.packs.storedPaths(pack, scan), undefined, onDamage);
   }
@@ -332,12 +332,12 @@ export class Archive implements Packed, PackedContents {
     return kept.findLast((each) => sameBytes(each.content.sha256, content.sha256))?.body ?? "lost";
   }
 
-  /** The receipt of `operation` in the packs of `manifest`. Throws the errors of packs. */
+  /** The receipt of `operation` in the packs of `manifest`. Throws pack errors. */
   async receipt(manifest: Manifest, operation: OperationId): Promise<OperationRecord | undefined> {
     const packs = packsOf(manifest, operation);
     const stored = await firstOf(packs, (pack) => this.packs.receipt(pack, operation));
     if (stored) return fromReceipt(stored).record;
-    // Part 0 of a large transaction's receipt has gone with its changes, and another part may be left.
+    // Retention may have removed part 0 of a large transaction's receipt, while another part remains.
     for (const pack of packs.filter(({ largeMs }) => largeMs !== undefined))
       for await (const part of this.packs.receiptParts(pack, operation)) return fromReceipt(part).record;
     return undefined;

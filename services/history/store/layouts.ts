@@ -8,9 +8,9 @@ import { isDelta, type PackedBody, type PackRef, type Piece } from "../packs/pac
 import { heldIn } from "../packs/packed-change.js";
 import type { Packs } from "../packs/packs.js";
 
-/** A block of contents, or a loose object; or, without a pack, a lender whose bytes are not there. */
+/** A content block or a loose object. Without `pack`, a placeholder for a missing delta base. */
 export interface ByteSource extends Pick<Piece, "object" | "deltaBase"> {
-  /** The same for the same block or lender. */
+  /** The same for the same block or delta base. */
   readonly key: string;
   readonly pack: PackRef | undefined;
   readonly block: number;
@@ -18,13 +18,13 @@ export interface ByteSource extends Pick<Piece, "object" | "deltaBase"> {
 
 /** Where all bytes of a packed revision lie. */
 export interface RevisionLayout {
-  /** None of them is lent. */
+  /** Fully resolved: no run refers to a delta base. */
   readonly runs: readonly Run<ByteSource>[];
-  /** Its lender, that one's lender, and so on. */
+  /** The delta chain, nearest base first. */
   readonly deltaBases: readonly RevisionId[];
-  /** The runs of its own body, then those of each lender's. */
+  /** The unresolved runs of the revision, then those of each base. */
   readonly steps: readonly (readonly Run<ByteSource>[])[];
-  /** Why the last lender could not be looked up, if that was damage. */
+  /** Why the last delta base could not be looked up, if that was damage. */
   readonly damage: Error | undefined;
 }
 
@@ -40,7 +40,7 @@ interface Step {
   readonly damage?: Error;
 }
 
-/** Follows loans through the packs of one manifest. */
+/** Resolves delta chains through the packs of one manifest. */
 export class Layouts {
   private readonly steps = new Cache<string, Step>("layouts", { unitsOf: ({ runs }) => 8 + runs.length });
 
@@ -49,7 +49,7 @@ export class Layouts {
     readonly manifest: Manifest,
   ) {}
 
-  /** Undefined if no pack has that revision with a content. Throws the errors of packs. */
+  /** Undefined if no pack has that revision with a content. Throws pack errors. */
   async find({ operation, path, revision }: RevisionId): Promise<PackedRevision | undefined> {
     return await firstOf(this.packs.hints.likeliest(packsOf(this.manifest, operation), path), async (pack) => {
       const found = await this.packs.find(pack, path, { revision });
@@ -68,7 +68,7 @@ export class Layouts {
     return await this.from(await this.stepAt(id));
   }
 
-  /** The pieces of a body; "lost" if it needs bytes that are. Throws the errors of packs. */
+  /** The pieces of a body; "lost" if any of its bytes are lost. Throws pack errors. */
   async piecesOf(body: PackedBody): Promise<readonly Piece[] | "lost"> {
     if (!isDelta(body)) return body;
     const { runs, damage } = await this.of(body);
@@ -135,10 +135,10 @@ export function piecesIn(runs: readonly Run<ByteSource>[]): Piece[] | undefined 
   return pieces;
 }
 
-/** A reader keeps about twice as many blocks. */
+/** The cache size that `isScattered` simulates. A real reader caches about twice as many blocks. */
 const BLOCKS_KEPT = 16;
 const HOPS_MAX = 256;
-/** A reader has all runs in memory. The blocks of a large file may add to these. */
+/** A reader holds all runs in memory. Large files get an extra allowance for their block boundaries. */
 const RUNS_MAX = 200_000;
 
 /**

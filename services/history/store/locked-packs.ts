@@ -6,7 +6,9 @@ import { HEADER_BYTES, keyIdOf } from "../packs/envelope.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
 
-/** The replica lacks a key of the volume. It must not serve: it would hide revisions, and pack with another key (I19). */
+/**
+ * The replica lacks a key of the volume. It must not serve: it would hide revisions, and pack with another key (I19).
+ */
 export class PackKeyError extends Error {}
 
 /** Reads only the header. A pack that is missing, or whose header is damaged, says nothing about keys. */
@@ -17,7 +19,7 @@ async function isLocked({ volume, keys }: Pick<Packs, "volume" | "keys">, pack: 
   return id !== undefined && !keys.some((key) => key.id === id);
 }
 
-/** For each reader, the files of the last manifest that has passed. A file never changes its key. */
+/** For each reader, the files that passed its last check. A file's key never changes. */
 const unlocked = new WeakMap<object, ReadonlySet<string>>();
 
 /** Throws PackKeyError unless the replica has the key of every pack and head table. */

@@ -4,7 +4,7 @@ import { BlockKind } from "../packs/block.js";
 import { isDelta, type PackedChange, type Piece } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
 
-/** Whether the table of revisions may name a path of `tree`. It has paths as they are, so nothing is decoded. */
+/** Whether the pack may have a path of `tree`. Paths are stored verbatim, so a substring search is enough. */
 export async function mayName(packs: Packs, pack: ListedPack, tree: string, signal: AbortSignal): Promise<boolean> {
   if (tree === "") return true;
   const file = await packs.file(pack);
@@ -19,7 +19,7 @@ export async function mayName(packs: Packs, pack: ListedPack, tree: string, sign
 class BlockUse {
   /** By offset: how many more pieces begin there than end. */
   private readonly steps = new Map<number, number>();
-  /** By offset: the part of the block before it that falls to one piece. */
+  /** Prefix sums by offset, in which each byte is weighted by 1 / (the number of pieces that use it). */
   private parts: Map<number, number> | undefined;
   private usedBytes = 0;
 
@@ -28,7 +28,7 @@ class BlockUse {
     this.steps.set(offset + length, (this.steps.get(offset + length) ?? 0) - 1);
   }
 
-  /** The fraction of the block that falls to a piece which was added. Call it after all are. */
+  /** The fraction of the block attributed to one piece. Call it only after all pieces were added. */
   fractionOf(offset: number, length: number): number {
     this.parts ??= this.divided();
     return (this.parts.get(offset + length)! - this.parts.get(offset)!) / this.usedBytes;
@@ -52,9 +52,9 @@ class BlockUse {
 }
 
 /**
- * Divides the bytes of a pack among its changes, without a rest. Each byte of a block of contents counts by the block's
- * rate of compression, and goes in equal parts to the changes that use it. The tables go to all changes alike. `ownerOf`
- * is called once for each change, and returns who gets its share, or undefined for nobody.
+ * Attributes all stored bytes of a pack to its changes. Each content byte is scaled by its block's compression ratio,
+ * and split equally among the changes that use it. Table bytes are split equally among all changes. `ownerOf` is called
+ * once per change, and returns the owner to charge, or undefined for none.
  */
 export async function sharesOf<Owner>(
   packs: Packs,
@@ -98,7 +98,7 @@ export async function sharesOf<Owner>(
   return shares;
 }
 
-/** The bytes that a change has in its own pack, without those that it borrows. */
+/** The bytes that a change has in its own pack, without those of its delta base. */
 function* piecesOf({ body, externalBody }: PackedChange): Generator<Pick<Piece, "block" | "offset" | "length">> {
   for (const each of [body, externalBody]) {
     if (each === "lost") continue;

@@ -27,7 +27,7 @@ export const outlineOf = (record: OperationRecord): OperationRecord => ({
     path,
     kind,
     revision,
-    // The index may have yet to hear of a large transaction.
+    // The index needs this field for a large transaction that it has not applied yet.
     ...(record.large && { baseRevision }),
     ...(captured && (captured.isMinor ? MINOR : CAPTURED)),
   })),

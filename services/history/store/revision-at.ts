@@ -7,19 +7,22 @@ import type { CoveredRange, PackedChange } from "../packs/pack.js";
 import { changeIn } from "../packs/packed-change.js";
 import type { Packs } from "../packs/packs.js";
 
-/** How many changes it follows from the head, before it searches the packs. */
+/** How many changes to walk back from the head before searching the packs. */
 const STEPS_MAX = 3;
 const PACKS_AT_FIRST = 2;
 
 type RangeOfPack = CoveredRange & { readonly pack: ListedPack };
 
 /**
- * Finds the number of the newest revision of a path that a manifest of some generation had. Generations never fall along
- * the changes of a path (H12). Where the answer may be a removed or a lost revision, it is the number of such a one, so
- * that a reader fails and never gets an older revision in its place.
+ * Finds a path's newest revision as of a generation of the manifest, for reading a snapshot.
+ *
+ * Generations never decrease along a path's changes (H12). So the answer is proven by a revision visible in that
+ * generation whose direct successor is not. The search walks a few changes back from the head, then reads the packs'
+ * ranges, starting near the snapshot's time. If the answer may be a removed or lost revision, that number is returned,
+ * so that the read fails instead of returning older data.
  */
 export class RevisionAt {
-  /** Whether damage has decided the answer. It counts only if the packs are still the same (H6). */
+  /** Whether damage has affected the answer. If so, the caller must retry if the packs have changed (H6). */
   hasMetDamage = false;
 
   constructor(
@@ -55,7 +58,7 @@ export class RevisionAt {
     return undefined;
   }
 
-  /** All revisions above `newest` are later. It asks more and more packs, until those prove the answer. */
+  /** Revisions above `newest` are known to be too new. Reads packs in doubling batches until the answer is proven. */
   private async search(newest: number): Promise<number> {
     const waiting = this.nearestFirst();
     const ranges: RangeOfPack[] = [];
@@ -68,7 +71,9 @@ export class RevisionAt {
     }
   }
 
-  /** The packs with changes from about the time of the snapshot come first. A wrong clock only makes the search longer. */
+  /**
+   * The packs with changes from about the time of the snapshot come first. A wrong clock only makes the search longer.
+   */
   private nearestFirst(): ListedPack[] {
     const { packs, snapshots } = this.manifest;
     const timeMs = snapshots?.find(({ generation }) => generation === this.generation)?.timeMs ?? 0;
@@ -77,12 +82,12 @@ export class RevisionAt {
     return this.packs.hints.candidates(packs, this.path).sort((left, right) => distanceMs(left) - distanceMs(right));
   }
 
-  /** The answer if no other pack has the path. It is proven if the revision counts, and the very next one is later. */
+  /** The answer from `ranges` alone. It is proven if that revision is visible and its direct successor is not. */
   private async among(ranges: RangeOfPack[], newest: number): Promise<{ revision: number; isProven: boolean }> {
     let later = newest + 1;
     for (const { first, last, isRemoved, firstGeneration, pack } of ranges.sort((a, b) => b.first - a.first)) {
       const oldest = isRemoved ? undefined : await this.changeAt(pack, first);
-      // A range that does not read tells nothing, and is lost like one that no pack has.
+      // Treat an unreadable range as lost.
       if (!isRemoved && !oldest) continue;
       if (!this.counts(oldest ? oldest.generation : firstGeneration)) {
         later = first;
@@ -90,13 +95,13 @@ export class RevisionAt {
       }
       const found = oldest ? await this.newestIn(pack, changeIn(oldest).revision, Math.min(last, newest)) : last;
       if (found < last) return { revision: found, isProven: true };
-      // Revisions between this range and the later one are lost, and may have counted.
+      // Any revisions between this range and the next are lost, and may have been visible.
       return { revision: later - 1, isProven: later - 1 <= last };
     }
     return { revision: later - 1, isProven: later === 1 };
   }
 
-  /** The revision `first` counts. */
+  /** Binary search for the newest revision visible in the generation. `first` is known to be visible. */
   private async newestIn(pack: ListedPack, first: number, last: number): Promise<number> {
     let low = first;
     let high = last;

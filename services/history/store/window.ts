@@ -16,9 +16,9 @@ const PARALLEL = 8;
 export type WindowChange = Omit<NonNullable<Awaited<ReturnType<Archive["changeAt"]>>>, "body">;
 
 /**
- * Reads the packed changes of up to `WINDOW` revisions. It goes by hash, for packs in that order. In path order, the
- * blocks of one window fit the cache. An answer is missing where the change is not packed, does not read, or has no
- * room: a lookup of that revision alone then has it, or reports the cause (I18).
+ * Reads the packed changes of up to `WINDOW` revisions, sorted by path hash to suit packs in hash order. For packs in
+ * path order, one window's blocks fit the cache anyway. A result is undefined if the change is unpacked, unreadable or
+ * over the memory budget. The caller then looks it up singly, which reports any error (I18).
  */
 export async function readWindow(
   archive: Pick<Archive, "changeAt">,

@@ -1,4 +1,4 @@
-/** A jump of the clock that is not believed yet. It is believed once as much time has passed as it skipped. */
+/** A forward clock jump that is not trusted yet. It is accepted once as much real time has passed as it skipped. */
 export interface Jump {
   readonly sizeMs: number;
   readonly leftMs: number;

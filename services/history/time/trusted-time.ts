@@ -9,19 +9,19 @@ import { succeeded, type Volume } from "../../volume/volume.js";
 import { lastSeenMs } from "../coordination/members.js";
 import { jumpsAfter, totalMsOf } from "./jumps.js";
 
-/** A pause that no monotonic clock has measured, such as a restart of the host, is believed up to this length. */
+/** A pause that no monotonic clock has measured, such as a restart of the host, is trusted up to this length. */
 const PAUSE_MS_MAX = 3_600_000;
 const NOTE_EVERY_MS = 60_000;
 const NOTE = "trusted";
 
-/** What a replica knew of the time at one look. */
+/** The clock state at one check, which replicas share through a file on the volume. */
 const Note = z.object({
   clockMs: z.number(),
   jumps: z.array(z.object({ sizeMs: z.number().positive(), leftMs: z.number() })),
-  /** The start of the host, and how long it had run. */
+  /** The host's boot id and uptime. */
   bootId: z.string(),
   uptimeMs: z.number(),
-  /** How often an administrator has agreed. */
+  /** How many times an administrator has confirmed the clock. */
   agreements: z.number(),
 });
 type Note = z.infer<typeof Note>;
@@ -31,16 +31,17 @@ export interface TimeDependencies {
   readonly incarnation: IncarnationId;
   /** Where replicas share what they know. Without it, only jumps during this process are noticed. */
   readonly notes?: ExpendableFiles | undefined;
-  /** Is told by how much expiry is held back, whenever that changes. */
+  /** Called with the delay applied to expiry, whenever that changes. */
   onHeld?(heldMs: number): void;
 }
 
 /**
- * The time by which anything expires (I19). It follows the earlier of this host's clock and the volume's, but leaves out
- * their jumps ahead until as much time has really passed, the clock goes back, or an administrator agrees.
+ * The clock for all expiry, which keeps a wrong system clock from deleting history (I19). It follows the earlier of the
+ * host's and the volume's clocks, but subtracts each forward jump until as much real time has passed, the clock goes
+ * back, or an administrator confirms it.
  *
- * A replica starts from the last note on the volume. Within one start of the host, the uptime says how much has passed
- * since. Otherwise nothing does, so a long pause counts as a jump: it looks just like a clock that was set wrong.
+ * A replica starts from the last `Note` on the volume. Within one boot, the uptime measures the time since then. Across
+ * boots nothing does, so a long downtime is treated as a jump: it is indistinguishable from a wrong clock.
  */
 export class TrustedTime {
   private last: (Note & { readonly atMs: number; readonly toleranceMs: number }) | undefined;
@@ -50,19 +51,19 @@ export class TrustedTime {
 
   constructor(private readonly dependencies: TimeDependencies) {}
 
-  /** Costs no call, and is safe at any moment: between two looks it goes by the monotonic clock. */
+  /** Needs no I/O, and is always safe to use: between checks it advances by the monotonic clock. */
   get nowMs(): number {
     const { last } = this;
     if (!last) return this.dependencies.notes ? 0 : Date.now();
     return Math.min(Date.now(), Math.floor(last.clockMs - this.heldMs + this.passedMs(last)));
   }
 
-  /** How far the clock was ahead of this time at the last look. */
+  /** How far the clock was ahead of the trusted time at the last check. */
   get heldMs(): number {
     return Math.round(totalMsOf(this.last?.jumps ?? []));
   }
 
-  /** Compares the clocks, and exchanges notes with other replicas. With `agrees`, all of them believe the clock. */
+  /** Compares the clocks, and syncs with the shared note. `agrees` confirms the clock for all replicas. */
   check(agrees = false): Promise<void> {
     return this.checks.run(() => this.compare(agrees));
   }
@@ -71,7 +72,7 @@ export class TrustedTime {
     const { volume, incarnation } = this.dependencies;
     await this.readNote();
     const askedMs = performance.now();
-    // A full or read-only volume may not tell its time.
+    // The volume's clock is read by touching a file, which may fail on a full or read-only volume.
     const touched = touchMember(volume, incarnation);
     const isTouched = await succeeded(touched, ["ENOENT", "EROFS", "ENOSPC", "EDQUOT"]);
     const clockMs = Math.min(Date.now(), (isTouched && (await beatMs(volume, incarnation))) || Date.now());
@@ -89,12 +90,12 @@ export class TrustedTime {
     await this.writeNote(note);
   }
 
-  /** Takes the note over at the start, and when an administrator has agreed through another replica. */
+  /** Adopts the shared note at startup, and when an administrator has confirmed the clock through another replica. */
   private async readNote(): Promise<void> {
     const { volume, incarnation, notes } = this.dependencies;
     if (!notes) return;
     let note = parse(await notes.read(NOTE).catch(() => undefined));
-    // Another replica that had not heard of the agreement yet has replaced the note.
+    // A replica unaware of the confirmation has overwritten the note, so write it again.
     if (this.last && (note?.agreements ?? 0) < this.last.agreements) this.notedMs = Number.NEGATIVE_INFINITY;
     if (this.last && (note?.agreements ?? 0) <= this.last.agreements) return;
     // Version 0.2.0 leaves no note, and a power cut may tear one.
@@ -105,7 +106,7 @@ export class TrustedTime {
     this.last = { ...note, ...since, atMs: performance.now() };
   }
 
-  /** A volume that takes no note must still be pruned. The next look tries again, and an old note only holds back more. */
+  /** Best effort, so that a full volume can be pruned. The next check retries, and a stale note only delays expiry. */
   private async writeNote(note: Note): Promise<void> {
     const { notes, incarnation } = this.dependencies;
     if (!notes || performance.now() - this.notedMs < NOTE_EVERY_MS) return;

@@ -16,24 +16,25 @@ import { OvertakenError, successorOf } from "./new-pack.js";
 import { commitPacks, DRAFT, discard, newTable, rowsOf, type TableDependencies } from "./new-table.js";
 import { tablesToMerge } from "./table-merges.js";
 
-/** So many heads are sorted in memory at a time. */
+/** This many heads are sorted in memory at a time. */
 const RUN_ENTRIES_MAX = 50_000;
 /** Each round reads only what has come since the one before. */
 const ROUNDS_MAX = 100;
 
 export interface BuildOptions {
   readonly throttle?: Throttle;
-  /** Goes on where neither a table nor a pack can be read. The paths that only those had then have an older head, or none. */
+  /** Continue where both a table and a pack are unreadable. Affected paths then get an older head, or none. */
   readonly acceptsLoss?: boolean;
   /** Heads that no pack has, from tables that the manifest no longer lists. */
   readonly lost?: readonly HeadEntry[];
 }
 
 /**
- * Makes the head tables from the packs and from what reads of the old tables, and swaps them in. Changes and compactions
- * go on meanwhile. A head whose pack is lost stays. The manifest must have format 3.
+ * Rebuilds the head tables from the packs and the readable parts of the old tables, so a head whose pack is lost
+ * survives. Writes and compactions continue meanwhile: the build writes drafts, catches up with new packs and tables,
+ * links the drafts into the current generation, and commits them. The manifest must have format 3.
  *
- * Throws HistoryDamagedError if a pack is damaged and no sound tables stand in for it: a head could then be lost unseen.
+ * Throws HistoryDamagedError if a pack is damaged and the old tables are incomplete: a head could be lost silently.
  */
 export async function buildHeads(dependencies: TableDependencies, options: BuildOptions = {}): Promise<void> {
   const throttle = options.throttle ?? new Throttle(dependencies.limits.compactBytesPerSecond);
@@ -53,7 +54,7 @@ export async function buildHeads(dependencies: TableDependencies, options: Build
   throw new OverloadedError({ what: "attempts to build the head tables beside other replicas", limit: ROUNDS_MAX });
 }
 
-/** Works on drafts, which outlive generations. Only the last step gives them the names of one. */
+/** Builds draft tables, which stay valid across generations. Only `swapIn` names them after a generation. */
 class Build implements AsyncDisposable {
   /** The packs and tables that were read. */
   private readonly seen = new Set<string>();
@@ -74,7 +75,7 @@ class Build implements AsyncDisposable {
   /** Adds what the packs and tables of `manifest` have that is new. */
   async catchUp(manifest: Manifest): Promise<void> {
     const { tables } = this.dependencies.archive;
-    // What was read before may have paths that are forgotten now, and a merge may have dropped the marks of that.
+    // Restart after an erasure: the drafts may hold forgotten paths, whose tombstones a merge may have dropped.
     if (manifest.erasures !== this.erasures) {
       await discard(this.dependencies, [...this.built.splice(0), ...this.runs.splice(0)]);
       this.seen.clear();
@@ -106,12 +107,12 @@ class Build implements AsyncDisposable {
       heads.push({ ...draft, name });
     }
     await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
-    // The entries may come from a time before a policy changed.
+    // Mark the whole volume as due for retention, since the entries may predate a policy change.
     await commitPacks(this.dependencies, heads, (now) => withDue({ ...successorOf(now, generation), heads }, [""]));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    // A failure here would hide the one that ended the build.
+    // An error from this cleanup would mask the one that ended the build.
     await discard(this.dependencies, [...this.built, ...this.runs]).catch(() => undefined);
   }
 
@@ -135,7 +136,7 @@ class Build implements AsyncDisposable {
         }
       } catch (error) {
         if (!isPackDamage(error)) throw error;
-        // A pack that was replaced is no damage. Its generation has passed, so the next round reads its successor.
+        // A pack that was replaced is not damage. Its generation has passed, so the next round reads its successor.
         if ((await archive.manifests.current()).manifest.packs.some(({ name }) => name === pack.name)) onDamage(error);
       }
       read.push(pack.name);

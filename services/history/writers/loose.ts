@@ -1,6 +1,6 @@
 /**
- * A loose content is one that a pack has left in its object, because the volume had no room for a copy (I20). Retention
- * removes it like any other, and a later run packs those that stay.
+ * A loose content is one that a pack has left in its object, because the volume had no space for a copy (I20).
+ * Retention removes it like any other, and a later run packs those that stay.
  */
 
 import type { Content } from "../../model/content.js";
@@ -36,7 +36,7 @@ export async function objectToLeave(
   return ownerOf(body.object)?.operation === operation && (await store.holds(content)) ? body.object : undefined;
 }
 
-/** Whether a pack of `manifest` needs `object`. The pack itself says so, also under a manifest that was made anew. */
+/** Whether a pack of `manifest` refers to `object`. Reads the pack itself, so it also works with a rebuilt manifest. */
 export async function isLoose({ archive }: HistoryDependencies, manifest: Manifest, object: string): Promise<boolean> {
   const owner = ownerOf(object);
   if (!owner || !allows(manifest, "looseContents")) return false;

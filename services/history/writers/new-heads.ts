@@ -20,7 +20,7 @@ export async function headsOf(tables: HeadTables, manifest: Manifest, paths: Ite
       const head = await tables.find(manifest, path);
       if (head) heads.set(path, head);
     } catch (error) {
-      // If the manifest is merely out of date, the swap of this compaction fails.
+      // If the manifest is merely out of date, the manifest update of this compaction fails.
       if (!isPackDamage(error)) throw error;
     }
   }

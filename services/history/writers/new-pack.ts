@@ -31,7 +31,7 @@ import { outlineOf, toReceipt } from "../store/receipt.js";
 import { commitPacks, discard, newTable, rowsOf } from "./new-table.js";
 import { periodsOf } from "./periods.js";
 
-/** Another writer has changed packs, marks or what has to stay. The work begins again from the new manifest. */
+/** An optimistic-concurrency conflict: another writer has changed the manifest. Retry from the new one. */
 export class OvertakenError extends Error {
   constructor() {
     super("another call or replica has changed the history meanwhile");
@@ -48,7 +48,7 @@ export function revisionRangeOf(record: OperationRecord): CoveredRange {
   return { first: baseRevision + 1, last: revision, firstTimeMs: oldest?.timeMs ?? 0, baseOperation };
 }
 
-/** The gap that a change leaves. */
+/** The range that records the removal of a change. */
 export const gapOf = ({ record, generation }: Pick<PackedChange, "record" | "generation">): CoveredRange => ({
   ...revisionRangeOf(record),
   firstGeneration: generation,
@@ -67,11 +67,11 @@ export function recordSizeOf(record: OperationRecord): number {
   return sizeBytes;
 }
 
-/** Whether a request id of that time need not be answered any more. Twice the term leaves room for wrong clocks. */
+/** Whether a request id from `timeMs` no longer needs deduplication. The factor of two allows for clock skew. */
 export const hasExpired = (timeMs: number, nowMs: number, { limits }: HistoryDependencies): boolean =>
   timeMs + 2 * limits.requestIdKeepMs < nowMs;
 
-/** A pack that is being written, and the manifest that makes it count. */
+/** Writes a pack, collects its manifest entry, and commits it. */
 export class NewPack implements AsyncDisposable {
   /** What retention has found expired in the sources, and this pack still has. */
   expired: PackTally | undefined;
@@ -106,7 +106,7 @@ export class NewPack implements AsyncDisposable {
     await assertKeys(dependencies.archive.packs, manifest).catch((error: unknown) => {
       throw error instanceof PackKeyError ? new VolumeUnavailableError(error, error.message, {}, "restart it") : error;
     });
-    // After a power cut, a pack that is ahead of the manifest would prove a loss.
+    // Sync the manifest first. After a power cut, a pack from a later generation would make it look rolled back.
     await dependencies.archive.manifests.durable();
     const { volumeId } = await openFormat(dependencies.volume);
     const options = {
@@ -137,7 +137,7 @@ export class NewPack implements AsyncDisposable {
     return this.unlessDamaged(this.writer.addContent(content, bytes, isDigested, list));
   }
 
-  /** The same for a content that borrows. */
+  /** As `addContent`, for a delta. */
   addDelta(...delta: Parameters<PackWriter["addDelta"]>): Promise<AddedBody | Error> {
     this.hasLoans = true;
     return this.unlessDamaged(this.writer.addDelta(...delta));
@@ -163,7 +163,9 @@ export class NewPack implements AsyncDisposable {
     return { digest: asKey(sha256), sizeBytes, chunks: [], object };
   }
 
-  /** Keeps the receipt of an operation whose changes are left out. By it the sweep knows that its objects can go. */
+  /**
+   * Keeps the receipt of an operation whose changes are dropped. The sweep needs it to remove the operation's objects.
+   */
   keepReceipt(operation: string): void {
     this.operations.add(operation);
   }
@@ -199,7 +201,9 @@ export class NewPack implements AsyncDisposable {
     this.facts.hasGaps ||= removed.length > 0;
   }
 
-  /** Call this after all paths. A receipt stays whole while its request id is valid, also without its revisions (I5). */
+  /**
+   * Call this after all paths. A receipt stays whole while its request id is valid, also without its revisions (I5).
+   */
   addReceipt({ record, sequence }: Omit<PackedReceipt, "type">): void {
     const isValid = record.requestId !== "" && !hasExpired(record.timeMs, this.nowMs, this.dependencies);
     if (!isValid && !this.operations.has(record.operation)) return;

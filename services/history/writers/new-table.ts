@@ -38,8 +38,8 @@ export async function discard({ volume }: TableDependencies, files: readonly { n
 }
 
 /**
- * Makes new packs and tables count: swaps in what `change` makes of the manifest. If that throws at its first
- * call, the files are removed.
+ * Commits new packs and tables by applying `change` to the manifest. If `change` throws at its first call, the files
+ * are removed.
  */
 export async function commitPacks(
   dependencies: TableDependencies,
@@ -49,7 +49,7 @@ export async function commitPacks(
   let isReserved = false;
   try {
     await dependencies.archive.manifests.update((manifest) => {
-      // The rename was carried out, and its reply was lost.
+      // Already committed: an earlier attempt's rename succeeded, but its reply was lost.
       if ([...manifest.packs, ...(manifest.heads ?? [])].some(({ name }) => name === files[0]?.name)) return undefined;
       const next = change(manifest);
       isReserved = true;

@@ -2,12 +2,12 @@ import { entriesOf } from "../../index/redis/entries.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { RevisionPeriod } from "../../storage/journal/packed.js";
 
-/** Fewer changes are read as quickly as they are passed over. */
+/** With fewer changes, an index saves no time. */
 const CHANGES_MIN = 16;
-/** A search by time reads up to so many revisions of the period in which it ends. */
+/** Revisions per period. A search by time reads up to this many in the period where it ends. */
 const REVISIONS_MAX = 128;
 
-/** The periods of the changes of one path in a pack, which come oldest first. */
+/** A sparse time index for one path in a pack: revision ranges with their time bounds. `changes` are oldest first. */
 export function periodsOf(changes: readonly { readonly record: OperationRecord }[]): RevisionPeriod[] {
   const periods: RevisionPeriod[] = [];
   if (changes.length < CHANGES_MIN) return periods;

@@ -6,25 +6,25 @@ import type { Throttle } from "../packs/throttle.js";
 import { successorOf } from "./new-pack.js";
 import { commitPacks, newTable } from "./new-table.js";
 
-/** Fewer tables are not merged: each merge costs a swap. */
+/** Fewer tables are not merged: each merge costs a manifest update. */
 const FAN_IN = 4;
 
 /**
- * The newest tables that are due for a merge: from the oldest one that is no larger than all after it. Afterwards all
- * but the last few are larger than all after them, so their number is logarithmic.
+ * Size-tiered merging: returns the tables from the oldest one that is no larger than all newer ones together. Every
+ * table but the last few thus outweighs all newer ones, so the number of tables is logarithmic.
  */
 export function tablesToMerge(tables: readonly ListedTable[]): readonly ListedTable[] {
   let newer = tables.reduce((sum, { entries }) => sum + entries, 0);
   for (const [at, { entries, rereads = 0 }] of tables.entries()) {
     newer -= entries;
     if (entries <= newer && tables.length - at >= FAN_IN) return tables.slice(at);
-    // Retention has spent as much on the entries that newer tables replace as the merge costs.
+    // Also merge once retention's rereads of superseded entries have cost as much as a merge.
     if (rereads > entries && at < tables.length - 1) return tables.slice(at);
   }
   return [];
 }
 
-/** Replaces the newest tables of `manifest` by one. Throws OvertakenError, and the errors of packs. */
+/** Replaces the newest tables of `manifest` by one. Throws OvertakenError, and pack errors. */
 export async function mergeTables(
   dependencies: HistoryDependencies,
   { generation, heads = [] }: Manifest,
@@ -34,7 +34,7 @@ export async function mergeTables(
   const { reader } = dependencies.archive.tables;
   const older = heads.slice(0, heads.length - sources.length);
   async function* rows() {
-    // A mark of forgetting is needed only while an older table may have its path.
+    // A "forgotten" tombstone is needed only while an older table may have its path.
     for await (const some of mergeSorted(sources.map((source) => reader.scan(source, { throttle }))))
       yield older.length > 0 ? some : some.filter((row) => !isForgotten(row));
   }

@@ -8,13 +8,14 @@ const SUFFIX = ".capture";
 /** The name of the marker for the pack `<generation>.<operation>`. */
 export const markerOf = (pack: string): string => `${DRAFT}${pack.slice(pack.indexOf("."))}${SUFFIX}`;
 
-/** Whether `marker` is one, and a pack among `names` needs it. */
+/** Whether `marker` is the marker file of any pack in `names`. */
 export const isMarkerOfAny = (marker: string, names: readonly string[]): boolean =>
   marker.endsWith(SUFFIX) && names.some((name) => markerOf(name) === marker);
 
 /**
- * Marks the pack of a capture until it counts. Its revisions are in no other file, so without the marker a pack that a
- * crash has left would look like the last copy of lost ones (I19). Writers may have used their numbers since.
+ * A marker file that flags a capture's pack as uncommitted. The pack's revisions are in no journal, so without the
+ * marker a crash leftover would look like the last copy of lost revisions (I19), although writers may since have reused
+ * their numbers.
  */
 export class Tentative implements AsyncDisposable {
   private isListed = false;
@@ -34,12 +35,12 @@ export class Tentative implements AsyncDisposable {
     return new Tentative(dependencies, operation);
   }
 
-  /** A durable manifest lists the pack. */
+  /** Call this once a durable manifest lists the pack. */
   counts(): void {
     this.isListed = true;
   }
 
-  /** A marker that stays after a failure goes with a sweep, once this incarnation is closed. */
+  /** Best effort: a sweep removes a leftover marker once this incarnation is closed. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.remove().catch(() => undefined);
   }
@@ -50,7 +51,7 @@ export class Tentative implements AsyncDisposable {
     const name = markerOf(`.${this.operation}`);
     if (!this.isListed) {
       if (isMarkerOfAny(name, (await volume.list(directory)) ?? [])) return;
-      // Otherwise a power cut could bring the pack back alone.
+      // Make the pack's removal durable first, or a power cut could bring it back without its marker.
       await volume.syncDirectory(directory);
     }
     await discard(this.dependencies, [{ name }]);
