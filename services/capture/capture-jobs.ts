@@ -8,14 +8,14 @@ import { CaptureRunner } from "./runner.js";
 
 /** The jobs that capture trees, for callers and for schedules. */
 export class CaptureJobs extends Jobs<CaptureJobRequest, CaptureEntry> {
-  /** The trees that are being judged without a job. */
+  /** The trees that are being checked for an alarm outside of a job. */
   private readonly judging = new Set<string>();
 
   constructor(private readonly dependencies: CaptureJobDependencies) {
     super(dependencies, new Shares("captures", dependencies.limits));
   }
 
-  /** An attack may leave no room for the files of a job. The tree is judged all the same. */
+  /** An attack may fill the volume, so that the job cannot be stored. The tree is then still checked for an alarm. */
   override async startAs(key: string | undefined, order: JobOrder<CaptureJobRequest>, permit: Permit) {
     try {
       return await super.startAs(key, order, permit);

@@ -7,11 +7,13 @@ import type { CaptureJobs } from "./capture-jobs.js";
 import { type CaptureJob, type CaptureView, scheduledPathOf } from "./job.js";
 import { jobKeyOf, nameOf, type Schedule, type ScheduleStore, type StoredSchedule } from "./schedule-store.js";
 
-/** Each schedule adds this to the pause between two looks, since a look reads the files of all. */
+/** The poll interval grows by this much per schedule, since each poll reads all schedule files. */
 const POLL_MS = 100;
 /** A capture that holds up the next one, and has logged no progress for this long, is an incident. */
 const STALLED_MS = 15 * 60_000;
-/** The pauses between the entries of a job's log grow with its age, so an old job may be silent for this share of it. */
+/**
+ * The pauses between the entries of a job's log grow with its age, so an old job may be silent for this share of it.
+ */
 const STALLED_SHARE = 0.05;
 
 export interface DueCapturesDependencies {
@@ -28,18 +30,18 @@ export interface DueCapturesDependencies {
 interface Seen {
   readonly run: number;
   readonly startMs: number;
-  /** Of the schedule that has started it, or has tried to. */
+  /** The id of the schedule that has started this capture, or has tried to. */
   readonly scheduleId: string | undefined;
-  /** While it holds up the next one: the newest entry of its log, and since when that is known. */
+  /** While this capture delays the next one: its newest log entry, and when that was first seen. */
   silent?: { readonly entry: number; readonly sinceMs: number };
 }
 
 /**
- * Starts the captures that are due. Every replica does this. The captures of a schedule have numbers, each number goes
- * to one replica, and none is given before the one before it has ended.
+ * Starts scheduled captures when they are due. Every replica runs this. The runs of a schedule are numbered. Only one
+ * replica can create the job for a number, and only after the previous run has ended.
  *
- * Intervals are measured by the monotonic clock, from the look at which a number first shows. The wall clock counts only
- * at the first look at a schedule. If it is wrong, one capture comes early, or at most one interval late.
+ * Intervals are measured by the monotonic clock, from the poll that first sees a run. The wall clock is used only at
+ * the first poll of a schedule. If it is wrong, one capture comes early, or at most one interval late.
  */
 export class DueCaptures {
   private readonly seen = new Map<string, Seen>();
@@ -71,7 +73,7 @@ export class DueCaptures {
       const waitMs = scheduleId === schedule.request.scheduleId ? schedule.intervalMs : 0;
       due.push({ stored, schedule, dueMs: startMs + waitMs });
     }
-    // The longest overdue comes first, so that none starves when the replica has no room for all.
+    // The longest overdue comes first, so that none starves when the replica has too few capture slots.
     for (const { stored, schedule, dueMs } of due.sort((left, right) => left.dueMs - right.dueMs || 0))
       if (dueMs <= clocks.monotonicMs()) await this.start(stored, schedule);
   }
@@ -110,7 +112,7 @@ export class DueCaptures {
     const run = runs.at(-1) ?? 0;
     const last = await schedules.capture(name, runs.at(-1));
     if (last && !hasEnded(last.status)) return this.checkStall(name, last);
-    // Callers keep their share of the replica.
+    // Leave the replica's remaining capture slots to API callers.
     if (jobs.active >= jobs.shares.share) return;
     const startMs = clocks.monotonicMs();
     try {
@@ -136,7 +138,7 @@ export class DueCaptures {
     }
   }
 
-  /** A capture that never ends never fails, and no later one begins. */
+  /** Opens an incident for a hung capture, which would otherwise block its schedule without ever failing. */
   private checkStall(name: string, { job, status: { entry } }: CaptureView): void {
     const seen = this.seen.get(name);
     const nowMs = this.dependencies.clocks.monotonicMs();
@@ -155,14 +157,16 @@ export class DueCaptures {
   private async checkRecovery({ name, runs }: StoredSchedule): Promise<void> {
     const failing = this.failing.get(name);
     if (!failing) return;
-    // The newest one may still run, whenever this replica looks.
+    // Check the last two runs: with a short interval, the newest may be running at every poll.
     for (const run of runs.slice(-2).filter((each) => each > failing.run)) {
       const view = await this.dependencies.schedules.capture(name, run);
       if (view?.status.progress.state === "SUCCEEDED") this.recovered(name);
     }
   }
 
-  /** One incident lasts while the same problem does, so that a short interval does not push all others out. */
+  /**
+   * Reuses the open incident while the problem stays the same, so that frequent captures do not evict other incidents.
+   */
   private failed(name: string, run: number, path: string, problem: string, advice = ""): void {
     if (this.failing.get(name)?.problem !== problem) this.recovered(name);
     this.failing.set(name, { problem, run });

@@ -13,18 +13,18 @@ const LINES_MAX = 100;
 /** Jobs and schedules store their warnings. */
 const WARNINGS_MAX = 10;
 
-/** One glob, and what it has met so far. */
+/** One glob under test, and what it has matched so far. */
 interface Trial {
   readonly glob: string;
   readonly alone: TreeGlobs;
-  /** The same text as `sync` reads it; undefined where it means something else altogether. */
+  /** The glob with .gitignore semantics, as `safefile sync` reads it; undefined if the two are not comparable. */
   readonly inSync: TreeGlobs | undefined;
   hasMatched: boolean;
   /** A file that only `sync` would leave out. */
   missed?: string;
 }
 
-/** Finds the globs that do something else than a person may think. */
+/** Warns about exclude globs that probably do not do what the user intends. */
 export class ExcludeCheck {
   constructor(
     private readonly dependencies: Pick<CaptureDependencies, "volume" | "archive" | "journals">,
@@ -32,7 +32,7 @@ export class ExcludeCheck {
     readonly hostRoot: string,
   ) {}
 
-  /** The first warnings that need no look at the tree. Each call that takes excludes answers with them. */
+  /** Up to WARNINGS_MAX warnings from the patterns' text alone. Every RPC that takes excludes returns them. */
   async warningsOfText(path: string, exclude: readonly string[]): Promise<string[]> {
     const { hostRoot } = this;
     const all = await mapInSlices(patternsIn(exclude), (pattern) => {
@@ -50,7 +50,7 @@ export class ExcludeCheck {
       const inSync = isNegated(glob) ? undefined : globsOf([GITIGNORE + glob]);
       trials.push({ glob, alone: globsOf([glob]), inSync, hasMatched: false });
     }
-    // Most lines of a .gitignore match nothing, so only those that seem to count from another root are tried.
+    // Most .gitignore lines match nothing, so test only those that seem to be relative to the wrong directory.
     const lines = exclude.map(parseExclude).flatMap(({ isGitignore, text }) => (isGitignore ? text.split("\n") : []));
     for (const glob of lines.filter((line) => behindTree(root, line)).slice(0, LINES_MAX))
       trials.push({
@@ -83,7 +83,7 @@ export class ExcludeCheck {
     ];
   }
 
-  /** The live entries level by level, then the paths of the history: a restore is about those. */
+  /** Yields the live entries breadth first, then the paths that exist only in the history, which matter to restores. */
   private async *entriesOf(tree: FilePath | "", all: TreeGlobs) {
     const { volume } = this.dependencies;
     const live = new Set<string>();

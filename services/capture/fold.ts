@@ -10,7 +10,7 @@ export interface StatusEntry {
   readonly isUnsteady?: true | undefined;
 }
 
-/** A directory below which all entries so far have its own state. */
+/** A directory that may still be folded: all entries seen below it have the same state as the directory. */
 interface Candidate {
   readonly entry: StatusEntry;
   /** Its direct entries, each folded already. They are listed if an entry of another state follows. */
@@ -24,8 +24,8 @@ const mayContinue = (path: string, { entry }: Candidate): boolean =>
   path.startsWith(entry.path) && path.charAt(entry.path.length) <= "/";
 
 /**
- * Folds each directory that is wholly new, or wholly deleted, into one entry. It takes all paths of a tree in byte order,
- * and keeps only the entries of the directories above the present one.
+ * Folds each directory that is wholly new, or wholly deleted, into one entry. It takes all paths of a tree in byte
+ * order, and keeps only the entries of the directories above the present one.
  */
 export class Fold {
   /** The outermost first. */

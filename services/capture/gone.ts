@@ -4,7 +4,7 @@ import { isDenied } from "../volume/denied.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import { NotPlainError, type Volume } from "../volume/volume.js";
 
-/** Whether nothing is at the top of a tree. What the service may not see is not gone. */
+/** Whether the tree's root no longer exists. False if access to it is denied. */
 export async function isTreeGone(volume: Volume, tree: FilePath | ""): Promise<boolean> {
   try {
     return tree !== "" && (!(await volume.peek(tree)) || (await new OldNames(volume).has(tree)));

@@ -12,9 +12,9 @@ export interface CaptureJobRequest extends jobs.JobRequest {
   readonly exclude: readonly string[];
   readonly excludeWarnings?: string[];
   readonly isScheduled?: boolean;
-  /** Tells the schedule of a job from one that has replaced it. Version 0.3.0 stored none. */
+  /** Distinguishes the job's schedule from a later one for the same path. Version 0.3.0 stored none. */
   readonly scheduleId?: string | undefined;
-  /** Set if `path` lies in a release: the deployed path that has the schedule, and its link. */
+  /** For a schedule on a path that `safefile deploy` manages: that path, and its symlink to the served release. */
   readonly deployed?: { readonly path: string; readonly link: FilePath };
   readonly keep?: Keep | undefined;
 }
@@ -46,7 +46,7 @@ export interface CaptureStatus extends jobs.JobStatus {
   readonly progress: JobProgress;
   /** Only in the last entry of the log. */
   readonly problems?: readonly Problem[];
-  /** Likewise. */
+  /** Only in the last entry, too: files that changed while they were read. */
   readonly unsteadyPaths?: readonly string[];
 }
 
@@ -64,7 +64,7 @@ export const CAPTURES: jobs.JobKind<CaptureJobRequest, CaptureEntry> = {
   kept: "What was captured stays",
   smaller: "capture smaller trees",
   whereIds: "use an id from `safefile jobs`. Captures are kept for 30 days, and of a schedule only the newest ones",
-  // Nobody waits for a scheduled capture, so it spares the volume the walk that counts.
+  // Nobody watches the progress of a scheduled capture, so it skips counting the totals.
   firstEntry: ({ creator, request }) => ({
     status: { ...begunBy(creator), progress: { ...NO_COUNTS, state: "RUNNING", counting: !request.isScheduled } },
   }),

@@ -20,7 +20,7 @@ export class MadeParents {
     private readonly tree: FilePath | "",
   ) {}
 
-  /** Takes the new directories of a walk, in its order. False where the index cannot tell. */
+  /** Call it for new directories in walk order. False also if the index is unavailable. */
   async has({ path, stat }: PathDifference): Promise<boolean> {
     if (!stat || stat.owner.uid !== volumeUser().uid) return false;
     if (this.untouched !== undefined && isBelow(path, this.untouched)) return false;
@@ -42,7 +42,7 @@ export class MadeParents {
     return head !== undefined && !head.change.captured;
   }
 
-  /** A mode or an ACL that was set by hand would not come back. */
+  /** Whether the permissions are those of a plain `mkdir`. A restore would not reproduce a custom mode or ACL. */
   private async hasDefaultRights(path: FilePath, mode: number): Promise<boolean> {
     const { volume } = this.parts;
     const own = await volume.rights(path);

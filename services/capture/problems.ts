@@ -12,9 +12,9 @@ export interface Problem {
   readonly path: string;
   /** The name on the disk, in base64, of an entry that has no valid path. */
   readonly name?: string;
-  /** Follows the path in a sentence. */
+  /** The rest of a sentence that begins with the path. */
   readonly reason: string;
-  /** No data of a user is unprotected because of it. */
+  /** The entry holds no user data, such as a socket, so omitting it is no failure. */
   readonly isSkipped: boolean;
 }
 
@@ -28,7 +28,7 @@ export function problemOf({ path, reason, why }: LeftOutEntry): Problem {
     path: parentOf(path as FilePath),
     name: bytesOfSpelling(name).toString("base64"),
     reason: why,
-    // The store of another volume holds a user's files.
+    // A nested `.safefile` is another volume's history. That is user data, so omitting it is a failure.
     isSkipped: reason === "reserved" && name.toLowerCase() !== ".safefile",
   };
 }

@@ -5,7 +5,7 @@ import { codeOf, type Volume } from "../volume/volume.js";
 import type { PathDifference } from "./engine/difference.js";
 
 const NAMED_MAX = 3;
-/** Entries of a directory lie between those of its subdirectories, so the recent ones are remembered. */
+/** How many checked directories are cached. The walk returns to a directory after each of its subdirectories. */
 const REMEMBERED_MAX = 100_000;
 
 const OBSTACLES: Readonly<Record<string, string>> = {
@@ -30,7 +30,7 @@ export class Restorability {
 
   constructor(private readonly volume: Volume) {}
 
-  /** The first file of each directory stands for the others. */
+  /** Tests only the first file of each directory. */
   async add({ path, type, state, sizeBytes, stat }: PathDifference): Promise<void> {
     if (type === "directory" || state === "deleted") return;
     this.sizeBytes += sizeBytes / (stat?.links || 1);

@@ -5,7 +5,10 @@ import { datedName, type Snapshot } from "../model/snapshot.js";
 import { type CaptureJob, scheduledPathOf } from "./job.js";
 import type { ScheduleStore } from "./schedule-store.js";
 
-/** Tells the restore points of a deployed path from those of a schedule that names a release. */
+/**
+ * The snapshot name prefix for a schedule on a deployed path, which captures whichever release is served. It keeps
+ * those snapshots apart from those of a schedule on the release directory itself.
+ */
 const OF_RELEASE = "auto-release";
 
 const scheduleOf = ({ name, path }: Snapshot) => (name.startsWith(OF_RELEASE) ? shownOf(path)?.path : path);
@@ -17,7 +20,7 @@ export class RestorePoints {
     private readonly schedules: Pick<ScheduleStore, "of">,
   ) {}
 
-  /** Makes the snapshot of a scheduled capture. The same swap drops those that the rules no longer keep. */
+  /** Snapshots a scheduled capture. The same manifest update drops the restore points that `keep` no longer retains. */
   async add(
     job: CaptureJob,
     left: Pick<Snapshot, "uncaptured" | "leftOut" | "unsteady">,
@@ -25,7 +28,7 @@ export class RestorePoints {
   ): Promise<void> {
     const { path, exclude, keep: keptAtStart, deployed } = job.request;
     const scheduled = scheduledPathOf(job.request);
-    // A schedule that has replaced the job's own may keep more.
+    // Use the current schedule's rules: it may have been replaced by one that keeps more.
     const keep = keptAtStart && (await this.schedules.of(scheduled))?.request.keep;
     if (!keep) return;
     const thin = (all: readonly Snapshot[]): readonly Snapshot[] => {
@@ -33,7 +36,7 @@ export class RestorePoints {
       const kept = keptBy(keep, all.filter(isPoint));
       return all.filter((each) => !isPoint(each) || kept.has(each));
     };
-    // The name follows from the job, so a runner that takes it over makes no second one.
+    // The name is derived from the job, so this is idempotent if another replica takes the job over.
     const name = datedName(deployed ? OF_RELEASE : "auto", job.createTimeMs, job.id);
     const point = { name, path, exclude, hasCapture: true, ...left, role: { is: "restore point" } as const };
     await this.history.snapshotting.createOwn(point, thin, signal);

@@ -15,14 +15,14 @@ const PATIENCE_MS = 30_000;
 const RETRY_MS = 1_000;
 
 /**
- * The work of a capture:
+ * Runs a capture job:
  *
- *     count       a walk that opens no file finds the totals, and the room that the capture may need
- *     judge       `CaptureGuard` opens an alarm if the walk has found an accident
- *     capture     stores what differs. It walks again only if that is too much to remember
- *     keep        a schedule makes its restore point
+ *     count       walks the tree without opening files, to find the totals and the space needed
+ *     judge       `CaptureGuard` opens an alarm if the walk has found mass deletion or damage
+ *     capture     stores what differs. It walks again only if the first walk's result was too large to keep
+ *     keep        a scheduled capture takes a snapshot as a restore point
  *
- * The history itself says what is done. So a later runner just walks again, and stores only what still differs.
+ * A capture is idempotent and needs no checkpoint: a runner that takes over walks again, and stores what still differs.
  */
 export class CaptureRunner extends Runner<CaptureJobRequest, CaptureEntry> {
   private problems = new Problems();
@@ -68,7 +68,7 @@ export class CaptureRunner extends Runner<CaptureJobRequest, CaptureEntry> {
     const { recorder, dependencies } = this;
     const bytesTotal = sizeBytes - entriesTotal * PATH_BYTES;
     const room = await spaceFor(dependencies.volume, entriesTotal, bytesTotal);
-    // Callers learn of the room before the first byte is stored.
+    // Report the space estimate before the first byte is stored.
     await recorder.flush({}, { counting: false, entriesTotal, bytesTotal, room });
   }
 
@@ -93,7 +93,7 @@ export class CaptureRunner extends Runner<CaptureJobRequest, CaptureEntry> {
       });
     };
     const onItem = (each: CaptureDifference) => each.state === "left out" && problems.add(problemOf(each));
-    // The history of the link tells which release was served at a time, also after a switch by another program.
+    // Capture a deployment's symlink, too, to record which release was served even if another program switched it.
     const tree = job.request.deployed?.link;
     if (tree) await this.dependencies.captureGuard.capture({ tree, identity, labels, onItem, signal: this.stop });
     const summary = await this.dependencies.captureGuard.capture({
@@ -110,10 +110,10 @@ export class CaptureRunner extends Runner<CaptureJobRequest, CaptureEntry> {
     const { unsteady, isLimited, left } = summary;
     this.unsteadyPaths = unsteady.first;
     Object.assign(recorder.progress, { entriesUnsteady: unsteady.count, isLimited });
-    // Some entries only seemed to differ.
+    // Complete the progress: the totals included entries that turned out to be unchanged.
     this.raise({ entriesDone: recorder.progress.entriesTotal, bytesDone: recorder.progress.bytesTotal });
     if (!job.request.isScheduled) return;
-    // The deletions are recorded. Empty restore points must not push out the good ones.
+    // Fail if the tree is gone, now that the deletions are recorded: empty restore points would evict good ones.
     await refuseGone(this.dependencies.volume, job.request.path);
     await this.dependencies.restorePoints.add(job, { ...left, unsteady: unsteady.count || undefined }, this.stop);
   }

@@ -17,7 +17,7 @@ import type { CaptureEntry, CaptureJobRequest, CaptureView } from "./job.js";
 export const SCHEDULES_MAX = 100;
 /** How many captures of a schedule stay listed. */
 export const RUNS_KEPT = 20;
-/** Every swap of the manifest writes all restore points, each with the path and the excludes of its schedule. */
+/** Limits for restore points: every manifest update rewrites them all, each with its path and excludes. */
 const POINTS_MAX = 500;
 const POINT_BYTES_MAX = 512 * 1024;
 /** A draft of this age was left by a replica that died. */
@@ -33,7 +33,7 @@ export interface Schedule {
 }
 
 export interface StoredSchedule {
-  /** Follows from its path, so a path has one schedule. */
+  /** The SHA-256 of the scheduled path, so a path has at most one schedule. */
   readonly name: string;
   /** Undefined when its file is damaged. */
   readonly schedule: Schedule | undefined;
@@ -100,8 +100,8 @@ export class ScheduleStore {
   }
 
   /**
-   * Adds the stored excludes for `path`: those of the nearest schedule at or above it, or else those of the schedules
-   * below it. Who names a directory that is excluded as a whole wants it all the same.
+   * Returns `exclude` plus the excludes of the nearest schedule at or above `path`, or else of the schedules below it.
+   * If that schedule excludes all of `path`, nothing is added: the caller has asked for this directory explicitly.
    */
   async withStored(path: string, exclude: readonly string[]): Promise<readonly string[]> {
     const all = (await this.resolved()).flatMap(({ schedule }) => schedule?.request ?? []);
@@ -113,7 +113,9 @@ export class ScheduleStore {
     return [...exclude, ...stored.filter((each) => !exclude.includes(each))];
   }
 
-  /** The numbers of its captures go on, so the first new one waits for the last one of the replaced schedule. */
+  /**
+   * Stores or replaces a schedule. Run numbers continue, so its first capture waits for the old schedule's last one.
+   */
   async set(schedule: Schedule): Promise<void> {
     const { files } = this.jobs;
     const name = nameOf(schedule.request.path);

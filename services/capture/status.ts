@@ -14,7 +14,7 @@ export interface StatusRequest {
   readonly tree: FilePath | "";
   readonly exclude: readonly string[];
   readonly fold: boolean;
-  /** Of each state, and of each kind of problem. */
+  /** How many entries to list for each state, and for each kind of problem. */
   readonly entriesMax: number;
   /** Gets each entry that differs, whatever `fold` and `entriesMax` say. */
   readonly onEntry?: (entry: StatusEntry) => void;

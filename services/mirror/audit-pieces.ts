@@ -1,4 +1,4 @@
-/** A segment of the audit trail grows, and files of the mirror do not. So it arrives in pieces. */
+/** Audit segments grow, but mirror files are immutable. So each appended byte range is uploaded as one "piece". */
 import { AUDIT_DIRECTORY } from "../monitoring/audit/segment.js";
 import type { MirrorSource } from "./stores/store.js";
 
@@ -15,9 +15,9 @@ export interface MirroredSegment {
   /** Its name below `.safefile/`. */
   readonly place: string;
   readonly firstMs: number;
-  /** Few pieces that reach from its first byte as far as possible, in order. They may overlap. */
+  /** A subset of `pieces`, in order, that covers the longest contiguous prefix of the segment. They may overlap. */
   readonly cover: readonly AuditPiece[];
-  /** Where those end. */
+  /** The offset at which `cover` ends. */
   readonly sizeBytes: number;
   readonly pieces: readonly AuditPiece[];
 }
@@ -30,7 +30,7 @@ export function parsePieceKey(key: string): (AuditPiece & { place: string; first
   return place ? { key, place, firstMs: Number(firstMs), from: Number(from), to: Number(to) } : undefined;
 }
 
-/** `pieces` are sorted by their beginning, and the longest first. */
+/** Picks pieces that cover a contiguous prefix. `pieces` must be sorted by start offset, then longest first. */
 export function coverOf(pieces: readonly AuditPiece[]): AuditPiece[] {
   const cover: AuditPiece[] = [];
   for (const piece of pieces) {

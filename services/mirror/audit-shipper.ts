@@ -12,15 +12,15 @@ interface Tail {
   readonly segment: Segment;
   readonly from: number;
   readonly sizeBytes: number;
-  /** Its chain may still write to it. */
+  /** The segment is the last of its audit chain, so it may still grow. */
   readonly isOpen: boolean;
 }
 
 /** Sends what the segments of the audit trail have gained. */
 export class AuditShipper {
-  /** By the name of a segment: how far the mirror has it; Infinity if it has all, and no more can come. */
+  /** By segment name: how many bytes the mirror has. Infinity if the segment is closed and fully uploaded. */
   private shipped: Map<string, number> | undefined;
-  /** By the name of a segment: up to where its tail has no call. */
+  /** By segment name: the offset up to which the unsent tail is known to record no API call. */
   private readonly quiet = new Map<string, number>();
 
   constructor(
@@ -32,7 +32,10 @@ export class AuditShipper {
     this.shipped = undefined;
   }
 
-  /** An idle replica still seals the trail every minute. Those entries wait for a call, or for the end of their segment. */
+  /**
+   * Whether there is anything worth uploading. Even an idle replica appends a seal (an integrity entry) every minute.
+   * Seals alone cause no upload: they wait until an API call is recorded, or the segment is closed.
+   */
   async isDue(): Promise<boolean> {
     if (!this.shipped) return true;
     for (const { segment, from, sizeBytes, isOpen } of await this.tails(this.shipped)) {
@@ -45,13 +48,13 @@ export class AuditShipper {
     return false;
   }
 
-  /** All chains go together, because the seals of each name entries of the others. */
+  /** Uploads the unsent tails of all audit chains together, since each chain's seals refer to entries of the others. */
   async ship(signal: AbortSignal): Promise<void> {
     this.shipped ??= await this.listShipped(signal);
     const { shipped } = this;
     if (!(await this.isDue())) return;
     await eachOf(await this.tails(shipped), TRANSFERS_PARALLEL, async ({ segment, from, isOpen }) => {
-      // Whole entries only: a writer may cut a torn one off, and write it anew.
+      // Whole entries only: a writer may cut a torn one off, and rewrite it.
       const to = (await readSegment(this.dependencies.volume, segment, from))?.endOffset ?? from;
       const isSent = to > from && (await this.send(segment.name, from, to, signal));
       shipped.set(segment.name, isOpen ? (isSent ? to : from) : Number.POSITIVE_INFINITY);
@@ -59,7 +62,7 @@ export class AuditShipper {
     this.quiet.clear();
   }
 
-  /** Sends a segment again in one piece. False unless the volume has it sound up to `sizeBytes`. */
+  /** Uploads a segment again as one piece. False unless the volume's copy is intact up to `sizeBytes`. */
   async resend(place: string, sizeBytes: number, signal: AbortSignal): Promise<boolean> {
     const { volume } = this.dependencies;
     const segment = (await segmentsOf(volume, place.split("/")[1]!)).find(({ name }) => name === place);
@@ -67,7 +70,10 @@ export class AuditShipper {
     return !!own && !own.isDamaged && own.endOffset >= sizeBytes && (await this.send(place, 0, sizeBytes, signal));
   }
 
-  /** A foreign object may be named like a piece. So before a segment is continued, its last piece has to read. */
+  /**
+   * Returns how many bytes of each segment the mirror has. Another program's object may be named like a piece, so the
+   * last piece of a segment is read back before more are added after it.
+   */
   private async listShipped(signal: AbortSignal): Promise<Map<string, number>> {
     const { volume, store, reader } = this.dependencies;
     const shipped = new Map<string, number>();

@@ -5,7 +5,7 @@ import { ByteReader } from "../model/byte-reader.js";
 /** No writer makes a larger block. The limit keeps a damaged length from filling the memory. */
 const BLOCK_BYTES_MAX = 256 * 1024 * 1024;
 
-/** A file does not read back as it was written: in the mirror, or on its way there. */
+/** A file fails its integrity check: either the mirror's copy, or the volume's copy during an upload. */
 export class MirrorDamagedError extends Error {
   constructor(
     readonly key: string,

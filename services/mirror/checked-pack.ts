@@ -11,8 +11,8 @@ import { BlockReader, MirrorDamagedError } from "./blocks.js";
 const YIELD_BYTES = 256 * 1024;
 
 /**
- * Passes on the bytes of a pack or head table, and throws MirrorDamagedError before the last ones if any differs from
- * what `ref` vouches for. Each block has its CRC checked, and each that the directory lists its SHA-256, too.
+ * Streams a pack or head table while verifying it against `ref`. On a mismatch it throws MirrorDamagedError before it
+ * yields the last bytes. It checks the CRC of each block, and the SHA-256 of each that the pack's directory lists.
  */
 export async function* checkedPack(
   ref: PackRef,
@@ -42,7 +42,7 @@ export async function* checkedPack(
   if (!sha256Of(end).equals(ref.sha256) || !sha256Of(concatenated([header, last])).equals(trailer.sha256))
     throw new MirrorDamagedError(ref.name, "its header, directory or trailer does not match its digest");
   const keyId = keyIdOf(header);
-  // A pack whose key is gone is worth its copy: the key may come back.
+  // Without the encryption key the directory cannot be read. Accept the pack anyway: the key may be found later.
   if (keyId === undefined || keys.some(({ id }) => id === keyId)) {
     const cipher = { key: openHeader(ref.name, header, keys), block: trailer.block };
     const raw = unseal({ stored: last, sha256: sha256Of(last) }, cipher);

@@ -25,7 +25,7 @@ export class DamagedStore {
     }
   }
 
-  /** Whether neither the format, nor the manifest, nor the header of any pack reads. */
+  /** Whether the format file, the manifest and all pack headers are unreadable or missing. */
   async isWiped(): Promise<boolean> {
     const { volume } = this;
     if ((await formatLeft(volume)) || (await this.manifest())) return false;

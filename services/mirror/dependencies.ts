@@ -33,11 +33,11 @@ export interface MirrorDependencies extends MirroredParts {
   readonly store: MirrorStore;
   readonly reader: MirrorReader;
   readonly sealer: Sealer;
-  /** Tells the notes about this mirror on the volume from those about another URL. */
+  /** A digest of the mirror's URL. It is part of the names of this mirror's files in `.safefile/mirror/`. */
   readonly locationId: string;
 }
 
-/** Below `.safefile/`. */
+/** The directory below `.safefile/` with the mirror's status file and intent records. */
 export const NOTES = "mirror";
 /** How many files are sent or removed at once. Each that is sent to S3 holds up to two parts in memory. */
 export const TRANSFERS_PARALLEL = 4;

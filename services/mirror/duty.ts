@@ -5,12 +5,15 @@ import { beatMs } from "../storage/journal/members.js";
 import { ExpendableFiles } from "../volume/expendable.js";
 import { type MirrorDependencies, NOTES } from "./dependencies.js";
 
-/** What the shipper tells the other replicas. It only spares work, so it is not flushed, and may be deleted. */
+/**
+ * The status that the shipper (the replica that uploads to the mirror) publishes for the other replicas. It only avoids
+ * duplicate work, so it is not fsynced, and may be deleted.
+ */
 const ShipperNote = z.object({
   shipper: z.custom<IncarnationId>((id) => typeof id === "string" && isIncarnationId(id)),
   /** When that replica took over. */
   takenMs: z.number(),
-  /** When a replica first had this mirror, or found it empty. */
+  /** When a replica first used this mirror, or last found it emptied. */
   sinceMs: z.number(),
   /** All that was acknowledged before this time is in the mirror. */
   wholeMs: z.number().optional(),
@@ -26,7 +29,7 @@ const ShipperNote = z.object({
 });
 export type ShipperNote = z.infer<typeof ShipperNote>;
 
-/** The file of the note. It names the replica on duty (scheduler/duty.ts). */
+/** Reads and writes the status file, which also names the elected replica (scheduler/duty.ts). */
 export class NoteFile {
   private readonly files: ExpendableFiles;
   private readonly name: string;
@@ -37,7 +40,7 @@ export class NoteFile {
     this.name = `status.${dependencies.locationId}`;
   }
 
-  /** Undefined also for a note that does not read. */
+  /** Undefined if the file is missing or unreadable. */
   async read(): Promise<ShipperNote | undefined> {
     try {
       return ShipperNote.parse(JSON.parse(await this.files.read(this.name)));
@@ -46,7 +49,7 @@ export class NoteFile {
     }
   }
 
-  /** False if the volume does not take it. */
+  /** False if the write fails, as on a full volume. */
   write(note: ShipperNote): Promise<boolean> {
     const draft = `draft.${this.dependencies.incarnation.id}`;
     return this.writes

@@ -10,7 +10,7 @@ import { sealed } from "./sealed.js";
 import { filesOf, ownerOfKey } from "./state.js";
 
 const DAY_MS = 24 * 3_600_000;
-/** The names that a shipper gives. Any other file in the mirror stays. */
+/** Matches the keys of packs, head tables and objects that Safefile uploads. Other files are never removed. */
 const OWN_FILE = /^(packs|objects)\/\d+\.[0-9A-Z]{26}\.\d+[^/]*$/;
 
 export interface ExpiryCounts {
@@ -21,11 +21,21 @@ export interface ExpiryCounts {
 
 export const NOTHING_EXPIRED: ExpiryCounts = { states: 0, files: 0, sizeBytes: 0 };
 
-/** Removes from the mirror what it no longer has to keep. Each step may break off, and may run beside a shipper. */
+/**
+ * Garbage-collects the mirror: old states (mirrored manifests), the files that only they need, and old audit segments.
+ *
+ * Invariant: every state that is left keeps all its files. States are removed first, and if the store refuses that, no
+ * file is removed. A file's name begins with a manifest generation, and the file can only enter the manifest that
+ * follows that generation. So if a file is from before the oldest kept state, and that state does not list it, no later
+ * state needs it. Each step may therefore be interrupted, and may run concurrently with an upload.
+ *
+ * Exceptions: a state between the oldest and the newest may lose an old pack that a repair had brought back or, if the
+ * state is partial, files that a prune removes.
+ */
 export class Expiry {
   constructor(private readonly dependencies: MirrorDependencies) {}
 
-  /** In the background: by `mirrorKeepMs`, and by the trusted time, which a jump of the clock does not move. */
+  /** The background run. It measures `mirrorKeepMs` by the trusted time, which ignores jumps of the wall clock. */
   async run(signal: AbortSignal): Promise<void> {
     const { time, limits, store } = this.dependencies;
     await this.removeStates(time.nowMs - limits.mirrorKeepMs, signal);
@@ -34,8 +44,10 @@ export class Expiry {
   }
 
   /**
-   * Keeps the state that counted at `sinceMs`, and all later ones. So a state expires by the time of its successor.
-   * With `present`, which no round may be behind, it also removes what failed rounds have sent and the volume has replaced.
+   * Keeps the state that was current at `sinceMs` and all later ones, so a state's age runs from its successor's time.
+   *
+   * Given `present`, the volume's current manifest, it also removes files that failed uploads have left and that the
+   * volume has since replaced. The caller must ensure that no replica is still shipping an older manifest.
    */
   async removeStates(sinceMs: number, signal: AbortSignal, present?: Manifest): Promise<ExpiryCounts> {
     const { reader, store, sealer } = this.dependencies;
@@ -47,14 +59,14 @@ export class Expiry {
     if (oldest?.format.volumeId !== sealer.volumeId) return NOTHING_EXPIRED;
     const newest = names[0] && names[0].key !== oldest.key ? await reader.open(names[0], signal) : oldest;
     const inventory = await reader.inventory(signal);
-    // Otherwise an earlier state may be the only one that a rebuild can use.
+    // If both states lack files, an earlier one may be the only one that a rebuild can use.
     if (![oldest, newest].some((state) => filesOf(state).every((file) => holds(inventory, file))))
       return NOTHING_EXPIRED;
     const states = at < 0 ? [] : names.slice(at + 1).reverse();
-    // If the store refuses this, their files stay, too: each state that is left is whole.
+    // If the store refuses these deletes, this throws before any file is removed, so the states stay complete.
     await eachOf(states, TRANSFERS_PARALLEL, ({ key }) => store.remove(key, signal));
-    // A file enters only the manifest after the generation in its name. So no later state can name one of these.
-    // But a repair may have brought an old pack back.
+    // The oldest state lists all needed files of earlier generations (see the class comment), unless a repair has
+    // brought an old pack back. So the files of the newest state are kept explicitly, too.
     const needed = new Set([oldest, newest].flatMap(filesOf).map(({ key }) => key));
     const { generation } = present ?? oldest.manifest;
     const coming = new Set([...(present?.packs ?? []), ...(present?.heads ?? [])].map(({ name }) => name));
@@ -79,7 +91,8 @@ export class Expiry {
     for (const [at, segment] of segments.entries()) {
       const { place, firstMs, pieces } = segment;
       const chain = place.split("/")[1]!;
-      // A segment has the entries of a day at most. Age decides, so that a wiped trail does not reach the mirror.
+      // A segment spans at most a day. It must be old as well as gone from the volume, so that wiping the volume's
+      // audit trail does not delete the mirror's copy.
       const isOld = firstMs + DAY_MS + limits.auditKeepMs + limits.mirrorKeepMs < time.nowMs;
       if (isOld && !(await volume.stat(volume.control(place))))
         await eachOf(pieces, TRANSFERS_PARALLEL, ({ key }) => store.remove(key, signal));
@@ -89,7 +102,9 @@ export class Expiry {
     }
   }
 
-  /** Replaces the pieces of a finished segment by one. It reads the mirror's bytes: the volume's may have been changed. */
+  /**
+   * Replaces the pieces of a finished segment by one. It reads the mirror's bytes: the volume's may have been changed.
+   */
   private async join(segment: MirroredSegment, signal: AbortSignal): Promise<void> {
     const { reader, store, sealer } = this.dependencies;
     const { place, sizeBytes, cover, pieces } = segment;

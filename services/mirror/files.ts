@@ -1,4 +1,4 @@
-/** The files of a state, as the volume has them. */
+/** Reads and verifies the volume's own copies of mirrored files: packs, head tables and objects. */
 import { createHash } from "node:crypto";
 import type { ListedPack } from "../history/manifest/manifest.js";
 import type { PackKey } from "../history/packs/keys.js";
@@ -11,7 +11,7 @@ import { MirrorDamagedError } from "./blocks.js";
 import { checkedPack } from "./checked-pack.js";
 import type { LooseObject, MirrorFile } from "./state.js";
 
-/** Passes on the bytes of `file`. Throws MirrorDamagedError at the end at the latest. */
+/** Streams `chunks` while verifying them against `file`. Throws MirrorDamagedError before the stream completes. */
 export async function* checked(
   file: MirrorFile,
   keys: readonly PackKey[],
@@ -26,7 +26,7 @@ export async function* checked(
   if (!digest.digest().equals(file.sha256)) throw new MirrorDamagedError(file.name, "it does not match its digest");
 }
 
-/** The checked bytes of `file` on the volume. `isBroken` tells the errors that mean it is damaged or gone. */
+/** Streams and verifies the volume's copy of `file`. `isBroken` recognizes the errors for a damaged or missing one. */
 export const readOwn = (volume: Volume, keys: readonly PackKey[], file: MirrorFile): AsyncIterable<Uint8Array> =>
   checked(file, keys, readChunks(volume, volume.control(file.place)));
 
@@ -44,7 +44,7 @@ export async function isSound(volume: Volume, keys: readonly PackKey[], file: Mi
   }
 }
 
-/** The contents that `pack` has left in their objects. Throws the errors of packs. */
+/** The contents that `pack` references in separate object files instead of embedding them. May throw pack errors. */
 export async function looseObjectsOf(packs: Packs, pack: ListedPack): Promise<LooseObject[]> {
   const objects = new Map<string, LooseObject>();
   if (pack.looseBytes)

@@ -4,28 +4,32 @@ import { holds, type Inventory, isOutOfReach } from "./reader.js";
 import { filesOf, type MirrorFile, type MirrorState } from "./state.js";
 import { MirrorFileDeniedError, MirrorStoreError, type StoredFile } from "./stores/store.js";
 
-/** How many files a round asks for when no caller waits. A larger state takes several rounds. */
+/** How many files a background shipping round checks with `stat`. Checking a larger state takes several rounds. */
 const CHECKED_MAX = 64;
 const CHECKS_PARALLEL = 8;
 
-/** Listings and single answers of one server differ in how exact their times are. */
+/** Truncates to seconds, since a server may report times with different precision in listings and in HEAD replies. */
 const secondOf = (file: StoredFile | undefined): number => Math.floor((file?.storedMs ?? 0) / 1_000);
 
-/** Such a file counts as missing, and so is sent again. */
+/** A file that the store refuses to serve is treated as missing, and so is uploaded again. */
 function ignoreDenied(error: unknown): undefined {
   if (!(error instanceof MirrorFileDeniedError)) throw error;
 }
 
 /**
- * What the shipper knows the mirror to have. No file of a mirror ever changes. So one that the store shows as changed, or
- * for which no state vouches, counts only after it was read back.
+ * Caches which files the mirror has, since a full listing in each shipping round would cost too much.
+ *
+ * Mirror files are immutable, so the cache keeps a tag for each: its ETag, or its size and mtime. A file with another
+ * tag is read back, and is uploaded again unless it matches its digests. A new cache knows no tags. It trusts the files
+ * that the newest state (mirrored manifest) lists and that are no younger than that state, by the store's clock. It
+ * reads back any other file that is needed.
  */
 export class InventoryCache {
   isListed = false;
   private inventory: Inventory = new Map();
   /** By key: the tag that a file had when it was sound. It outlasts `forget`. */
   private readonly tags = new Map<string, string>();
-  /** By key: the number of the check that has last asked for a file. */
+  /** By key: the value of `checks` when the file was last checked with `stat`. */
   private asked = new Map<string, number>();
   private checks = 0;
 
@@ -53,7 +57,7 @@ export class InventoryCache {
     return filesOf(state).flatMap(({ key }) => (this.inventory.get(key)?.isArchived ? key : []));
   }
 
-  /** Lists all files. `newest` has just been read, and vouches for those of its files that were stored before it. */
+  /** Lists the whole mirror. The files of the state `newest` are trusted if they were stored no later than it. */
   async list(newest: MirrorState | undefined, signal: AbortSignal): Promise<void> {
     const { reader, store } = this.dependencies;
     const inventory = await reader.inventory(signal);
@@ -98,7 +102,7 @@ export class InventoryCache {
     if (found.tag) this.tags.set(key, found.tag);
   }
 
-  /** The files that have waited longest for a check. */
+  /** The files to `stat` in this round: those checked least recently, or all if `isThorough`. */
   private dueOf(files: readonly MirrorFile[], isThorough: boolean): MirrorFile[] {
     const before = this.asked;
     this.checks += 1;

@@ -9,7 +9,10 @@ import { isForeignObject, isOutOfReach } from "./reader.js";
 import type { MirrorState, StateName } from "./state.js";
 
 const NOTE = /^offered\.([0-9a-f]+)\.(.+)$/;
-/** Another replica may ship a state, and drop the note of the one before, between a listing and a look at the notes. */
+/**
+ * Attempts to identify the newest state. Between our listing and our read of the intent records, another replica may
+ * ship a newer state and delete the record of the one that we listed.
+ */
 const READS_MAX = 5;
 /** Some file systems keep whole seconds only. */
 const COARSE_MS = 1_000;
@@ -26,15 +29,24 @@ export class MirrorRefusedError extends Error {
 
 export interface NewestState {
   readonly name: StateName;
-  /** Undefined if it does not read. */
+  /** Undefined if the state is unreadable. */
   readonly state: MirrorState | undefined;
-  /** The mirror has had later states of this volume. */
+  /** The mirror was rolled back: it once had later states of this volume. */
   readonly isPutBack?: boolean;
 }
 
 /**
- * Tells whether this volume continues the history in the mirror. Before a state is put, the volume durably notes the
- * name of its manifest. So a copy of the volume, or an older backup, knows no state that was shipped after it was made.
+ * Decides whether this volume continues the history in the mirror, so that a copy or an old backup of the volume never
+ * overwrites or expires that history. A "state" is a manifest that was uploaded to the mirror.
+ *
+ * Invariant: before a state is uploaded, the volume durably stores an intent record ("note") for its manifest, the file
+ * `offered.<id>.<manifest>`. A copy or backup has no record of a state that was shipped after it was made. So the
+ * mirror is written only if it is empty, or its newest state has this volume's id, an epoch that the volume has
+ * reached, and an intent record.
+ *
+ * Records of earlier states are deleted. So a state without one is also accepted if the mirror was rolled back
+ * (`wasPassed`). Objects that are only named like a state are reported and skipped (`isForeign`). `confirm` resolves
+ * the race of two volumes that both find the mirror empty.
  */
 export class MirrorLineage {
   constructor(
@@ -42,7 +54,10 @@ export class MirrorLineage {
     private readonly onForeign: (key: string) => void,
   ) {}
 
-  /** The newest state in the mirror; `known` if that is still so, for one short listing. Throws MirrorRefusedError. */
+  /**
+   * Returns the mirror's newest state, ignoring `besideKey`. If that is still `known`, it costs one short listing.
+   * Throws MirrorRefusedError.
+   */
   async newest(
     known: NewestState | undefined,
     signal: AbortSignal,
@@ -81,14 +96,14 @@ export class MirrorLineage {
   }
 
   /**
-   * Call this after the state `name` was put behind `before`. Two volumes that have looked together have both put one, and
-   * at least one of them sees the other's here. That one takes its own back, and throws MirrorRefusedError.
+   * Call this after uploading the state `name` as the successor of `before`. If two volumes have uploaded concurrently,
+   * at least one sees the other's state here. That volume deletes its own state, and throws MirrorRefusedError.
    */
   async confirm(name: StateName, before: NewestState | undefined, signal: AbortSignal): Promise<void> {
     try {
       await this.newest(before, signal, name.key);
     } catch (error) {
-      // If the store keeps it, the next round of one of the two is refused.
+      // If the delete fails, one of the two volumes is refused at its next upload.
       if (error instanceof MirrorRefusedError)
         await this.dependencies.store.remove(name.key, signal).catch(() => undefined);
       throw error;
@@ -96,26 +111,26 @@ export class MirrorLineage {
     if (before) await this.arrived(name, before.name);
   }
 
-  /** Whether another replica has offered a later manifest. Its prune may then remove files of the state `name`. */
+  /** Whether a later manifest has an intent record. Another replica's prune may then remove files of this state. */
   async isOvertaken({ epoch }: StateName): Promise<boolean> {
     const { archive, locationId } = this.dependencies;
     const later = (await this.notes()).filter(
       ({ location, manifestName }) => location === locationId && numberOf(manifestName) > epoch,
     );
     if (later.length === 0) return false;
-    // Notes beyond the present manifest are left over where `history/` has come back from a backup.
+    // Ignore records ahead of the current manifest: they are left over if `history/` was restored from a backup.
     const present = numberOf((await archive.manifests.current()).name);
     return later.some(({ manifestName }) => numberOf(manifestName) <= present);
   }
 
-  /** Call this before the state of that manifest is put, or a prune removes what only earlier ones name. */
+  /** Call this before uploading a manifest, and before a prune removes files that only earlier manifests list. */
   async recordIntent(manifestName: string): Promise<void> {
     await writeIntent(this.dependencies.volume, this.dependencies.locationId, manifestName);
   }
 
   /**
-   * Drops the notes from `before` on, once the mirror has `name` after it. An earlier note may be that of the real mirror,
-   * while this is its empty mount point.
+   * After an upload, deletes the intent records from `before` up to, but excluding, the new state. Older records stay:
+   * if we are writing to an empty mount point, one of them may belong to the real, unmounted mirror.
    */
   private async arrived({ epoch }: StateName, before: StateName): Promise<void> {
     const { volume, locationId } = this.dependencies;
@@ -124,11 +139,11 @@ export class MirrorLineage {
         await succeeded(volume.unlink(volume.control(`${NOTES}/${leaf}`)), ["ENOENT"]);
   }
 
-  /** A note for another URL counts, too: the mirror may have been moved. */
+  /** Whether this volume has shipped the state. Records for any URL qualify, since the mirror may have been moved. */
   private async isOwn({ manifestName, epoch }: StateName): Promise<boolean> {
     const { name } = await this.dependencies.archive.manifests.current();
     if (name === manifestName) return true;
-    // With a lower epoch, only `history/` has come back from a backup.
+    // An intent record ahead of the volume's epoch means that `history/` alone was restored from a backup.
     return numberOf(name) > epoch && (await this.notes()).some((note) => note.manifestName === manifestName);
   }
 
@@ -137,8 +152,9 @@ export class MirrorLineage {
   }
 
   /**
-   * Whether this volume has shipped past that state, so that the mirror was put back. A copy keeps the note from which it
-   * has diverged, and so never has only later ones. A state that a copy has shipped since is younger than these notes.
+   * Whether the mirror was rolled back to `name`: all intent records for its URL are later, by epoch and by time. A
+   * diverged copy of the volume fails this test, since it keeps the record at which it diverged. So does a state that
+   * such a copy has shipped since, which is younger than our records.
    */
   private async wasPassed(name: StateName): Promise<boolean> {
     const { volume, locationId } = this.dependencies;
@@ -155,8 +171,8 @@ export class MirrorLineage {
   }
 
   /**
-   * Whether `name`, which the volume does not know, is no state at all. An earlier one has to read: otherwise the
-   * credentials may be unable to read the states of another volume.
+   * Whether `name` is another program's object that is only named like a state. This requires that an earlier state is
+   * readable. Otherwise these may be another volume's states, which our credentials cannot read.
    */
   private async isForeign(name: StateName, error: unknown, signal: AbortSignal): Promise<boolean> {
     const { reader } = this.dependencies;
@@ -168,11 +184,11 @@ export class MirrorLineage {
 
 export const locationIdOf = (url: string): string => hash("sha256", url).slice(0, 16);
 
-/** Whether the volume has offered that state to a mirror, or a later one. */
+/** Whether the volume has an intent record for this state or a later one, for any mirror. */
 export const hasIntent = async (volume: Volume, { epoch }: StateName): Promise<boolean> =>
   (await notesOn(volume)).some(({ manifestName }) => numberOf(manifestName) >= epoch);
 
-/** Lets a store that was made again from its mirror go on behind the state `last`, under the volume's old id. */
+/** Lets a store that was rebuilt from its mirror resume shipping after the state `last`, with the old volume id. */
 export async function continueMirror(volume: Volume, url: string, last: StateName): Promise<void> {
   await writeIntent(volume, locationIdOf(url), last.manifestName);
   await new RebuildMark(volume).set();

@@ -1,6 +1,6 @@
 /**
- * After a new disk, a missing mount or `rm -rf`, the directory of a volume looks like that of a new one. Only the mirror
- * can tell them apart.
+ * After a new disk, a missing mount or `rm -rf`, the directory of a volume looks like that of a new one. Only the
+ * mirror can tell them apart.
  */
 import type { Config } from "../config/config.js";
 import { rebuildCommand } from "../config/rebuild-command.js";
@@ -17,7 +17,7 @@ import { MirrorReader } from "./reader.js";
 import { openMirrorStore } from "./stores/open-store.js";
 import { type MirrorStore, MirrorStoreError, VersionsRefusedError } from "./stores/store.js";
 
-/** `openRoot` refuses such a directory, and says why. */
+/** These errors are ignored here: `openRoot` refuses such a directory later, and says why. */
 const UNUSABLE = ["ENOENT", "ENOTDIR", "EACCES"];
 
 const OUTDATED = "outdated";
@@ -27,9 +27,10 @@ type Loss = "absent" | "wiped" | "outdated";
 export class NewVolumeRefusedError extends Error {}
 
 /**
- * Call this before the directory is opened, which makes it a volume. A new one may begin only if its mirror answers and has
- * no state, or is not made yet. A volume that exists needs no answer, but is refused if its store is wiped or outdated
- * and the mirror has a state. Changes nothing. Throws NewVolumeRefusedError, or NamedFileError.
+ * Call this before opening the directory, since that initializes a volume there. A new volume is allowed only if its
+ * mirror is reachable and empty, or has not been created yet. An existing volume may start with an unreachable mirror,
+ * but is refused if its store is wiped or outdated and the mirror has data. Changes nothing. Throws
+ * NewVolumeRefusedError or NamedFileError.
  */
 export async function assertNotLost(config: Config): Promise<void> {
   await assertNewTreeMayBegin(config);
@@ -41,7 +42,7 @@ export async function assertNotLost(config: Config): Promise<void> {
   if (refusal && (await lossIn(config))) throw new NewVolumeRefusedError(refusal);
 }
 
-/** Keeps replicas from serving an older copy that has replaced the store under one of them. */
+/** Marks a store that was replaced by an older copy while a replica was running, so that replicas refuse it. */
 export async function markOutdated(volume: Volume): Promise<void> {
   await volume.createWith(
     volume.control(OUTDATED),
@@ -66,7 +67,7 @@ async function lossIn(config: Config): Promise<Loss | undefined> {
 async function refusalOf(store: MirrorStore, config: Config, loss: Loss): Promise<string | undefined> {
   const { volumeRoot } = config;
   try {
-    // Names need no key, and a damaged state counts, too.
+    // A listing needs no encryption key, and even a damaged state proves that a volume existed.
     const [newest] = await new MirrorReader(store, []).names();
     const deletedMs = newest ? undefined : await lastArrivalIn(store).catch(unlessRefused);
     // The server's times may be whole seconds.

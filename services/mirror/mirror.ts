@@ -20,33 +20,33 @@ import { type MirrorStore, MirrorStoreError } from "./stores/store.js";
 import { type MirrorEvent, MirrorVerification, type RepairActions } from "./verification.js";
 
 const HOUR_MS = 3_600_000;
-/** The pause after a failed round doubles from this, up to the usual one. */
+/** The first backoff after a failed round. It doubles, up to the normal interval. */
 const RETRY_MS = 1_000;
-/** Another replica, which may have a better way to the mirror, tries after this many times `mirrorMs` of failures. */
+/** After failures for this many times `mirrorMs`, a replica that can reach the mirror may take over. */
 const HANDOVER_FACTOR = 3;
-/** On a full mirror, the state may arrive at the second attempt, and the audit trail when the one before it has gone. */
+/** On a full mirror, the state may only fit at attempt 2, and the audit trail at 3, once the old state is removed. */
 const PRUNE_ATTEMPTS_MAX = 3;
 
 export interface MirrorListener extends DependencyReport {
   /** A damaged or missing file of the volume is back from the mirror. */
   fetched(place: string): void;
-  /** Someone else has taken something from the mirror, and the round mends that. `what` follows its name in a sentence. */
+  /** Another program has damaged the mirror; the round repairs it. `what` completes the sentence "The mirror …". */
   harmed(what: string): void;
   warn(what: string, error: unknown): void;
 }
 
 export interface MirrorStatus extends Omit<ShipperNote, "takenMs" | "sinceMs"> {
-  /** At most the changes of this time would be lost with the volume. */
+  /** If the volume were lost now, at most the changes of the last `lagMs` would be lost. */
   readonly lagMs: number;
 }
 
 /**
- * The mirror, as one replica sees it:
+ * One replica's handle on the mirror. One replica, the shipper, uploads the history in periodic rounds:
  *
  *     following ──the shipper is silent, or a caller waits──▶ shipping ──another replica has taken over──▶ following
  *
- *   following   It reads the shipper's note at each heartbeat. It still fetches packs for the volume.
- *   shipping    It begins a round every `mirrorMs / 2`, runs the expiry beside them, and reports a lag or a failure.
+ *   following   Reads the shipper's status file (`note`) at each heartbeat. Still fetches packs for self-repair.
+ *   shipping    Starts a round every `mirrorMs / 2`, runs expiry concurrently, and reports lag and failures.
  */
 export class Mirror {
   readonly url: string;
@@ -113,7 +113,7 @@ export class Mirror {
     return Math.max(0, Date.now() - (this.note.wholeMs ?? this.note.sinceMs));
   }
 
-  /** What is removed from the volume now has left the mirror by then, if that works. */
+  /** The time by which data that is removed from the volume now will have expired from a working mirror. */
   get leaveMs(): number {
     return Date.now() + this.limits.mirrorMs + this.limits.mirrorKeepMs + this.expiryEveryMs;
   }
@@ -124,7 +124,7 @@ export class Mirror {
     return { ...this.note, ...own, lagMs: this.lagMs };
   }
 
-  /** Of the shipper. A wait counts once it has lasted longer than a dead replica could cause. */
+  /** The shipper's current problem. A wait for another replica becomes one after `incarnationDeadMs`. */
   private get problem(): string | undefined {
     const awaited = this.shipping?.obstacle;
     if (!awaited?.incarnation || performance.now() - awaited.sinceMs < this.limits.incarnationDeadMs)
@@ -149,7 +149,9 @@ export class Mirror {
     if (found?.shipper !== this.note.shipper || found.pendingBytes !== pendingBytes) await this.publish({});
   }
 
-  /** Resolves when all that was acknowledged before the call is in the mirror. Rejects with the failure of its round. */
+  /**
+   * Resolves when all that was acknowledged before the call is in the mirror. Rejects with the failure of its round.
+   */
   async wait(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     this.busy.callers += 1;
@@ -182,10 +184,10 @@ export class Mirror {
       } catch (error) {
         if (!(error instanceof MirrorStoreError) && !isFull(error)) throw error;
         if (attempt === PRUNE_ATTEMPTS_MAX) throw this.unpruned(error as Error);
-        // A full mirror takes the present state only after all else has gone.
+        // A full mirror has space for the current state only after the old states are removed.
         await this.shipper.lineage.newest(undefined, signal);
         const { name, manifest } = await archive.manifests.durable();
-        // No round may still ship an earlier manifest. Those of other replicas learn that from the offer.
+        // No round may still ship an earlier manifest. Wait for our own; other replicas see the intent record.
         await abandoning(this.rounds, signal);
         const isOffered = await this.shipper.lineage.recordIntent(name).then(
           () => true,
@@ -200,7 +202,7 @@ export class Mirror {
 
   /** Reads the mirror back, and unless it is a dry run sends again what is damaged there. */
   async *verify(wanted: { allStates: boolean; dryRun: boolean }, signal: AbortSignal): AsyncGenerator<MirrorEvent> {
-    // The sound history of another volume protects nothing here.
+    // Fails if the mirror belongs to another volume: even if intact, it does not protect this one.
     await this.shipper.lineage.newest(undefined, signal);
     const run = new MirrorVerification(
       this.dependencies,
@@ -210,7 +212,7 @@ export class Mirror {
     yield* run.run(await this.dependencies.reader.names(signal), wanted.allStates);
   }
 
-  /** Resolves when `signal` has ended the work under way, which another replica then takes over. */
+  /** Waits for `signal`, then aborts the running work and closes the store. Another replica takes over. */
   async closeAt(signal: AbortSignal): Promise<void> {
     if (!signal.aborted) await once(signal, "abort");
     this.closing.abort(new DrainingError());
@@ -218,7 +220,7 @@ export class Mirror {
     this.dependencies.store.close();
   }
 
-  /** The last whole state must stay until the next has arrived, also at the price of what was purged (I22). */
+  /** The error of a failed prune. The last complete state stays until it is replaced, even with purged data (I22). */
   private unpruned(error: Error): MirrorStoreError {
     if (!(error instanceof MirrorStoreError)) {
       const why =
@@ -237,7 +239,7 @@ export class Mirror {
 
   private async follow(): Promise<void> {
     const found = this.term ? undefined : await this.notes.read();
-    // It may have taken over meanwhile.
+    // This replica may have become the shipper during the read.
     if (found && !this.term) this.note = found;
   }
 
@@ -245,7 +247,10 @@ export class Mirror {
     return { ...this.note, shipper: this.dependencies.incarnation.id, takenMs: Date.now() };
   }
 
-  /** Takes the duty, also from a living replica. False if a full volume takes no note, and an older replica has it. */
+  /**
+   * Makes this replica the shipper, even if the current one is alive. Returns false if the status file cannot be
+   * written, as on a full volume, and an older replica is elected instead.
+   */
   private async takeDuty(): Promise<boolean> {
     await this.notes.clean();
     return await isOnDuty(this.dependencies, { holder: undefined, take: () => this.notes.write(this.taken()) });
@@ -266,7 +271,7 @@ export class Mirror {
     this.listener.works("mirror");
   }
 
-  /** Whether the shipper has long failed at a mirror that answers this replica. */
+  /** Whether to take over: the shipper has been failing for long, and this replica can reach the mirror. */
   private async doesBetter(): Promise<boolean> {
     const { problem, isRefused, takenMs } = this.note;
     const waitMs = HANDOVER_FACTOR * this.limits.mirrorMs;
@@ -296,7 +301,7 @@ export class Mirror {
     this.shipping = currentTask();
     this.dueMs.round = performance.now() + limits.mirrorMs / 2;
     const isExpiryDue = !this.expiring && Math.abs(Date.now() - this.note.expiryMs) >= this.expiryEveryMs;
-    // A new listing shows what a failed put has left, a lost piece of the trail, and that a pack of the volume is back.
+    // Drop the caches, to notice leftovers of a failed put, lost audit pieces, and packs repaired on the volume.
     const hasFailed = this.failures > 0 && !this.isProblemLasting;
     if (this.busy.callers > 0 || isExpiryDue || hasFailed) shipper.forget();
     try {
@@ -320,7 +325,7 @@ export class Mirror {
     }
   }
 
-  /** A store that refuses to delete only grows, and its owner may want that. So this is no incident. */
+  /** Runs expiry. A failure opens no incident: the mirror only grows, and its owner may forbid deletes on purpose. */
   private async expire(signal: AbortSignal): Promise<void> {
     const expiryMs = Date.now();
     // A round that has failed may not have found out whose mirror this is.
@@ -334,7 +339,7 @@ export class Mirror {
   private async publish(changes: Partial<ShipperNote>): Promise<void> {
     const { pendingBytes, newest } = this.shipper;
     this.note = { ...this.note, ...changes, pendingBytes, ...(newest && { stateMs: newest.name.timeMs }) };
-    // A round that ends must not take the duty back from a replica that has taken over.
+    // Do not overwrite the status file of a replica that has taken over, unless a caller is waiting here.
     if (
       this.term &&
       (this.busy.callers > 0 || !(await isLivingRival(this.dependencies, (await this.notes.read())?.shipper)))
@@ -346,7 +351,7 @@ export class Mirror {
     const { mirrorMs } = this.limits;
     const { problem } = this;
     const { takenMs } = this.note;
-    // After a restart of all replicas, the first round gets its time.
+    // A new shipper gets a grace period for its first round, as after a restart of all replicas.
     const isLate = this.lagMs > mirrorMs && Date.now() - takenMs > mirrorMs / 2;
     const slow = `The mirror ${this.url} lags by more than mirrorMs. \`safefile mirror status\` shows what is left to send.`;
     if (isLate || (this.failures > 0 && this.isProblemLasting))

@@ -1,4 +1,7 @@
-/** The journals lie beside the tree, and are lost with it. So a volume with a history root packs them often. */
+/**
+ * With a separate history root, the journals still live on the served tree's file system, and are lost with it. Such a
+ * volume therefore compacts them into packs frequently.
+ */
 import { BarrierHeldError } from "../history/coordination/barrier.js";
 import { ExpendableFiles } from "../volume/expendable.js";
 import { inHistory } from "../volume/history-root.js";
@@ -25,7 +28,7 @@ export async function packUpToNow(parts: MirroredParts, signal: AbortSignal): Pr
     const files = new ExpendableFiles(volume, inHistory(volume, "."));
     await files.replace(PACKED_TIME, `${timeMs}\n`, `fenced/${incarnation.id}.${PACKED_TIME}`);
   } catch (error) {
-    // Compaction reports these when they last.
+    // A stalled barrier, a full volume and refused writes are ignored: compaction reports them if they persist.
     if (!(error instanceof BarrierHeldError) && !isFull(error)) ignoreRefusal(error);
   }
 }

@@ -6,30 +6,33 @@ import type { MirrorSource, MirrorStore, StoredFile, StoredVersion } from "./sto
 /** The id of an object that was put while the bucket kept no versions. */
 const NO_ID = "null";
 
-/** By key: all that it has held, oldest first. */
+/** By object key: all its versions and delete markers, oldest first. */
 type Histories = Map<string, StoredVersion[]>;
 
-/** A state that says that it is from before the time, and has reached the bucket after it. */
+/** A mirror state dated before the target time but uploaded after it. */
 export interface LateState {
   readonly name: StateName;
   readonly storedMs: number;
 }
 
 /**
- * A mirror as the versions of its bucket tell it for a time (docs/internals/rebuild.md). A holder of the replicas'
- * credentials can delete and overwrite every file, and add states of any date. But only the server dates a version, and
- * no file of a mirror ever changes. So the first version of a key is read first.
+ * A read-only view of a versioned bucket as it was at a target time (docs/internals/rebuild.md).
+ *
+ * Anyone with the replicas' credentials can delete or overwrite every file, and upload backdated states (mirrored
+ * manifests). The view relies on two facts that this cannot change: only the server timestamps a version, and Safefile
+ * never changes a mirror file. So states are selected by the server's timestamps, and the oldest version of each key is
+ * tried first.
  */
 export class PastBucket implements MirrorSource {
   readonly url: string;
-  /** By key: how many of its versions were passed over. */
+  /** By key: how many versions were skipped as unusable. */
   private readonly passed = new Map<string, number>();
 
   private constructor(
     private readonly store: MirrorStore,
-    /** Without deletions. */
+    /** The visible versions, without delete markers. */
     private readonly files: Histories,
-    /** The newest one. */
+    /** The newest state that is hidden because it was uploaded after the target time. */
     readonly late: LateState | undefined,
   ) {
     this.url = store.url;
@@ -56,7 +59,7 @@ export class PastBucket implements MirrorSource {
     };
     for (const history of states.values())
       if (isKept(history)) add(history.filter(({ storedMs }) => storedMs <= untilMs));
-    // After the states: their files are put before them.
+    // List the files after the states: files are uploaded first, so no file of a listed state is missed.
     for (const directory of [PACKS, OBJECTS])
       for (const history of (await historiesIn(store, directory)).values()) add(history);
     const pieces = [...(await historiesIn(store, AUDIT_DIRECTORY)).values()].filter(isKept);
@@ -80,7 +83,7 @@ export class PastBucket implements MirrorSource {
   }
 }
 
-/** When the newest state has arrived that the versions of the bucket still have. Throws VersionsRefusedError. */
+/** The upload time of the newest state among all versions, deleted or not. Throws VersionsRefusedError. */
 export async function lastArrivalIn(store: MirrorStore): Promise<number | undefined> {
   let lastMs: number | undefined;
   for (const history of (await statesIn(store)).values()) {
@@ -104,7 +107,10 @@ async function historiesIn(store: MirrorStore, directory: string): Promise<Histo
   return histories;
 }
 
-/** Later pieces tell what was lost, and who did it. They may add to a segment, but replace nothing of that time. */
+/**
+ * Selects the pieces (uploaded byte ranges) of the audit trail. Pieces from after `untilMs` show what was lost and who
+ * did it, so they may extend a segment. They must not overlap the bytes that it had by then.
+ */
 function trailOf(histories: readonly StoredVersion[][], untilMs: number): StoredVersion[][] {
   const pieces = histories.flatMap((history) => {
     const first = history.find(({ isDeletion }) => !isDeletion);

@@ -40,7 +40,7 @@ export const holds = (inventory: Inventory, { key, sizeBytes, isObject }: Mirror
 export const isUnusable = (error: unknown): error is MirrorDamagedError | MirrorFileMissingError =>
   error instanceof MirrorDamagedError || error instanceof MirrorFileMissingError;
 
-/** The mirror answers, and that file cannot be had from it now: it may also be archived, or have a key that is not given. */
+/** The mirror is reachable, but this file is not usable now: damaged, missing, archived, or under an unknown key. */
 export const isOutOfReach = (
   error: unknown,
 ): error is MirrorDamagedError | MirrorFileMissingError | MirrorFileUnreadableError | PackRefusedError =>
@@ -55,7 +55,7 @@ interface FetchOptions {
   readonly onBytes?: (sizeBytes: number) => void;
 }
 
-/** Reads a mirror, and trusts no byte before its digest. Each method may throw MirrorStoreError. */
+/** Reads a mirror, and verifies all data against its digests. Each method may throw MirrorStoreError. */
 export class MirrorReader {
   /** The keys of foreign objects that are named like states. `names` leaves them out. */
   readonly foreign = new Set<string>();
@@ -82,19 +82,19 @@ export class MirrorReader {
     return inventory;
   }
 
-  /** Throws MirrorDamagedError, MirrorFileMissingError, and PackRefusedError without its key. */
+  /** Throws MirrorDamagedError, MirrorFileMissingError, or PackRefusedError if the encryption key is not given. */
   async open(name: StateName, signal?: AbortSignal): Promise<MirrorState> {
     const state = decodeState(name, await this.unseal(name.key, signal));
     if (!state) throw newerPack(name.key);
     return state;
   }
 
-  /** The newest state that reads, whether or not its files are there. A missing key is thrown: it is no damage. */
+  /** The newest readable state, even if it lacks files. Throws if its encryption key is missing: that is no damage. */
   async newest(): Promise<MirrorState | undefined> {
     return await this.firstOf(await this.names());
   }
 
-  /** The first of these states that reads. If none does, a refusal is thrown: the credentials may lack a right. */
+  /** The first readable state of `names`. If there is none and access to one was denied, it throws that error. */
   async firstOf(names: readonly StateName[], signal?: AbortSignal): Promise<MirrorState | undefined> {
     let denied: Error | undefined;
     for (const name of names)
@@ -108,13 +108,16 @@ export class MirrorReader {
     return undefined;
   }
 
-  /** The bytes for `file.place`. Throws MirrorFileMissingError, or MirrorDamagedError at the end at the latest. */
+  /** Streams `file` as the volume stores it. Throws MirrorFileMissingError, or MirrorDamagedError before it ends. */
   read(file: MirrorFile, signal?: AbortSignal): AsyncIterable<Uint8Array> {
     const stored = this.store.get(file.key, signal);
     return checked(file, this.keys, file.isObject ? unsealed(this.keys, file.key, stored) : stored);
   }
 
-  /** Writes `file` to the name `draft`, checks and flushes it, and renames it to its place. The caller syncs that directory. */
+  /**
+   * Writes `file` to the name `draft`, checks and flushes it, and renames it to its place. The caller syncs that
+   * directory.
+   */
   fetch(file: MirrorFile, volume: Volume, draft: string, options: FetchOptions = {}): Promise<void> {
     return this.fromAnyVersion(file.key, () => this.fetchOnce(file, volume, draft, options));
   }
@@ -146,7 +149,9 @@ export class MirrorReader {
     }
   }
 
-  /** All segments of the audit trail. One with a piece that does not read ends before it, and `onSkipped` hears why. */
+  /**
+   * All audit segments. Each is truncated at its first unreadable piece (byte range), and `onSkipped` gets the error.
+   */
   async *auditSegments(
     onSkipped?: (place: string, why: Error) => void,
   ): AsyncGenerator<{ place: string; bytes: Buffer }> {
@@ -159,7 +164,7 @@ export class MirrorReader {
     }
   }
 
-  /** The bytes of a segment as far as pieces that read cover it. `problem` is the error of a piece that does not. */
+  /** The longest prefix of a segment that readable pieces cover. `problem` is the error of an unreadable piece. */
   async segment({ pieces }: MirroredSegment, signal?: AbortSignal) {
     const read = new Map<string, Buffer>();
     const problems = new Map<string, Error>();
@@ -192,7 +197,7 @@ export class MirrorReader {
     });
   }
 
-  /** Throws the error of the first version if none reads. */
+  /** Tries `read` on each stored version of `key`. If all fail, it throws the first error. */
   private async fromAnyVersion<T>(key: string, read: () => Promise<T>): Promise<T> {
     for (let first: unknown; ; ) {
       try {

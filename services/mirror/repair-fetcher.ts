@@ -10,14 +10,17 @@ import { isUnusable, type MirrorReader } from "./reader.js";
 import { fileOfObject, fileOfPack, type MirrorFile } from "./state.js";
 import { MirrorStoreError } from "./stores/store.js";
 
-/** Puts damaged or missing files back from the mirror. Their digests come from the volume's manifest, so any mirror will do. */
+/**
+ * Puts damaged or missing files back from the mirror. Their digests come from the volume's manifest, so any mirror will
+ * do.
+ */
 export class RepairFetcher {
   constructor(
     private readonly packs: Packs,
     private readonly reader: MirrorReader,
   ) {}
 
-  /** The files of `pack` that the volume has lost: itself, or else the objects in which it has left contents. */
+  /** The damaged or missing files of `pack`: the pack itself or, if that is intact, the object files it references. */
   async brokenOf(pack: ListedPack, signal?: AbortSignal): Promise<MirrorFile[]> {
     const { volume, keys } = this.packs;
     if (!(await isSound(volume, keys, fileOfPack(pack), signal))) return [fileOfPack(pack)];
@@ -49,7 +52,7 @@ export class RepairFetcher {
   async fetch(file: MirrorFile, operation: OperationId, signal?: AbortSignal): Promise<boolean> {
     const { volume } = this.packs;
     try {
-      // If this replica dies here, the end of its incarnation removes the draft.
+      // If this replica dies here, the cleanup of dead replicas removes the temporary file.
       await orFromReserve(() =>
         this.reader.fetch(file, volume, inHistory(volume, `fenced/${operation}.fetched`), { signal }),
       );

@@ -1,4 +1,4 @@
-/** The mirror's part in `safefile-server repair`, which comes before all that judges a loss. */
+/** The first phase of `safefile-server repair`: it fetches files from the mirror before anything is declared lost. */
 
 import { encodeManifest, type ListedPack, type Manifest } from "../history/manifest/manifest.js";
 import { BlockKind } from "../history/packs/block.js";
@@ -45,7 +45,7 @@ export class MirrorRepair {
     for (const pack of packs) {
       if (!this.steps.readsContents && (await this.hasRecords(pack))) continue;
       const [first, ...others] = await this.fetching.brokenOf(pack);
-      // Only a sound pack tells its objects.
+      // A pack's object files can be listed only once the pack itself is intact.
       const isBack = first && (await this.fetch(first)) && !first.isObject && pack.looseBytes;
       for (const file of isBack ? await this.fetching.brokenOf(pack) : others)
         if (file.isObject) await this.fetch(file);
@@ -53,7 +53,7 @@ export class MirrorRepair {
     for (const table of heads.map(fileOfPack)) if (!(await isSound(volume, keys, table))) await this.fetch(table);
   }
 
-  /** For a volume without its manifest: fetches the files of its newest state. The repair then decides which count. */
+  /** For a lost manifest: fetches the files of the mirror's newest state. The repair then decides which to use. */
   async fetchNewest(state: MirrorState): Promise<void> {
     await this.keep(state);
     await this.fetchFor(state.manifest);
@@ -67,7 +67,7 @@ export class MirrorRepair {
     }
   }
 
-  /** A repair takes pins and snapshots from the newest manifest that reads, also in `found/`. */
+  /** Saves the mirrored manifest in `found/`, where the repair also looks for pins and snapshots. */
   private async keep(state: MirrorState): Promise<void> {
     const { manifestName, manifest } = state;
     const { volume } = this.packs;
@@ -82,7 +82,7 @@ export class MirrorRepair {
     });
   }
 
-  /** It reads the mirror's copy first, so that no line promises a file that does not come. */
+  /** Verifies the mirror's copy first, so that the report never announces a fetch that cannot succeed. */
   private async fetch(file: MirrorFile): Promise<boolean> {
     try {
       for await (const _chunk of this.reader.read(file));

@@ -1,6 +1,7 @@
 /**
- * The form of all that is no pack: the header of a pack, blocks of contents, and a last block with the SHA-256 of the
- * file's key and those contents. So it is compressed, checked and encrypted as packs are, and a swapped file shows.
+ * The "sealed" format of mirror files other than packs and head tables: a pack header, content blocks, and a last block
+ * with the SHA-256 of the file's name and contents. Such files are compressed, checksummed and encrypted like packs,
+ * and a file stored under another file's name is detected.
  */
 import { createHash } from "node:crypto";
 import { BlockKind, seal, unseal } from "../history/packs/block.js";
@@ -17,9 +18,9 @@ const KIND_OFFSET = 12;
 
 export interface Sealer {
   readonly volumeId: string;
-  /** The first encrypts. */
+  /** The first key is used for encryption. */
   readonly keys: readonly PackKey[];
-  /** The key of a file follows from its operation, so each file needs a new one. */
+  /** A file's encryption key is derived from an operation id, so each file needs a new id. */
   nextOperation(): OperationId;
 }
 
@@ -42,7 +43,7 @@ export async function* sealed(
   yield seal(digest.digest(), BlockKind.directory, LEVEL, { key, block }).stored;
 }
 
-/** Throws PackRefusedError without the key, and MirrorDamagedError at the end at the latest. */
+/** Decodes a sealed file. Throws PackRefusedError without its key, and MirrorDamagedError before the stream ends. */
 export async function* unsealed(
   keys: readonly PackKey[],
   name: string,

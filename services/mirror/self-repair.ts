@@ -6,16 +6,16 @@ import type { MirrorDependencies } from "./dependencies.js";
 import { RepairFetcher } from "./repair-fetcher.js";
 import { fileOfPack } from "./state.js";
 
-/** A pack that the mirror could not replace is read again for a caller's sake only after this time. */
+/** After a failed repair of a pack, reads that hit its damage trigger no further attempt for this long. */
 const PAUSE_MS = 60_000;
 
-/** Fetches packs for a replica that serves, one at a time. */
+/** Replaces damaged packs from the mirror while the replica is serving, one at a time. */
 export class SelfRepair {
   private readonly fetching: RepairFetcher;
   private readonly fetches = new Serial();
   /** The names of packs in which a read has met damage. The manifest limits their number. */
   private readonly suspects = new Set<string>();
-  /** By name and the monotonic clock: when a look has found no way to repair a suspect. */
+  /** By pack name: the monotonic time of the last unsuccessful attempt. */
   private readonly triedMs = new Map<string, number>();
 
   constructor(
@@ -30,7 +30,7 @@ export class SelfRepair {
       this.suspects.add(name);
   }
 
-  /** Fetches the suspects. One stays a suspect while the mirror is away. */
+  /** Fetches the suspected packs. They stay queued while the mirror is unreachable. */
   async repairSuspects(signal: AbortSignal): Promise<void> {
     for (const [name, timeMs] of this.triedMs) if (performance.now() - timeMs > PAUSE_MS) this.triedMs.delete(name);
     for (const name of [...this.suspects].filter((each) => !this.triedMs.has(each))) {
@@ -41,7 +41,7 @@ export class SelfRepair {
     }
   }
 
-  /** For a pack that the manifest lists. Any other counts as absent. */
+  /** Repairs one pack. The result is "absent" for a pack that the manifest does not list. */
   fetch(name: string, signal?: AbortSignal): Promise<Fetched> {
     return this.fetches.run(() => this.fetchNow(name, signal));
   }

@@ -13,11 +13,11 @@ import type { MirrorState } from "./state.js";
 /** A state that the volume has had, on its way to the mirror. */
 export type Shipment = Pick<MirrorState, "manifestName" | "manifest" | "schedules" | "suspects" | "timeMs" | "endMs">;
 
-/** Brings about manifests that have all changes before one instant, and none after it. */
+/** Produces manifests that are consistent cuts: they have all changes before one point in time, and none after it. */
 export class Shipments {
   constructor(private readonly parts: MirroredParts) {}
 
-  /** The present manifest, if no journal has a record behind its mark. It only reads, so an idle volume stays idle. */
+  /** The current manifest, if all journal records are packed. It writes nothing, so an idle volume stays idle. */
   async present(): Promise<Shipment | undefined> {
     const { volume, archive, journals } = this.parts;
     const timeMs = await this.nowMs();
@@ -25,12 +25,12 @@ export class Shipments {
     if (!allows(current.manifest, "headTables") || !current.manifest.heads) return undefined;
     for (const incarnation of (await namesIn(volume, "journal")).filter(isIncarnationId))
       for await (const _record of journals.scan(incarnation, archive.markOf(incarnation))) return undefined;
-    // A scan passes over what was packed meanwhile.
+    // The scan skips records that were packed meanwhile, so check that no compaction has committed.
     const isSame = (await archive.manifests.current()).manifest.generation === current.manifest.generation;
     return isSame ? await this.shipmentOf(current, timeMs) : undefined;
   }
 
-  /** Has all replicas end their journals at one instant, as a snapshot does, and packs up to there. */
+  /** Marks a consistent cut in the journals of all replicas, as a snapshot does, and compacts up to it. */
   async take(signal: AbortSignal): Promise<Shipment> {
     const { history } = this.parts;
     await history.upgrade(signal);
@@ -39,7 +39,7 @@ export class Shipments {
     await history.snapshotting.cuts.take({
       compact: () => history.pack(signal),
       use: (manifest) => {
-        // The swap goes through only if this is still the manifest that counts.
+        // The compare-and-swap succeeds only if this manifest is still current.
         taken = history.manifests.known;
         return manifest;
       },
@@ -68,7 +68,10 @@ export class Shipments {
     return files;
   }
 
-  /** A state's time lets those before it expire. So a clock that is behind the volume's must not date it. */
+  /**
+   * The timestamp for a state. Earlier states expire by it, so a slow local clock would expire them too soon. It is
+   * therefore no earlier than this replica's heartbeat, which the volume has dated.
+   */
   private async nowMs(): Promise<number> {
     const { volume, incarnation } = this.parts;
     const ownMs = Date.now();

@@ -28,7 +28,7 @@ import {
 
 /** How often a round begins again because compaction has replaced a file. What has arrived stays. */
 const ATTEMPTS_MAX = 10;
-/** The room for a state, its head tables and pieces of the audit trail. */
+/** Spare space in the mirror for one state, its head tables and new audit entries. */
 const SPARE_BYTES_MIN = 1024 * 1024;
 const SPARE_BYTES_MAX = 64 * SPARE_BYTES_MIN;
 
@@ -45,11 +45,11 @@ export class MirrorIncompleteError extends Error {
   }
 }
 
-/** What a round finds out about the mirror, and mends. */
+/** Is notified of the damage that a round finds and repairs. */
 export interface ShipperListener {
-  /** It has no state at all. */
+  /** The mirror has no state at all. */
   empty(): void;
-  /** Someone else has taken something from it. `what` follows its name in a sentence. */
+  /** Another program has damaged the mirror. `what` completes the sentence "The mirror …". */
   harmed(what: string): void;
   /** A schedule that the volume had lost is back from the mirror. */
   fetched(place: string): void;
@@ -59,8 +59,16 @@ export interface ShipperListener {
 class SweptError extends Error {}
 
 /**
- * Puts states into the mirror: first the files that it lacks, then the state (docs/internals/mirror.md). A round may
- * break off anywhere, and may run beside that of another replica.
+ * Uploads the history to the mirror. Each round (a call of `ship`) uploads the current "state": a manifest, with what
+ * else a rebuild needs (docs/internals/mirror.md).
+ *
+ * Invariant: at every moment, the newest complete state in the mirror is one that the volume really had. The manifest
+ * is a consistent cut across all replicas, its files are immutable and are uploaded first, and the state follows with
+ * one atomic put. So an interrupted round leaves only extra files.
+ *
+ * Rounds of different replicas may overlap. A frozen shipper that wakes up uploads files, and at most a state that
+ * sorts before the newest. Only taking the cut involves the volume's writers, and that step never calls the mirror, so
+ * a hung mirror delays no write.
  */
 export class Shipper {
   /** What the round under way, or the last one that failed, has yet to send. */
@@ -95,8 +103,9 @@ export class Shipper {
   }
 
   /**
-   * Returns a time before which all that was acknowledged is in the mirror. Also while nothing is new, it checks files of
-   * the newest state: all of them if `isThorough`. Throws MirrorStoreError, MirrorRefusedError and MirrorIncompleteError.
+   * Returns a time before which all that was acknowledged is in the mirror. Also while nothing is new, it checks files
+   * of the newest state: all of them if `isThorough`. Throws MirrorStoreError, MirrorRefusedError and
+   * MirrorIncompleteError.
    */
   async ship(signal: AbortSignal, isThorough: boolean): Promise<number> {
     await this.isUnchanged(signal);
@@ -111,7 +120,7 @@ export class Shipper {
     return shipment.timeMs;
   }
 
-  /** Sends a file of the volume, after a check of each byte. Throws what `isBroken` tells. */
+  /** Uploads a file while verifying it. If the volume's copy is bad, it throws an error that `isBroken` recognizes. */
   async send(file: MirrorFile, signal: AbortSignal, onSent: (sizeBytes: number) => void = () => undefined) {
     const { volume, store, sealer } = this.dependencies;
     const own = this.counted(readOwn(volume, sealer.keys, file), onSent);
@@ -119,7 +128,7 @@ export class Shipper {
     await this.holdings.arrived(file.key, signal);
   }
 
-  /** Holds back the room for one pack that a purge has written anew. A mirror that has none is still whole. */
+  /** Reserves space in the mirror for one pack that a purge rewrites. Best effort: the mirror works without it. */
   private async keepSpare({ packs }: Manifest, signal: AbortSignal): Promise<void> {
     const largestBytes = packs.reduce((most, { sizeBytes }) => Math.max(most, sizeBytes), 0);
     const sizeBytes = Math.min(SPARE_BYTES_MAX, largestBytes + SPARE_BYTES_MIN);
@@ -160,7 +169,7 @@ export class Shipper {
     if (!known?.state) return;
     const gone = await this.holdings.check(known.state, isThorough, signal);
     if (gone.length === 0) return;
-    // What has taken one file has probably taken more.
+    // If one file was deleted or overwritten, others probably were, too. List the whole mirror again.
     this.forget();
     await this.isUnchanged(signal);
     // Another replica may have shipped a later state meanwhile, and pruned this one.
@@ -182,7 +191,10 @@ export class Shipper {
     throw new Error(`compaction or another replica was faster than the transfer, ${ATTEMPTS_MAX} times in a row`);
   }
 
-  /** The loss of a schedule must not follow into the mirror. True if one was put back, so that `shipment` lacks it. */
+  /**
+   * Restores capture schedules that the volume has lost, so that the loss is not mirrored. Returns true if it has
+   * restored any, which makes the shipment stale.
+   */
   private async repairSchedules({ schedules }: Shipment): Promise<boolean> {
     const state = this.newest?.state;
     if (!state) return false;
@@ -227,7 +239,7 @@ export class Shipper {
     await this.lineage.confirm(name, this.newest, signal);
     await this.holdings.arrived(name.key, signal);
     this.newest = { name, state };
-    // A prune that offers its manifest after this look finds the state, and keeps its files.
+    // A prune that records its intent after this check will list our state, and keep its files.
     return !(await this.lineage.isOvertaken(name));
   }
 
@@ -248,7 +260,7 @@ export class Shipper {
         this.pendingBytes += sentBytes;
         if (!isBroken(error)) throw error;
         this.pendingBytes -= file.sizeBytes;
-        // The others still go: most of them are in the next shipment, too.
+        // Continue with the other files: the next shipment needs most of them, too.
         if (await this.counts(file.key)) await this.giveUp(file, signal);
         else isSwept = true;
       }

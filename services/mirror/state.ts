@@ -14,7 +14,7 @@ export const OBJECTS = "objects";
 const EPOCH_DIGITS = 12;
 const KEY = /^manifests\/(\d{12})\.([0-9A-Z]{26}\.\d+)\.(\d{1,15})\.(\d{1,15})(\.partial)?$/;
 
-/** What a listing tells of a state. Keys sort by the order of the manifests. */
+/** The fields that are encoded in a state's key. Keys sort in the order of their manifests. */
 export interface StateName {
   readonly key: string;
   /** As on the volume: `<epoch>.<operation>`. */
@@ -28,7 +28,7 @@ export interface StateName {
   readonly isPartial: boolean;
 }
 
-/** A content that a pack has left in its object (history/writers/loose.ts). */
+/** A content that a pack references in a separate object file (history/writers/loose.ts). */
 export interface LooseObject {
   readonly pack: string;
   readonly name: string;
@@ -42,7 +42,7 @@ export interface MirrorState extends StateName {
   readonly objects: readonly LooseObject[];
   /** The files of the schedules of captures. `place` is a name below `.safefile/`. */
   readonly schedules: readonly { readonly place: string; readonly text: string }[];
-  /** Likewise the marks of closed alarms. Version 0.4.0 neither writes nor reads them. */
+  /** The files that list the snapshots which may hold the damage of closed alarms. Version 0.4.0 ignores them. */
   readonly suspects?: MirrorState["schedules"] | undefined;
   /** The keys of files that were damaged on the volume before they reached the mirror. */
   readonly lost: readonly string[];
@@ -53,7 +53,7 @@ export interface MirrorFile extends PackRef {
   readonly key: string;
   /** Its name below `.safefile/`. */
   readonly place: string;
-  /** An object is sealed in the mirror, and `sha256` is that of its content. */
+  /** An object is stored in the format of sealed.ts, and `sha256` is the digest of its plain content. */
   readonly isObject: boolean;
 }
 
@@ -92,7 +92,10 @@ export const filesOf = ({ manifest, objects }: Pick<MirrorState, "manifest" | "o
   ...objects.map(fileOfObject),
 ];
 
-/** Two states with the same essence rebuild to the same volume. Barriers, holds and marks come and go on an idle one. */
+/**
+ * A digest of what a rebuild uses: states with equal digests rebuild to the same volume. It omits barriers, holds and
+ * journal positions, which change even on an idle volume.
+ */
 export function stateDigestOf(state: Pick<MirrorState, "manifest" | "schedules" | "suspects">): string {
   const { manifest, schedules, suspects = [] } = state;
   const { packs, heads = [], policies, pins, snapshots = [] } = manifest;

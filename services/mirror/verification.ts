@@ -28,10 +28,10 @@ export type MirrorEvent =
   | { readonly progress: MirrorCounts }
   | { readonly summary: MirrorCounts };
 
-/** What can be done about damage. Each tells whether the mirror is sound there afterwards. */
+/** Repairs of the mirror. Each returns whether it has succeeded. */
 export interface RepairActions {
   file(file: MirrorFile): Promise<boolean>;
-  /** Puts a new state behind the newest one. */
+  /** Uploads a new state to supersede the damaged newest one. */
   newest(): Promise<boolean>;
   /** Sends a segment of the audit trail again, at least up to `sizeBytes`. */
   segment(place: string, sizeBytes: number): Promise<boolean>;
@@ -72,7 +72,7 @@ export class MirrorVerification {
     for (const { file, name } of files.values()) {
       const end = counts.bytes + file.sizeBytes;
       try {
-        // One that is restored reads for some days only.
+        // Report an archived object even if it is readable now: a restore from the archive lasts only some days.
         if (inventory.get(file.key)?.isArchived) throw new MirrorFileUnreadableError(store.url, file.key, true);
         for await (const chunk of reader.read(file, signal)) {
           counts.bytes += chunk.length;

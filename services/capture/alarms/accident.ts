@@ -1,4 +1,7 @@
-/** Decides whether the losses of a tally are an accident, and which state came before it. */
+/**
+ * Decides whether a tree's recent file losses are an "accident": mass deletion or damage that opens an alarm. It also
+ * picks the "good state", the snapshot from before the accident. A "round" is the losses that one capture has found.
+ */
 import type { Evidence } from "../../model/damage.js";
 import { yieldIfDue } from "../../model/event-loop.js";
 import type { Losses, Snapshot } from "../../model/snapshot.js";
@@ -11,9 +14,9 @@ import { isCreatedAfter, type LossTally } from "./tally.js";
 
 /** A smaller tree may be emptied without an alarm. */
 export const EMPTIED_FILES_MIN = 10;
-/** So few lost files are not the beginning of an accident that comes much later. */
+/** Up to this many lost files are taken as unrelated to an accident that comes much later. */
 export const STRAY_MAX = 2;
-/** An earlier state is the better one only if it has this share of the lost files. */
+/** An earlier snapshot is preferred as the good state only if it contains this share of the lost files. */
 const HELD_SHARE_MIN = 0.9;
 
 export interface Accident {
@@ -24,7 +27,7 @@ export interface Accident {
   readonly details: AlarmDetails;
 }
 
-/** What the manifest cannot hold of an alarm. It is stored as JSON. */
+/** The details of an alarm that are kept outside the manifest, as JSON. */
 export interface AlarmDetails {
   readonly evidence: readonly Evidence[];
   /** The sizes of the lost files, added up. */
@@ -72,7 +75,7 @@ export async function accidentOf(
   return { good, latest, losses: { files, deleted, rewritten: lost - deleted }, details };
 }
 
-/** The first round that has losses of the same kind as the accident since round `found`. */
+/** The index of the round in which the accident began: the oldest with the same kinds of loss as round `found`. */
 function beginningOf(tally: LossTally, censuses: readonly LossCounter[], found: number): number {
   const { counts, lost, hasLostShare } = censuses[found]!;
   const kinds = mainKindsOf(hasLostShare ? counts : { ...counts, edited: 0 });
@@ -87,13 +90,16 @@ function beginningOf(tally: LossTally, censuses: readonly LossCounter[], found: 
   });
 }
 
-/** For each round, its losses and the untold ones after it. One pass over the head tables reads no record. */
+/**
+ * For each round, counts its own losses plus the later ones that no alarm has reported. It takes one pass over the head
+ * tables, and reads no revision record.
+ */
 async function censusesOf(archive: Archive, tally: LossTally, limits: AlarmLimits, signal: AbortSignal | undefined) {
   const { rounds } = tally;
   const { snapshot: newest } = rounds.at(-1)!;
   const globs = globsOf(newest);
   const censuses = rounds.map(() => new LossCounter(newest.path, limits));
-  // The snapshot of a round has packed the heads of all its losses.
+  // Taking a round's snapshot has compacted the journals, so the head tables cover all its lost files.
   await archive.refresh();
   for await (const head of archive.headsIn(newest.path)) {
     await yieldIfDue();

@@ -18,8 +18,9 @@ const SWEEP_MS = 3_600_000;
 const detailsNameOf = (incident: string): string => `alarm.${incident}`;
 
 /**
- * Opens and closes alarms. The manifest decides: an alarm is open while it has the snapshots of its good state. The
- * incident follows from those, so it also comes after a kill in between, and on a volume that was rebuilt from its mirror.
+ * Opens and closes alarms about mass deletion or damage. The manifest is the source of truth: an alarm is open while
+ * the manifest has its "good state" snapshots, from before the damage. The incident is derived from those snapshots, so
+ * it is still recorded after a crash between the two steps, and on a volume rebuilt from its mirror.
  */
 export class Alarms {
   /** The open alarms whose incidents are on the volume. */
@@ -34,7 +35,10 @@ export class Alarms {
     private readonly onOpened: (incident: string, message: string) => void,
   ) {}
 
-  /** If the good state is that of an open alarm, the new alarm replaces it. `known` were open before the count. */
+  /**
+   * Opens an alarm. It replaces an open alarm with the same good state. `known` are the alarms that were open before
+   * the losses were counted.
+   */
   async open({ good, latest, details }: Accident, finding: AlarmFinding, known: readonly OpenAlarm[]): Promise<void> {
     const incident = ulid();
     const replaced = openAlarmsIn([good])[0]?.incident;
@@ -45,7 +49,7 @@ export class Alarms {
           id >= good.id &&
           (role?.is === "precaution" || (role?.is === "good state" && role.incident === replaced)),
       );
-      // Another capture has judged the same damage.
+      // A concurrent capture has opened an alarm for the same damage, so only drop the provisional snapshots.
       if (alarmsOf(all, good.path).some((id) => !known.some((each) => each.incident === id)))
         return all.filter((each) => !reported.includes(each) || each.role?.is !== "precaution");
       return all.flatMap((each) => {
@@ -101,7 +105,7 @@ export class Alarms {
 
   /** For each alarm, open or closed, the snapshots that may hold its damage. */
   async suspects(): Promise<Suspects[]> {
-    // In this order, an alarm that is closed meanwhile is in at least one of the two.
+    // Read the snapshots before the stored lists, so that an alarm that closes meanwhile appears in at least one.
     const all = await this.history.snapshots();
     const stored = [...(await this.incidents.ledger.suspects())].map(([name, text]) => decodeSuspects(name, text, all));
     const damaged = stored.find(({ isDamaged, snapshots }) => isDamaged && snapshots.length > 0);
@@ -114,7 +118,7 @@ export class Alarms {
     return [...suspectsIn(all), ...stored];
   }
 
-  /** Stores the marks of an open alarm, and removes those whose snapshots are all gone. */
+  /** Stores the list of snapshots that may hold an alarm's damage. Removes lists whose snapshots are all deleted. */
   private async storeSuspects(id: string): Promise<void> {
     const { ledger } = this.incidents;
     const stored = await ledger.suspects();
@@ -127,7 +131,7 @@ export class Alarms {
     }
   }
 
-  /** Lets the good state go. It can be repeated. */
+  /** Closes an alarm, and deletes its good-state snapshots. Idempotent. */
   async close(id: string): Promise<{ incident: Incident; wasOpen: boolean }> {
     const find = async () => (await this.incidents.ledger.all()).find(({ incident }) => incident.id === id)?.incident;
     // An incident whose file is damaged is not listed, and its snapshots must not stay for ever.
@@ -145,7 +149,7 @@ export class Alarms {
       const problem = `names an alarm whose damage went on: check and close ${followUp.incident}, which has replaced it`;
       throw new ArgumentInvalidError({ field: "incident_id", problem });
     }
-    // The marks follow from the good state, so they are stored before it goes.
+    // The list of suspect snapshots is derived from the good state, so store it before deleting that.
     await orFromReserve(() => this.storeSuspects(id));
     if (kept.length > 0)
       await orFromReserve(() => this.history.snapshotting.revise((all) => all.filter((each) => !isKept(each))));

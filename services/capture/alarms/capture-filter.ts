@@ -4,9 +4,12 @@ import { type Item, leaveOut } from "../engine/item.js";
 
 const WHY = "would take space that the cure of an open alarm needs: restore its good state, or close the alarm";
 
-/** Keeps a capture from storing what was not judged, and what would take the space for a cure. */
+/**
+ * Keeps a capture from storing changes that the loss assessment has not seen, and files that would use up the space for
+ * a restore after an alarm.
+ */
 export class CaptureFilter {
-  /** The paths that differed in the judged walk. The value is 1 for suspected damage. */
+  /** The paths that differed during the assessed walk. The value is 1 for suspected damage. */
   private readonly judged = new Fingerprints();
   private tight: { readonly trees: readonly string[]; leftBytes: number } | undefined;
 
@@ -22,7 +25,7 @@ export class CaptureFilter {
     return this.judged.isFull || this.judged.has(fingerprintOf(path));
   }
 
-  /** From now on it withholds the damage in `trees`, and their other files beyond `leftBytes`. */
+  /** For low free space: skips damaged files in `trees` from now on, and limits their other files to `leftBytes`. */
   tighten(trees: readonly string[], leftBytes: number): void {
     this.tight = { trees, leftBytes };
   }
@@ -31,7 +34,7 @@ export class CaptureFilter {
   readonly check = (item: Item): void => {
     const { path, verdict, head } = item;
     const { tight } = this;
-    // A second walk has found it. The next capture judges and stores it.
+    // The path has changed after the assessed walk. The next capture assesses and stores it.
     if (verdict === "open" && !this.has(path)) item.verdict = "same";
     const stat = item.probed?.is === "entry" ? item.probed.stat : item.walked?.stat;
     if (stat?.type !== "file" || !tight?.trees.some((tree) => isWithin(path, tree))) return;

@@ -23,19 +23,20 @@ interface GuardedCaptureRequest extends Omit<CaptureRequest, "found" | "hasConte
   readonly onEstimate?: ((estimate: CaptureEstimate) => Promise<void>) | undefined;
 }
 
-/** What is left of a judgement while the capture stores. */
+/** The parts of a loss assessment that are still needed while the capture stores files. */
 interface AssessmentResult extends Pick<LossAssessment, "filter" | "versions" | "pendingBytes"> {
   readonly watched: readonly Watched[];
   readonly estimate: CaptureEstimate;
 }
 
 /**
- * Runs every capture, and raises the alarm (docs/internals/alarms.md):
+ * Wraps every capture, and opens an alarm on mass deletion or damage (docs/internals/alarms.md). Invariant: a change is
+ * assessed before it is stored, so a snapshot of the history taken in between is free of the new damage.
  *
- *     walk     finds what differs, and opens no file
- *     judge    finds the losses among that, keeps the state before them, and opens an alarm if they are enough
- *     store    what the walk has found, as far as that leaves the space for a cure
- *     settle   lets go of the losses and precautions that count no more
+ *     walk     finds the paths that differ from the history, without opening files
+ *     judge    finds the losses among them, takes a provisional snapshot, and opens an alarm above a threshold
+ *     store    captures what the walk has found, but leaves the space that a restore needs
+ *     settle   drops expired losses and provisional snapshots
  */
 export class CaptureGuard {
   constructor(
@@ -65,7 +66,7 @@ export class CaptureGuard {
     return summary;
   }
 
-  /** The first two steps, which work on a full volume. Undefined where alarms are off. */
+  /** Runs the steps walk and judge, which work even on a full volume. Undefined if alarms are off. */
   async judge(request: CaptureRequest): Promise<AssessmentResult | undefined> {
     const { captures, history, limits } = this.dependencies;
     if (limits.alarmPercent === 0 || !(await history.tryExactTrees(request.signal))) return undefined;
@@ -77,7 +78,7 @@ export class CaptureGuard {
     return { watched, estimate, filter, versions, pendingBytes };
   }
 
-  /** The outermost first: its alarm stands for those in it. */
+  /** The captured tree and the scheduled trees that overlap it. Outermost first: its alarm covers the nested trees. */
   private async watchedBy({ tree, exclude = [] }: CaptureRequest): Promise<Watched[]> {
     const trees = new Map<string, Watched>([[tree, { path: tree, exclude, intervalMs: 0 }]]);
     for (const { schedule } of await this.schedules.all())
@@ -88,7 +89,7 @@ export class CaptureGuard {
     return [...trees.values()].sort((left, right) => left.path.length - right.path.length);
   }
 
-  /** Tightens the screen if the capture and the cure of the open alarms may not both fit. */
+  /** Tightens the filter if free space may not suffice for both this capture and the restore for the open alarms. */
   private async filterOf(
     { tree }: CaptureRequest,
     { filter, estimate, pendingBytes }: AssessmentResult,
@@ -119,14 +120,14 @@ export class CaptureGuard {
     const known = () => history.manifests.known.manifest.snapshots ?? [];
     if (!versions.get(path) && provisionalSnapshotsOf(known(), path).length === 0) return;
     const tally = await loadTally(this.dependencies, watched);
-    // The end of a capture copies the table of losses.
+    // Twice the size, because `endCapture` copies the table of losses.
     using _drawn = memory.draw("judgement", 2 * tally.size);
     // Another capture has added losses meanwhile, and settles them itself.
     if (tally.version !== versions.get(path)) return;
     const hasSeenAll = exclude.every((each) => watched.exclude.includes(each));
     const isStored = (fingerprint: number): boolean => hasSeenAll && !leftOut.has(fingerprint);
     if (isWithin(path, tree) && (await tally.endCapture(isStored))) await tally.save();
-    // A swap syncs, also if it changes nothing.
+    // Skip a needless manifest update: it would fsync even if nothing changes.
     const needed = asNeededBy(known(), path, tally);
     if (known().some((each, at) => each !== needed[at]))
       await history.snapshotting.revise((all) => asNeededBy(all, path, tally));

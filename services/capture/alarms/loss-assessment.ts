@@ -24,7 +24,7 @@ import { asNeededBy, takeProvisionalSnapshot } from "./provisional-snapshots.js"
 import { hasLasting, isFew, isReported, totalOf } from "./rounds.js";
 import { LossTally } from "./tally.js";
 
-/** The suspects that share one look at the manifest and the batons. */
+/** How many possibly lost files are classified with one read of the manifest and the batons. */
 const BATCH = 2048;
 
 export interface AssessmentDependencies extends ClassifierDependencies, Pick<CaptureDependencies, "revisions"> {
@@ -36,7 +36,7 @@ export interface AssessmentDependencies extends ClassifierDependencies, Pick<Cap
   readonly wallMs: () => number;
 }
 
-/** A tree whose losses a capture may store: its own, and each scheduled one above or below that. */
+/** A tree whose losses a capture counts: the captured tree, or a scheduled tree above or below it. */
 export interface Watched {
   readonly path: FilePath | "";
   readonly exclude: readonly string[];
@@ -46,7 +46,7 @@ export interface Watched {
 
 /** What the walk has seen of a watched tree. */
 interface Seen extends Watched {
-  /** The files of its history. Infinite if the walk covers only a part of the tree. */
+  /** The number of files that its history lists. Infinite if the walk covers only a part of the tree. */
   files: number;
   isEmpty: boolean;
   hasSuspects: boolean;
@@ -60,12 +60,15 @@ export function loadTally(dependencies: AssessmentDependencies, { path, interval
 
 export const treesOverlap = (one: string, other: string): boolean => isWithin(one, other) || isWithin(other, one);
 
-/** Judges what one walk has seen, and opens the alarms. It stores no content. */
+/**
+ * Counts the deleted and damaged files that one walk has found, adds them to each tree's persistent tally, and opens an
+ * alarm if they exceed a threshold. It stores no file content.
+ */
 export class LossAssessment implements Disposable {
   readonly filter = new CaptureFilter();
-  /** The sizes of the lost files whose loss the history does not have yet. */
+  /** The total size of the lost files whose deletion or damage is not captured yet. */
   pendingBytes = 0;
-  /** The version in which it has left the tally of each tree. */
+  /** By tree: the version of its tally at the end of this assessment. */
   readonly versions = new Map<string, string>();
   private readonly moveCandidates = new MoveCandidates();
   private readonly classifier: LossClassifier;
@@ -111,7 +114,7 @@ export class LossAssessment implements Disposable {
     if (trees.some(({ hasSuspects }) => hasSuspects)) await this.count(trees, open, found);
     const alarmed: Watched[] = [];
     for (const tree of trees) {
-      // An accident elsewhere in an outer tree must not end the count of this one.
+      // An outer tree's alarm resets this tally only if this tree was affected, too.
       const isHit = tree.isEmpty || !isFew(totalOf(tree.tally.fresh.counts), tree.tally.timing);
       if (isHit && (await isCoveredBy(alarmed, tree.path))) {
         await tree.tally.dismiss();
@@ -133,7 +136,7 @@ export class LossAssessment implements Disposable {
   ) {
     const { dependencies, request, classifier } = this;
     const rebuilt = (await dependencies.files.read(REBUILT))?.table;
-    // The alarm of a tree that this capture does not watch may have told a loss.
+    // An open alarm of an overlapping, unwatched tree may already have reported a loss.
     const others: LossTally[] = [];
     for (const path of new Set(open.map(({ good }) => good.path)))
       if (treesOverlap(path, request.tree) && !trees.some((each) => each.path === path))
@@ -160,7 +163,7 @@ export class LossAssessment implements Disposable {
     }
   }
 
-  /** It walks again only if the suspects were too many to remember. */
+  /** Yields the possibly lost files. It walks the tree again only if the first walk's result was too large to keep. */
   private async *suspects(found: WalkResult | undefined): AsyncGenerator<Suspect> {
     for await (const items of found ? [found.items] : this.dependencies.captures.walk(this.request))
       for (const item of items) if (isSuspect(item) && this.filter.has(item.path)) yield item;
@@ -172,7 +175,7 @@ export class LossAssessment implements Disposable {
     if (successor) this.filter.add(successor, true);
   }
 
-  /** True if the tree has had an accident. */
+  /** Opens an alarm if the tree's losses exceed a threshold, and returns whether they do. */
   private async judge(tree: Seen & AssessedTree, open: readonly OpenAlarm[]): Promise<boolean> {
     const { history, archive, alarms, limits, wallMs } = this.dependencies;
     const { signal, id: captureId = "" } = this.request;
@@ -182,13 +185,13 @@ export class LossAssessment implements Disposable {
       await tally.addRound(await takeProvisionalSnapshot(history, tree, signal));
       isSaved = await this.save(tree);
     }
-    // The capture that has made a round may have been killed before its alarm.
+    // Check even without new losses: an earlier capture may have saved its losses, and died before opening the alarm.
     if (!tally.rounds.some((round) => round.captures === 0 && !isReported(round))) return false;
     const accident = await accidentOf(archive, tree, limits, signal);
     if (!accident) return false;
     const { deleted, rewritten } = accident.losses;
     const last = open.findLast(({ good }) => good.path === tree.path)?.finding;
-    // Without room for the tally, each capture finds the same losses anew.
+    // If the tally cannot be saved, each capture finds the same losses again. Do not repeat the alarm for them.
     if (isSaved || last?.deleted !== deleted || last.rewritten !== rewritten)
       await alarms.open(accident, { ...accident.losses, isGone, captureId, timeMs: wallMs() }, open);
     return true;
@@ -210,7 +213,7 @@ export class LossAssessment implements Disposable {
     return files >= EMPTIED_FILES_MIN && counts.deleted + counts.emptied >= removedMin;
   }
 
-  /** False if even the reserve has no room for the tally. The alarm must open all the same. */
+  /** Saves the tally. Returns false instead of throwing on a full volume, since the alarm must still open. */
   private async save({ path, tally }: Watched & AssessedTree): Promise<boolean> {
     try {
       await tally.save();
@@ -224,7 +227,7 @@ export class LossAssessment implements Disposable {
     }
   }
 
-  /** Whether the tree is gone, and no change through the service has removed it. A single file needs a schedule. */
+  /** Whether another program has removed the whole tree. A single file qualifies only if it has a schedule. */
   private async isTakenAway({ path, intervalMs }: Watched): Promise<boolean> {
     if (path === "" || !(await isTreeGone(this.dependencies.volume, path))) return false;
     const change = (await this.dependencies.revisions.head(path))?.change;

@@ -16,19 +16,19 @@ import { holdsFile, type MoveCandidates } from "./move-candidates.js";
 import { ContentProbe, DELETION, EDITED, type ProbeDependencies } from "./probe.js";
 
 const PARALLEL = 8;
-/** A file of the service whose change time is this close to its record is as it was published. */
+/** A file that the service wrote is taken as untouched if its ctime is at most this much after its revision's time. */
 const PUBLISHED_MS_MAX = 1_000;
-/** Of files whose attributes have changed alike, so many are all probed, then every second one, and so on. */
+/** Sampling of files with the same pattern of change: the first 512 are all read, then every second one, and so on. */
 const PROBED_MIN = 512;
 const STRIDE_MAX = 32;
 
-/** A file or link of the history that may have another content, or none. */
+/** A file or link with a revision, whose live entry may have been rewritten or deleted. */
 export type Suspect = Item & { readonly head: HeadEntry };
 
 /** What has become of the bytes of a suspect. Without `damage` they are still there. */
 export interface Classification {
   readonly damage?: Damage;
-  /** The path that has the bytes or their ruin, if that is known. */
+  /** The path that now has the content or its damaged version, if known. */
   readonly at?: FilePath | undefined;
 }
 
@@ -46,12 +46,19 @@ export function isSuspect(item: Item): item is Suspect {
   return sinceMs > PUBLISHED_MS_MAX || (stat.type === "file" && stat.sizeBytes !== head.sizeBytes);
 }
 
-/** Finds out which of the suspects of one walk have lost their bytes, and how. */
+/**
+ * Decides for each suspect of a walk whether its content still exists, perhaps moved or appended to, or how it was
+ * lost. Attributes decide where they can. Otherwise the file and its possible move targets are read ("probed").
+ *
+ * Files whose attributes have changed in the same pattern are sampled, down to one in STRIDE_MAX, which bounds the
+ * reads for a mass change. A loss is reported only if the path's head (newest revision) is unchanged afterwards, so a
+ * concurrent restore is not mistaken for one.
+ */
 export class LossClassifier {
-  /** By the way in which attributes have changed: the last probe. A number is the candidate that has the bytes. */
+  /** By pattern of change: the last probe's result. A number is the index of the candidate that has the content. */
   private readonly samples = new Map<string, { count: number; last: Promise<Damage | number> }>();
   private readonly beganMs = Date.now();
-  /** From before the walk. */
+  /** The manifest generation from before the walk. */
   private readonly generation: number;
 
   constructor(
@@ -66,7 +73,7 @@ export class LossClassifier {
     const { archive } = this.dependencies;
     const classifications = new Map<Suspect, Classification>();
     if (suspects.length === 0) return classifications;
-    // A large transaction has its heads before its live files.
+    // Skip the paths of large transactions, which commit their revisions before they update the live files.
     const { manifest } = await archive.manifests.current();
     const unclaimed = suspects.filter(({ path }) => !isClaimed(manifest, path));
     await eachOf(await this.withoutRestored(unclaimed), PARALLEL, async (each) => {
@@ -82,7 +89,7 @@ export class LossClassifier {
     return walked ? undefined : this.moveCandidates.namesakesOf(head).find(({ isNew }) => isNew)?.path;
   }
 
-  /** While the head tables are those of the walk, only a path with a baton can have another head. */
+  /** The suspects whose head has changed. Within one manifest generation, that can only be a path with a baton. */
   private async outdated(suspects: readonly Suspect[]): Promise<Item[]> {
     const { volume, archive, captures } = this.dependencies;
     const paths = suspects.map(({ path }) => path);
@@ -91,7 +98,9 @@ export class LossClassifier {
     return await captures.comparison.outdated(isSame ? suspects.filter(({ path }) => hot.has(path)) : suspects);
   }
 
-  /** Looks again at links, and at missing files whose head may be newer than the listing. */
+  /**
+   * Drops the suspects that a second stat finds intact: links, and files that may have been created after the listing.
+   */
   private async withoutRestored(suspects: readonly Suspect[]): Promise<Suspect[]> {
     const doubtful = suspects.filter(({ head, walked }) =>
       walked ? head.type === "link" : head.ctimeNs === 0n || head.timeMs >= this.beganMs,

@@ -13,18 +13,18 @@ export interface AlarmLimits {
   readonly alarmFilesMin: number;
 }
 
-/** Counts the files of one snapshot and their losses since. It holds one directory for each level. */
+/** Counts the files of one snapshot, and those lost since. It streams paths, and keeps only a stack of directories. */
 export class LossCounter {
   files = 0;
   /** Of the lost files, those that nothing has replaced at their path. */
   deleted = 0;
   readonly counts = noCounts();
-  /** The losses that the first round after the snapshot has found. */
+  /** The losses that the first capture after the snapshot has found. */
   readonly first = noCounts();
   /** The outermost directories that have lost nearly all files, the largest first. Edits do not count there. */
   directories: Evidence[] = [];
   private readonly found = new Map<EvidenceKind, Evidence>();
-  /** The directories above the last file, with the counts from before each. */
+  /** The ancestors of the last file, each with the counters' values when it was entered. */
   private readonly open: { path: string; files: number; severe: number }[] = [];
   private severe = 0;
 

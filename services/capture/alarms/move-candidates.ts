@@ -4,12 +4,12 @@ import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { Stat } from "../../volume/volume.js";
 import type { Item } from "../engine/item.js";
 
-/** The memory for the paths of arrivals. Beyond it, only a file that has kept its inode is found again. */
+/** The memory limit for candidate paths. Beyond it, a moved file is recognized only if it has kept its inode. */
 const BYTES_MAX = 16 * 1024 * 1024;
 const CANDIDATE_BYTES = 160;
-/** A name is listed without each of its last suffixes, as in `a.doc.id-7.[a@b.org].locked`. */
+/** A path is indexed with up to this many suffixes stripped, so that `a.doc` finds `a.doc.id-7.[a@b.org].locked`. */
 const SUFFIXES_MAX = 5;
-/** Rotated logs share a name. */
+/** How many candidates are kept for one stripped name. Rotated logs have several. */
 const NAMESAKES_MAX = 3;
 
 /** A live file that is new or changed. */
@@ -22,7 +22,7 @@ export interface MoveCandidate {
 
 export const holdsFile = (head: HeadEntry | undefined): boolean => head?.type === "file" || head?.type === "link";
 
-/** What a rename keeps. */
+/** A fingerprint of the attributes that a rename preserves. */
 const identityOf = ({ inode, mtimeNs, sizeBytes, type }: Stat | HeadEntry): number =>
   fingerprintOf(`${inode} ${mtimeNs} ${type === "file" ? sizeBytes : ""}`);
 
@@ -39,14 +39,14 @@ const sameNameKeysOf = (path: string): number[] => {
   return Array.from({ length: NAMESAKES_MAX }, (_, at) => first - at);
 };
 
-/** Knows from a walk where the bytes of a file may have gone. It only proposes: `ContentProbe` compares the contents. */
+/** Indexes live files to suggest where a file may have been moved or copied. `ContentProbe` then compares contents. */
 export class MoveCandidates {
   private readonly identities = new Fingerprints();
   private readonly indexes = new Fingerprints();
   private readonly all: MoveCandidate[] = [];
   private sizeBytes = 0;
 
-  /** In entries of a table, for the budget of memory. */
+  /** The memory use, in fingerprint table entries. */
   get size(): number {
     return this.identities.size + 2 * this.indexes.size;
   }

@@ -7,7 +7,10 @@ import { isWithin } from "../../model/path.js";
 import { type OpenAlarm, openAlarmsIn, restoreCommandOf } from "../../model/snapshot.js";
 import type { AlarmDetails } from "./accident.js";
 
-/** The open alarms of a tree that stay. Each holds snapshots, and a build that rewrites a tree opens one each day. */
+/**
+ * A tree keeps only its oldest and newest open alarms; those in between are closed. Each alarm retains snapshots, and a
+ * nightly build that rewrites a tree would open one every day.
+ */
 export const STAYING = { first: 10, last: 10 };
 
 const filesText = (count: number): string => `${count} ${count === 1 ? "file" : "files"}`;
@@ -30,7 +33,7 @@ export function noticeOf(
   isFollowUp: boolean,
 ) {
   const { id, name, path } = good;
-  // The snapshot is made after the damage. Of other programs' work it has what the capture before it saw.
+  // The snapshot is taken after the damage, but has other programs' changes only as of the previous capture.
   const seenMs = newestState(capturedUntil(captures, good.timeMs) ?? [], path)?.lastMs;
   const snapshotMs = Math.min(good.timeMs, seenMs ?? good.timeMs);
   const { files, deleted, rewritten, isGone } = finding;
@@ -51,7 +54,7 @@ export function noticeOf(
       "An earlier alarm is still open: unless its damage was undone or wanted, go back by that one.",
     earlier.filter((each) => each.good.path === path).length >= STAYING.first &&
       `While ${STAYING.first} earlier alarms are open, Safefile closes this one after ${STAYING.last} later ones.`,
-    // Released commands cut the message before this sentence.
+    // Keep this wording: released versions of the CLI truncate the message at this sentence.
     "Its state before that is kept until this incident is closed.",
     `To go back, stop the cause and run \`${command}\`.`,
   ];

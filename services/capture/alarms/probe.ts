@@ -20,7 +20,7 @@ export const EDITED: Damage = { kind: "edited", evidence: [] };
 
 export type ProbeDependencies = Pick<CaptureDependencies, "volume" | "heads"> & { readonly store: Store };
 
-/** Compares the head of a file with live files. It reads at most a MiB of each. */
+/** Compares a file's head (its newest revision) with live files. It reads about 1 MiB of each at most. */
 export class ContentProbe {
   private content: Promise<Content | undefined> | undefined;
   /** The first bytes of the live files that `isAt` has read. */
@@ -41,14 +41,14 @@ export class ContentProbe {
     });
   }
 
-  /** For the file at the path of the head, after `isAt`. */
+  /** Classifies the damage of a file that was rewritten in place. Call `isAt` for its path first. */
   async damageInPlace(): Promise<Damage> {
     const after = this.samples.get(this.head.path);
     const before = after?.length ? await this.stored(0) : after;
     return before && after ? damageOf(this.head.path, before, after) : EDITED;
   }
 
-  /** For a deleted file and a new one with a similar name, after `isAt`. */
+  /** Classifies a deletion, given a new file with a similar name. Call `isAt` for `successor` first. */
   async damageBy(successor: FilePath): Promise<Damage> {
     const after = this.samples.get(successor);
     const before = after?.length && !hasMagic(after) && (await this.stored(0));

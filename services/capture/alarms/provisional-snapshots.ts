@@ -1,4 +1,7 @@
-/** The snapshots that wait to become the good state of an alarm. One is made before a capture stores losses. */
+/**
+ * A provisional snapshot (role "precaution") is taken before a capture stores deletions or damage. If an alarm opens,
+ * it becomes the state to restore. Otherwise it expires.
+ */
 import { ulid } from "ulid";
 import type { History } from "../../history/history.js";
 import { newestState } from "../../history/snapshots/captured-states.js";
@@ -12,9 +15,9 @@ import { orFromReserve } from "../../volume/reserve-use.js";
 import { ROUNDS_MAX, UNSCHEDULED_MS } from "./rounds.js";
 import type { LossTally } from "./tally.js";
 
-/** Kills and older replicas leave precautions that no round has. */
+/** The limit per tree. It is needed because crashes and older replicas leave snapshots that no loss tally refers to. */
 const OF_TREE_MAX = 2 * ROUNDS_MAX;
-/** Every swap of the manifest writes them all. */
+/** The limit for all provisional snapshots together, since every manifest update rewrites their entries. */
 const BYTES_MAX = 512 * 1024;
 
 /** All snapshots of the volume, oldest first. */
@@ -24,10 +27,10 @@ type Scope = Pick<Snapshot, "path" | "exclude">;
 export const provisionalSnapshotsOf = (all: All, tree: string): Snapshot[] =>
   all.filter(({ path, role }) => path === tree && role?.is === "precaution");
 
-/** Keeps the history of a tree as it is, also on a full volume. The snapshot does not expire before `asNeededBy`. */
+/** Snapshots the current history of a tree, even on a full volume. It has no expiry until `asNeededBy` sets one. */
 export async function takeProvisionalSnapshot(history: History, scope: Scope, signal: AbortSignal | undefined) {
   const { path, exclude } = scope;
-  // Only where a capture has looked does a path without a revision prove that nothing was there.
+  // A path without a revision is known to be absent only if a complete capture has covered it.
   const last = await lastWhole(history, scope);
   const inTree = (last?.uncaptured ?? [path]).flatMap((each) =>
     isWithin(each, path) ? each : isWithin(path, each) ? path : [],
@@ -46,7 +49,7 @@ export async function takeProvisionalSnapshot(history: History, scope: Scope, si
   );
 }
 
-/** The newest complete capture that has seen the tree. One that has excluded more than `exclude` comes last. */
+/** The newest complete capture that covers the tree. It prefers captures that exclude no more than `exclude`. */
 async function lastWhole(history: History, { path, exclude }: Scope) {
   const seeing: CapturedTree[] = [];
   for (const each of await history.captures())
@@ -58,8 +61,9 @@ async function lastWhole(history: History, { path, exclude }: Scope) {
 }
 
 /**
- * For the swap that adds the last one. If its tree has too many, the second goes: the first has all that was before it,
- * and the last ones lose least. If the volume has too much, the largest go, so long excludes crowd out no others.
+ * Enforces the limits when a snapshot, the last of `all`, is added. If its tree has too many, the second oldest is
+ * dropped: the oldest predates all losses, and the newest lose the least work. Above BYTES_MAX the largest entries are
+ * dropped, so that long exclude lists do not crowd out other snapshots.
  */
 export function withinLimit(all: All, tree: string): All {
   const own = provisionalSnapshotsOf(all, tree);
@@ -74,12 +78,12 @@ export function withinLimit(all: All, tree: string): All {
   return all.filter((each) => !gone.has(each));
 }
 
-/** Lets the precautions of a tree last as long as their losses count. */
+/** Sets each provisional snapshot of `tree` to expire with its losses in `tally`, and drops the expired ones. */
 export function asNeededBy(all: All, tree: string, tally: LossTally): All {
   const own = provisionalSnapshotsOf(all, tree);
   return all.flatMap((each) => {
     if (!own.includes(each)) return each;
-    // One that the tally has never had may belong to a capture under way.
+    // A snapshot that the tally has never listed may belong to a running capture, so it gets a grace period.
     const unknownMs = tally.snapshotIds.has(each.id) ? 0 : (each.expireMs ?? each.timeMs + UNSCHEDULED_MS);
     const expireMs = tally.endMsOf(each.id) ?? unknownMs;
     if (expireMs <= tally.timing.nowMs) return [];

@@ -3,12 +3,15 @@ import { LOSS_KINDS, type LossKind } from "../../model/damage.js";
 import type { Snapshot } from "../../model/snapshot.js";
 
 const DAY_MS = 24 * 3_600_000;
-/** Losses add up over this time, and over two captures. So a short interval misses nothing that a long one sees. */
+/** Losses accumulate for this long, and over two captures, so frequent captures detect all that rare ones would. */
 export const WINDOW_MS = 10 * 60_000;
-/** Losses with evidence add up until none has come for this long, and for LASTING_MS_MAX at most. */
+/**
+ * Losses with evidence of damage (emptied or corrupted files) accumulate until none has occurred for this long, and for
+ * LASTING_MS_MAX at most.
+ */
 const PAUSE_MS_MAX = 7 * DAY_MS;
 export const LASTING_MS_MAX = 30 * DAY_MS;
-/** How long losses wait for the next capture of a tree without a schedule. A nightly job is in time. */
+/** How long losses are kept for the next capture of an unscheduled tree. Long enough for a nightly cron job. */
 export const UNSCHEDULED_MS = 1.5 * DAY_MS;
 export const ROUNDS_MAX = 8;
 
@@ -16,7 +19,7 @@ export type LossCounts = Record<LossKind, number>;
 
 /** The losses that one capture has found, or several in a row. */
 export interface Round {
-  /** The state before them: a precaution, or the good state of the alarm that has told them. */
+  /** The state before these losses: a provisional snapshot, or the "good state" of the alarm that has reported them. */
   readonly snapshot: Snapshot;
   readonly counts: LossCounts;
   /** The sizes of the lost files, added up. */
@@ -30,7 +33,7 @@ export interface Round {
 
 export interface Timing {
   readonly nowMs: number;
-  /** That of the tree's schedule, or 0. */
+  /** The interval of the tree's capture schedule, or 0. */
   readonly intervalMs: number;
   readonly alarmFilesMin: number;
 }
@@ -41,12 +44,12 @@ export const isLasting = (kind: LossKind): boolean => kind === "emptied" || kind
 export const hasLasting = (counts: LossCounts): boolean => counts.emptied + counts.ruined > 0;
 export const isReported = ({ snapshot }: Round): boolean => snapshot.role?.is === "good state";
 
-/** So few losses in one capture are everyday work, unless an accident has just begun. */
+/** Whether `count` losses in one capture are few enough to be everyday work. */
 export const isFew = (count: number, { alarmFilesMin }: Timing): boolean => count < alarmFilesMin / 10;
-/** So many show an accident under way. */
+/** Whether `count` losses in one capture suggest ongoing mass damage. */
 export const isMany = (count: number, { alarmFilesMin }: Timing): boolean => count >= alarmFilesMin / 2;
 
-/** The kinds that make up an accident. The rest is the work beside it. */
+/** The kinds that each account for at least a tenth of the losses. Other kinds are taken for unrelated work. */
 export const mainKindsOf = (counts: LossCounts): LossKind[] =>
   LOSS_KINDS.filter((kind) => counts[kind] > 0 && counts[kind] >= totalOf(counts) / 10);
 
@@ -63,10 +66,10 @@ export function endsOf(rounds: readonly Round[], at: number, timing: Timing): { 
 function plainEndOf(rounds: readonly Round[], at: number, timing: Timing): number {
   const round = rounds[at]!;
   const { counts, captures, lastMs } = round;
-  // After a capture without it, the damage of an alarm has ended.
+  // The damage of an alarm has ended once a further capture has not found it continuing.
   if (isReported(round) && captures > 1) return 0;
   const next = rounds[at + 1];
-  // The first losses of an accident count as long as those that follow them.
+  // If losses rise sharply in the next round, this round is the onset, and expires together with that one.
   const rises = (kind: LossKind): boolean =>
     counts[kind] > 0 && next!.counts[kind] > 2 * counts[kind] && isMany(next!.counts[kind], timing);
   if (next && next.lastMs - lastMs < 2 * Math.max(WINDOW_MS, timing.intervalMs) && LOSS_KINDS.some(rises))
@@ -75,11 +78,14 @@ function plainEndOf(rounds: readonly Round[], at: number, timing: Timing): numbe
   return lastMs + (isFew(totalOf(counts), timing) ? 2 * WINDOW_MS : UNSCHEDULED_MS + 2 * timing.intervalMs);
 }
 
-/** The round that loses least when it joins the one before it. Undefined if no two neighbours are untold. */
+/**
+ * The index of the round to merge into its predecessor, chosen so that the merged round spans the least time. Only
+ * unreported rounds are merged, and never the newest. Undefined if there is no such pair.
+ */
 export function closestOf(rounds: readonly Round[], timing: Timing): number | undefined {
   const costOf = (at: number): number => {
     const spanMs = rounds[at]!.lastMs - rounds[at - 1]!.snapshot.timeMs;
-    // Recent losses without evidence must not get a good state that is days old.
+    // Penalize a merge that would give recent losses a much older snapshot to restore from.
     const isRecent = plainEndOf(rounds, at, timing) > timing.nowMs;
     return isRecent && spanMs > WINDOW_MS / 2 ? spanMs + LASTING_MS_MAX : spanMs;
   };

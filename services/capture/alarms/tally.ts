@@ -22,7 +22,7 @@ import {
   type Timing,
 } from "./rounds.js";
 
-/** The round of a loss that counts no more. It is remembered until it is stored, so that it does not count anew. */
+/** The round index of an expired loss. The loss is remembered until it is captured, so that it is not counted again. */
 const NO_ROUND = 15;
 const SUFFIXES_MAX = 64;
 
@@ -34,7 +34,7 @@ export interface FileLoss {
   /** The index of the round that has found it, and of the first one whose snapshot has the file. */
   readonly round: number;
   readonly firstRound: number;
-  /** Whether the current walk has seen it, so that the history does not have it yet. */
+  /** The current walk has seen this loss, which means that it is not captured yet. */
   readonly isPending: boolean;
   /** 16 bits each of the lost content's digest, and of `differenceKeyOf`. */
   readonly digest: number;
@@ -68,19 +68,23 @@ interface Header {
 }
 
 /**
- * The files that a tree has lost lately, by the fingerprints of their paths. So a file counts once, however many
- * captures meet it. Which losses an alarm has told follows from the roles of the snapshots, so one swap decides that.
+ * The persistent count of the files that a tree has recently lost. Losses are grouped in rounds, each with the losses
+ * of one capture (or several merged ones) and a snapshot from before them.
+ *
+ * A file is counted once however many captures see it, because losses are keyed by a fingerprint of the path. Whether
+ * an alarm has reported a round is not stored here: it follows from the role of the round's snapshot. So a single
+ * compare-and-swap of the manifest both opens an alarm and marks its losses as reported.
  */
 export class LossTally {
   /** Oldest first. */
   rounds: Round[] = [];
-  /** Changes with each save. Empty if the tree has no file. */
+  /** Changes with each save. Empty if no tally is stored for the tree. */
   version = "";
   /** The losses that `add` has got, and that have no round yet. */
   readonly fresh = { counts: noCounts(), lostBytes: 0 };
   /** The rounds with a file that was damaged again before anybody restored it. */
   readonly repeated = new Set<Round>();
-  /** The snapshots of the rounds that it was loaded with, also of those that have ended since. */
+  /** The snapshot ids of all stored rounds at load time, including rounds that have expired since. */
   readonly snapshotIds = new Set<number>();
   private readonly suffixes = new Map<string, number>();
   private losses = new Fingerprints();
@@ -172,11 +176,11 @@ export class LossTally {
     if (!loss || !this.counts(loss)) return undefined;
     if (loss.isPending || !holdsFile(head)) return loss;
     if (loss.digest === digestOf(head)) return undefined;
-    // A build deletes its files, and makes them anew.
+    // A deleted file that exists again is only an edit: builds delete and recreate their output.
     return loss.kind === "deleted" ? { ...loss, kind: "edited" } : loss;
   }
 
-  /** How many losses count and are not told, at most. */
+  /** An upper bound of the unexpired losses that no alarm has reported. */
   get unreported(): number {
     let count = 0;
     for (const [round, each] of this.rounds.entries())
@@ -185,7 +189,7 @@ export class LossTally {
     return count;
   }
 
-  /** Whether the losses of a round count even without evidence. */
+  /** Whether a round is so recent that even its plain edits and deletions have not expired. */
   isRecent(round: number): boolean {
     return this.counts({ round, kind: "edited" });
   }
@@ -213,7 +217,7 @@ export class LossTally {
     await this.regroup(targets);
   }
 
-  /** Ends the count of all losses, because the alarm of a tree further up has told them. */
+  /** Expires all losses, because the alarm of an enclosing tree has reported them. */
   async dismiss(): Promise<void> {
     await this.regroup([], (loss) => loss);
   }
@@ -246,7 +250,7 @@ export class LossTally {
     return this.regroup(this.rounds.map((each, round) => (this.counts({ round, kind: "ruined" }) ? each : undefined)));
   }
 
-  /** Moves the losses of each round to `targets` at its index. `change` may alter or drop each loss. */
+  /** Moves the losses of round i to `targets[i]`; undefined expires them. `change` may alter or drop each loss. */
   private async regroup(
     targets: readonly (Round | undefined)[],
     change?: (loss: FileLoss, key: number) => FileLoss | undefined,

@@ -8,48 +8,48 @@ import { Blocks, type BufferedContent } from "./blocks.js";
 import { contentOf } from "./changes.js";
 import type { Item } from "./item.js";
 
-/** Each attempt to commit a batch writes the records of all its paths, and every manifest names them meanwhile. */
+/** Bounds a batch: each commit attempt rewrites all its records, and reserves all its paths in the manifest. */
 export const PATHS_MAX = 4000;
 /** Besides their contents, the paths of a batch take about this much in a pack and in memory. */
 export const PATH_BYTES = 512;
 const RUN_BYTES = 64;
 
-/** What a file borrows, and its new bytes if it has any. */
+/** A file as a delta against a stored revision. `own` has the literal bytes, if there are any. */
 export interface CapturedDelta {
   readonly delta: Delta;
   readonly own?: AsyncDisposable & { readonly sizeBytes: number; read(): AsyncIterable<Uint8Array> };
 }
 
-/** A cold path that needs a revision, or only a new entry in the head tables. */
+/** A cold path (all its history is packed) that needs a revision, or only an updated entry in the head tables. */
 export interface ColdItem {
   readonly item: Item;
-  /** Without its bytes. */
+  /** The digest and metadata, without the bytes. */
   readonly content?: Content | undefined;
   readonly held?: BufferedContent | undefined;
-  /** In the place of `held`. */
+  /** Set instead of `held` for a file that is stored as a delta. */
   readonly asDelta?: CapturedDelta | undefined;
 }
 
-/** What a capture has found between two places of its walk. */
+/** The results for a contiguous range of a capture's walk, buffered until they are committed. */
 export class CaptureBatch {
   readonly coldItems: ColdItem[] = [];
-  /** Hot paths, large files that borrow nothing, and entries that could not be read at the first try. */
+  /** Items to commit through the journal: hot paths, large files without a delta, and files that changed while read. */
   readonly journaled: Item[] = [];
   /** Entries that are left out for good. */
   readonly leftOut: Item[] = [];
   readonly blocks: Blocks;
   unchanged = 0;
-  /** The sizes of the files that borrow. Their pack gets these bytes when the lenders go. */
+  /** The full size of the files stored as deltas. Their pack may grow by this much when the delta bases expire. */
   deltaFileBytes = 0;
   /** The key of the last item. */
   position: string | undefined;
   readonly beganMs = performance.now();
-  /** Of attributes, and of files that borrow. */
+  /** The size of extended attributes and deltas. */
   private otherBytes = 0;
 
   constructor(
     work: Work,
-    /** The count of erasures in the manifest before the first of its files was read. */
+    /** The manifest's `erasures` counter from before the first file was read. It reveals a concurrent purge. */
     readonly erasures: number | undefined,
   ) {
     this.blocks = new Blocks(work);
@@ -63,7 +63,7 @@ export class CaptureBatch {
     return this.blocks.sizeBytes + this.otherBytes + PATH_BYTES * this.coldItems.length;
   }
 
-  /** Takes an item that has a verdict, and drops the bytes of its look. */
+  /** Adds a compared item, and drops its references to the read buffer. */
   add(item: Item, asDelta?: CapturedDelta): void {
     const { verdict, probed, isHot } = item;
     this.position = item.key;
@@ -86,6 +86,6 @@ export class CaptureBatch {
   }
 }
 
-/** The digest and the bytes of a file are views of a buffer with many files. */
+/** Detaches an entry from the scanner's buffer, which many files share: copies the digest, and drops the bytes. */
 const withoutBuffers = (entry: ScannedEntry): ScannedEntry =>
   entry.sha256 ? { ...entry, sha256: Buffer.from(entry.sha256), bytes: undefined } : entry;

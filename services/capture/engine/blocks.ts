@@ -25,7 +25,7 @@ interface Part {
   readonly length: number;
 }
 
-/** A content among the blocks. */
+/** One file content, and where its parts lie in the buffered blocks. */
 export interface BufferedContent {
   readonly digest: string;
   readonly sizeBytes: number;
@@ -33,8 +33,8 @@ export interface BufferedContent {
 }
 
 /**
- * The contents of a batch, compressed and in memory. A pack is made of them only when its paths are certain, and again
- * after a writer or a compaction was first. No file has to be read twice for that.
+ * The file contents of a capture batch, as compressed blocks in memory. The pack is written only at commit time. If the
+ * commit conflicts with a writer or a compaction, it is retried from these blocks without reading the files again.
  */
 export class Blocks {
   /** About how much memory they take. */
@@ -109,7 +109,7 @@ export class Blocks {
     return bodies;
   }
 
-  /** Bytes that belong to no revision must not enter a pack: a purge would never find them. */
+  /** Zeroes the unwanted contents in a block. A purge would never find bytes in a pack that belong to no revision. */
   private async only({ parts, packed }: Block, wanted: ReadonlySet<BufferedContent>): Promise<Compressed> {
     const others = parts.filter(({ held }) => !wanted.has(held));
     if (others.length === 0) return await packed!;

@@ -19,7 +19,10 @@ import { freeBytesOf, noSpaceForCapture } from "./space.js";
 import { WatchNotifier } from "./watch-notifier.js";
 import { WholeState } from "./whole-state.js";
 
-/** An estimate remembers so many entries, about a kilobyte each. With more, a second walk is little of the work. */
+/**
+ * An estimate keeps up to this many changed entries (about 1 KB each) for the capture. With more, the capture walks
+ * again, which costs little compared with storing them.
+ */
 const FOUND_MAX = 16_000;
 
 /**
@@ -39,7 +42,8 @@ export class Captures {
 
   /**
    * Records all that other programs had done to the tree before the call, but for the entries that it reports as left
-   * out. Brings the volume to format 3. Throws VOLUME_FULL before the volume is full; earlier batches stay after any failure.
+   * out. Brings the volume to format 3. Throws VOLUME_FULL before the volume is full; earlier batches stay after any
+   * failure.
    */
   async capture(request: CaptureRequest): Promise<CaptureSummary & CompleteState> {
     const { dependencies, comparison, notifier } = this;
@@ -65,7 +69,9 @@ export class Captures {
     }
   }
 
-  /** Reads do not try a large transaction again that has met an obstacle. That may be gone, so each capture does, once. */
+  /**
+   * Retries publishing the blocked large transactions in `tree`. Reads never retry them, so each capture tries once.
+   */
   private async retryClaims(tree: string): Promise<void> {
     const { archive, batons } = this.dependencies;
     const claimed = archive.manifests.known.manifest.claims?.flatMap(({ trees }) => trees) ?? [];
@@ -73,7 +79,7 @@ export class Captures {
       await batons.cold.claims?.retryObstructed();
   }
 
-  /** Where the live tree is not what its heads have left, in the byte order of the paths. It stores nothing. */
+  /** Yields the paths whose live entry differs from their newest revision, in byte order. It stores nothing. */
   async *differences(scope: CaptureScope & { readonly withUnchanged?: boolean }): AsyncGenerator<CaptureDifference> {
     const { dependencies, comparison } = this;
     const examining = { signal: scope.signal };
@@ -92,7 +98,7 @@ export class Captures {
       }
   }
 
-  /** The room that a capture may need, from the sizes and times of the entries. `see` gets each entry of `walk`. */
+  /** Estimates the space that a capture needs, from sizes and times alone. `see` gets each entry of `walk`. */
   estimate(scope: CaptureScope, see?: (item: Item) => void): Promise<CaptureEstimate> {
     return tracedStage("capture.scan", () => this.scan(scope, see));
   }
@@ -111,13 +117,13 @@ export class Captures {
     const { dependencies } = this;
     let entries = 0;
     let sizeBytes = 0;
-    // An upgrade would come between this walk and the capture, and move the heads.
+    // Do not keep the result on an old format: the capture first upgrades the volume, which makes these heads stale.
     let found = dependencies.batons.cold.isOn ? { items: [] as Item[], unchanged: 0 } : undefined;
     for await (const items of this.walk(scope)) {
       if (see) await forEachInSlices(items, see);
       for (const { head, walked } of items.filter(({ verdict }) => verdict === "open")) {
         const stat = walked?.stat;
-        // The service has written it. If only its attributes have changed since, they need hardly any room.
+        // The service wrote this file, and at most its attributes have changed since. Those need hardly any space.
         if (stat && head?.inode === stat.inode && head.mtimeNs === stat.mtimeNs && head.ctimeNs === 0n) continue;
         if (head?.mayLackXattrs && isProven(head, stat)) continue;
         if (!walked && !typeOfHead(head)) continue;

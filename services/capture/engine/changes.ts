@@ -15,7 +15,7 @@ const NO_BYTES = new Uint8Array();
 /** The kernel dates changes by a clock that lags by up to one tick. */
 const TICK_NS = 10_000_000n;
 
-/** What an entry holds; undefined for a directory. The body of a file has its bytes, if the look has brought them. */
+/** The content of a file or link; undefined for a directory. A file's body is inline if its bytes were read. */
 export function contentOf({ probed, hardLink }: Item): Content | undefined {
   if (probed?.is !== "entry") return undefined;
   const { stat, extended, sha256, bytes, isUnsteady } = probed;
@@ -33,7 +33,7 @@ export function contentOf({ probed, hardLink }: Item): Content | undefined {
   };
 }
 
-/** For an item that differs. */
+/** Builds the change record for an item whose verdict is "differs". */
 export function capturedChangeOf(item: Item, epoch: number, content: Content | undefined): PathChange {
   const { path, head } = item;
   const probed = item.probed as ScannedEntry | Missing;
@@ -64,7 +64,7 @@ export function capturedChangeOf(item: Item, epoch: number, content: Content | u
   };
 }
 
-/** The change time by which a later look knows the entry; 0 if that proves nothing. */
+/** The ctime by which a later capture can recognize the entry as unchanged; 0 if it is too recent or out of range. */
 export function provingCtimeNs({ probed, isSettled }: Item): bigint {
   const ctimeNs = probed?.is === "entry" && isSettled ? probed.stat.ctimeNs : 0n;
   return BigInt.asIntN(64, ctimeNs) === ctimeNs ? ctimeNs : 0n;
@@ -81,8 +81,9 @@ function sinceMsOf({ head, walked }: Item, probed: ScannedEntry | Missing): numb
 }
 
 /**
- * The entries of a renamed directory keep their change times. So they count from the change time of a directory that may
- * have come from elsewhere: one that is new in a known directory, or whose times look like those of a rename.
+ * The latest time at which `directory` or an ancestor may have been renamed into place; 0 if none was. Entries keep
+ * their ctimes in such a rename, so they must be dated no earlier than this. A directory is suspected if it is new in a
+ * known parent, or its times look like those of a rename.
  */
 function arrivalNs(directory: Walked | undefined): bigint {
   const { stat, parent, isKnown } = directory ?? {};
@@ -93,7 +94,7 @@ function arrivalNs(directory: Walked | undefined): bigint {
   return hasArrived && stat.ctimeNs > aboveNs ? stat.ctimeNs : aboveNs;
 }
 
-/** It has no request id: a capture that is repeated finds nothing to do. */
+/** The record needs no request id: a capture is idempotent, since a repeat finds no differences. */
 export function captureRecordOf(
   operation: OperationId,
   { identity = "", labels = {}, mark: traceId = "" }: CaptureRequest,

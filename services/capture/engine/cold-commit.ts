@@ -24,16 +24,16 @@ import type { Item } from "./item.js";
 import type { CaptureRequest } from "./outcome.js";
 import type { WatchNotifier } from "./watch-notifier.js";
 
-/** The paths of one operation, whose receipt names them all. A transaction has no more. */
+/** The limit of paths per operation record, the same as for a transaction. */
 const OPERATION_PATHS_MAX = 1000;
-/** When an offer of so few paths fails, they go through the journal, where writers wait their turn. */
+/** If an attempt with so few paths still conflicts, they go through the journal, where leases make writers wait. */
 const SHARE_MIN = 32;
-/** Files that borrow would be stored whole there, so they get so many more attempts. */
+/** Extra attempts for deltas, since the journal would store those files in full. */
 const DELTA_ATTEMPTS_MAX = 3;
-/** A batch lets a pack of another replica go first for as long as earlier batches have taken, within these bounds. */
+/** A batch yields to another replica's compaction for as long as the earlier batches took, within these bounds. */
 const RIVAL_MS = { min: 500, max: 60_000 };
 
-/** What one swap has done. */
+/** The result of one successful attempt. */
 interface Swapped {
   readonly records: readonly OperationRecord[];
   readonly recorded: readonly Item[];
@@ -41,9 +41,19 @@ interface Swapped {
   readonly outdated: readonly Item[];
 }
 
-/** Makes the revisions of cold paths count, under an offer and without their batons (docs/internals/capture.md). */
+/**
+ * Commits the captured revisions of cold paths (those without a baton) directly as a pack, by a compare-and-swap of the
+ * manifest. It uses no leases, batons or journal (docs/internals/capture.md).
+ *
+ * Invariant: each new revision succeeds its path's current head. After the pack is written, the paths get an optimistic
+ * reservation in the manifest, which a writer of any of them cancels. They are then checked to be still cold. The swap
+ * succeeds only if the reservation stands and the manifest generation is unchanged, so no head can have moved.
+ *
+ * After a conflict, the attempt is repeated from memory with half of the paths. At SHARE_MIN paths they are returned to
+ * the caller for the journal. So a busy volume slows a capture down, but cannot starve it.
+ */
 export class ColdCommit {
-  /** The paths of one attempt. A smaller one takes less time, and meets fewer writers. */
+  /** How many paths the next attempt takes. A smaller attempt is faster, and conflicts with fewer writers. */
   private share = PATHS_MAX;
   private readonly throttle: Throttle;
   private waitedFor = "";
@@ -91,9 +101,9 @@ export class ColdCommit {
   }
 
   /**
-   * Batches follow each other closely, so each of them would overtake a compaction that takes longer. It waits for one
-   * pack only, since the packs of a busy rival follow each other closely, too. A short capture starves no rival, so it
-   * waits little: the file may be one that a failed swap has left.
+   * Waits while another replica is writing a pack. Otherwise our frequent commits would make its slower compaction lose
+   * every compare-and-swap. It waits for one pack only, so that a busy replica cannot starve this capture. A short
+   * capture starves nobody and waits only briefly, since the pack may be the leftover of a failed commit.
    */
   private async yieldToRivals(): Promise<void> {
     const { volume, archive, incarnation } = this.dependencies;
@@ -118,14 +128,14 @@ export class ColdCommit {
   private async attempt(run: Maintenance, batch: CaptureBatch, all: readonly ColdItem[]): Promise<Swapped> {
     const { dependencies, throttle } = this;
     const { volume, archive } = dependencies;
-    // The merge comes first: nothing may fail between the swap and its report.
+    // Merge head tables before the commit: nothing may fail between the commit and returning its result.
     await run.maintainTables();
     const paths = all.map(({ item }) => item.path);
     const hot = await hotAmong(volume, paths);
     const { manifest } = await archive.manifests.durable();
     const heads = await run.under(manifest, headsOf(archive.tables, manifest, paths, throttle));
     const pendingDeltas = await run.under(manifest, this.pendingDeltasOf(manifest, all));
-    // A path without a head may have had a file of the service when it was read, and have been purged since.
+    // Check `erasures` for a path without a head: the file that we read may have been purged since.
     const isCurrent = ({ item: { path, head }, asDelta }: ColdItem): boolean =>
       (!asDelta || pendingDeltas.has(asDelta)) &&
       !hot.has(path) &&
@@ -145,7 +155,7 @@ export class ColdCommit {
     return { records, recorded: differing.map(({ item }) => item), outdated: outdated.map(({ item }) => item) };
   }
 
-  /** The loans whose lenders `manifest` has. They stay, since the swap counts only in the same generation (H15). */
+  /** The deltas whose bases are in `manifest`. The bases cannot vanish: the commit needs the same generation (H15). */
   private async pendingDeltasOf(
     manifest: Manifest,
     all: readonly ColdItem[],
@@ -179,8 +189,8 @@ export class ColdCommit {
   }
 
   /**
-   * The offer comes last, so that writers seldom meet it. If the paths are cold under it and the generation is the same,
-   * their heads are those that the records build on.
+   * Writes the pack and a head table, and commits them. The paths are reserved last, to keep the window for conflicts
+   * with writers short.
    */
   private async swap(run: Maintenance, manifest: Manifest, batch: CaptureBatch, plan: Plan): Promise<void> {
     const { dependencies, throttle } = this;
@@ -198,7 +208,7 @@ export class ColdCommit {
       isHandedOver = true;
       await commitPacks(dependencies, files, (now) => {
         const next = successorOf(reservation?.close(now) ?? now, generation);
-        // Retention has judged the new entries by the policies of `manifest`.
+        // The new head entries were computed under the retention policies of `manifest`, so those must be unchanged.
         if (JSON.stringify(now.policies) !== JSON.stringify(manifest.policies)) throw new OvertakenError();
         return { ...next, packs: [...next.packs, ...packs], heads: next.heads && [...next.heads, table] };
       });
@@ -228,7 +238,7 @@ export class ColdCommit {
         });
       }
       const { incarnation, sequence } = partsOf(record.operation);
-      // No journal has the record, so it has no place in one.
+      // Sequence 0, because this record is in no journal.
       pack.addReceipt({ record, sequence: 0 });
       pack.addSpan(incarnation, { first: sequence, last: sequence, record: 0 });
     }

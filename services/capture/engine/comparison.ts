@@ -22,26 +22,34 @@ import { leftOutBy } from "./difference.js";
 import { type Item, isProven, leaveUnpublished, needsNoProbe, typeOfHead } from "./item.js";
 
 const PARALLEL = 16;
-/** How often a path is compared whose head changes meanwhile. After that the service is at work there, and keeps it. */
+/** How often to compare a path whose head keeps changing. It is then skipped: the service is recording it anyway. */
 const ROUNDS_MAX = 3;
-/** A change time is this much older than the volume's clock before it proves anything. Hosts of a network volume date files. */
+/**
+ * A ctime must be this far in the past before a later write is sure to change it. The margin is larger on a network
+ * volume, where the clocks of several hosts set the times.
+ */
 const TICK_NS = { local: 10_000_000n, network: 2_000_000_000n };
-/** A file of the service whose change time is this close to its record has not been touched since it was published. */
+/** A file that the service wrote is taken as untouched if its ctime is this close to its revision's time. */
 const PUBLISHED_MS_MAX = 1_000;
-/** Smaller files are read all the same. */
+/** `isTrusted` applies from this size on. Smaller files are always read. */
 const TRUSTED_BYTES_MIN = 1024 * 1024;
-/** The servers of a network volume may date a file of the service this much off its record. */
+/** On a network volume, the mtime of a file that the service wrote may differ this much from the recorded one. */
 const NETWORK_SKEW_NS = 1_000_000_000n;
-/** For a comparison that reads no clock: a wrong digest is no revision. */
+/** A `settledNs` that treats every ctime as old enough. Safe for a comparison that stores nothing. */
 const ALL_SETTLED = 2n ** 100n;
 
 export interface Examining {
-  /** Files up to this size come with their bytes. Undefined for a comparison that stores nothing. */
+  /** The bytes of files up to this size are kept in memory. Undefined for a comparison that stores nothing. */
   readonly bytesMax?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Decides whether live entries are what their heads have left. */
+/**
+ * Compares live entries with their heads (newest revisions), and sets each item's verdict. "open" means undecided.
+ *
+ * Invariant: a head is read before the live entry, and is checked again afterwards, by `confirm` or at the commit.
+ * Otherwise a file that the service has replaced meanwhile could be recorded as the successor of its replacement.
+ */
 export class HeadComparison {
   readonly scanner: Scanner;
   /** A replica of version 0.4.0 runs, which drops system attributes from the records that it packs. */
@@ -59,10 +67,11 @@ export class HeadComparison {
     this.hasOlderPeer = identities.some((identity) => identity && !identity.keepsSystemXattrs);
   }
 
-  /** Gives each open item its verdict, by the head that it has. That may be out of date by then. */
+  /** Decides each undecided item against its `head`, which may be stale by the time this returns. */
   async examine(items: readonly Item[], examining: Examining): Promise<void> {
     const open = items.filter(({ verdict }) => verdict === "open");
-    // A large transaction has its heads before its live files. Reading the head as that of a hot path publishes it.
+    // A large transaction commits before it updates live files. Treat its paths as hot: reading their heads then
+    // completes that update.
     const { manifest } = await this.dependencies.archive.manifests.current();
     for (const item of open) item.isHot ||= claimAt(manifest, item.path)?.state === "committed";
     await this.readHeads(open);
@@ -75,7 +84,7 @@ export class HeadComparison {
       else if (item.verdict === "touched") item.verdict = "same";
   }
 
-  /** Gives the hot ones their heads. */
+  /** Reads the heads of the hot items, for which the head tables may be stale. */
   async readHeads(items: readonly Item[]): Promise<void> {
     const hot = items.filter(({ isHot }) => isHot);
     for (let from = 0; from < hot.length; from += BATCH) {
@@ -85,7 +94,7 @@ export class HeadComparison {
     }
   }
 
-  /** Examines those of `items` again whose heads have changed since they were read, unless they are the same. */
+  /** Examines differing and left-out items again if their heads have changed since they were read. */
   async confirm(items: readonly Item[], examining: Examining): Promise<void> {
     let open = items.filter(({ verdict, path }) => path !== "" && (verdict === "differs" || verdict === "left out"));
     for (let round = 1; open.length > 0; round++) {
@@ -96,17 +105,20 @@ export class HeadComparison {
     }
   }
 
-  /** Gives an item its verdict by a later look. */
+  /** Sets an item's verdict from a newer read of its live entry. */
   async judgeBy(item: Item, probed: ProbeResult, settledNs: bigint, examining: Examining): Promise<void> {
     if (this.judge(item, probed, settledNs, examining) === "open") await this.compare(item, settledNs, examining);
   }
 
-  /** Whether it stores hard links, new times and files that keep changing. */
+  /** Whether this capture also records hard links, mtime-only changes, and fuzzy reads of files that keep changing. */
   isExact({ bytesMax }: Examining): boolean {
     return bytesMax !== undefined && this.dependencies.archive.allows("exactTrees");
   }
 
-  /** The change time from which on a file may change again without getting a later one. */
+  /**
+   * The threshold for racy ctimes: a file with this ctime or a later one may be written again without getting a new
+   * one. It reads the volume's clock by touching this replica's member file.
+   */
   async settledNs(): Promise<bigint> {
     const { volume, incarnation } = this.dependencies;
     await touchMember(volume, incarnation.id);
@@ -115,7 +127,7 @@ export class HeadComparison {
 
   private judge(item: Item, probed: ProbeResult, settledNs: bigint, examining: Examining): Item["verdict"] {
     const verdict = judge(item, probed, settledNs, this.isExact(examining));
-    // Without a change time in its head, each capture checks that the record still has the attributes.
+    // An older replica may drop these attributes. Store no ctime, so that each capture compares them again.
     if (this.hasOlderPeer && probed.is === "entry" && hasAnyXattr((probed.rights ?? probed.extended).systemXattrs))
       item.isSettled = false;
     return verdict;
@@ -137,7 +149,7 @@ export class HeadComparison {
       volume,
       items.map(({ path }) => path),
     );
-    // Afterwards: a baton is retired only when the manifest has its head.
+    // Refresh after checking the batons: a baton is retired only once the manifest has its path's head.
     await archive.refresh();
     const changed = new Set<Item>();
     await eachOf(items, PARALLEL, async (item) => {
@@ -175,7 +187,10 @@ export class HeadComparison {
     await eachOf(doubtful, PARALLEL, (item) => this.compare(item, settledNs, examining));
   }
 
-  /** A network volume may show for a while what was there before a recent head. That must not become its successor. */
+  /**
+   * A network volume's cache may still show the file from before a recent head. This waits and reads such files again,
+   * so that the stale file is not recorded as a new revision.
+   */
   private async probeUncached(items: readonly Item[], examining: Examining): Promise<void> {
     const { volume, heads, limits } = this.dependencies;
     if (volume.kind === "local") return;
@@ -194,7 +209,7 @@ export class HeadComparison {
     await this.probe(doubtful, examining);
   }
 
-  /** For an entry that has the type and the size of its head. */
+  /** Compares attributes and, if needed, bytes, for an entry that has the type and size of its head. */
   private async compare(item: Item, settledNs: bigint, examining: Examining): Promise<void> {
     const entry = item.probed as ScannedEntry;
     // A record that is lost protects nothing, so the entry gets a new revision.
@@ -203,9 +218,9 @@ export class HeadComparison {
     if (!head || head.change.isLost || !hasAttributesOf(head.change, entry)) return;
     const isCompared = entry.stat.type !== "file" || entry.sha256 !== undefined;
     if (this.isExact(examining) && !this.hasDetailsOf(head.change, item, entry)) {
-      // Of a large file, the copy tells whether the bytes are new, too.
+      // A large file has no digest yet. Whether its bytes have changed too is decided when it is copied.
       item.isMinor = isCompared;
-      // The same bytes are as steady as they were.
+      // The bytes are those of the head, so they inherit its fuzzy-read flag.
       if (isCompared) item.probed = { ...entry, isUnsteady: head.change.content?.isUnsteady };
     } else if (isProven(item.head, entry.stat)) item.verdict = item.head?.mayLackXattrs ? "touched" : "same";
     else if (isCompared) item.verdict = "touched";
@@ -222,8 +237,8 @@ export class HeadComparison {
   }
 
   /**
-   * Whether a change has the time, the hard links and all system attributes of an entry. A file that has lost its other
-   * names needs no revision.
+   * Whether `change` records the entry's mtime, hard links and system attributes. A file whose other hard links were
+   * removed still matches.
    */
   private hasDetailsOf(change: PathChange, { hardLink }: Item, { stat, rights, extended }: ScannedEntry): boolean {
     const { content, directoryRights, mtimeNs, captured } = change;
@@ -249,7 +264,10 @@ function wantedOf(item: Item, examining: Examining): ProbeRequest {
   return { path, bytesMax, digestAt, sizeBytes: walked?.stat?.sizeBytes ?? 0, hasHistory: head !== undefined };
 }
 
-/** A comparison that stores nothing cannot remember what it has read. So it takes a large file as the service left it. */
+/**
+ * Whether to skip reading a large file that the service wrote and that seems untouched. This applies only to a
+ * comparison that stores nothing, which would otherwise read the file on every run.
+ */
 function isTrusted({ head, walked, probed }: Item, { bytesMax }: Examining): boolean {
   const stat = probed?.is === "entry" ? probed.stat : walked?.stat;
   if (bytesMax !== undefined || head?.ctimeNs !== 0n || !stat || stat.sizeBytes < TRUSTED_BYTES_MIN) return false;
@@ -257,13 +275,13 @@ function isTrusted({ head, walked, probed }: Item, { bytesMax }: Examining): boo
   return head.inode === stat.inode && head.mtimeNs === stat.mtimeNs && Math.abs(sinceMs) <= PUBLISHED_MS_MAX;
 }
 
-/** Notes a look, and what follows from it without the record of the head. */
+/** Stores `probed` in the item, and sets the verdict as far as the head table entry decides it. */
 function judge(item: Item, probed: ProbeResult, settledNs: bigint, isExact: boolean): Item["verdict"] {
   const { head } = item;
   item.probed = probed;
   item.isMinor = false;
   if (probed.is === "missing") item.verdict = typeOfHead(head) ? "differs" : "same";
-  // The walk reports it, since it cannot be listed either.
+  // The walk already reports this directory, because listing it fails, too.
   else if (probed.is === "unreadable" && probed.code === "EACCES" && item.walked?.stat?.type === "directory")
     item.verdict = "same";
   else if (probed.is !== "entry") {
@@ -273,7 +291,7 @@ function judge(item: Item, probed: ProbeResult, settledNs: bigint, isExact: bool
     const { stat, sha256 } = probed;
     item.isSettled = stat.ctimeNs < settledNs && !probed.isUnsteady;
     item.hardLink = isExact ? hardLinkOf(stat)?.hardLink : undefined;
-    // Even with the same bytes, a file that has come to rest gets a revision without the mark.
+    // If the head was a fuzzy read, even identical bytes get a new revision, which clears that flag.
     const isAlike =
       head !== undefined &&
       !head.wasChanging &&

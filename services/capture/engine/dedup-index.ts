@@ -7,20 +7,23 @@ import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 
-/** It knows so many heads at most. The last fifth of the places is for large files. */
+/** The capacity of the index. The last fifth is reserved for large files. */
 const HEADS_MAX = 600_000;
 const SMALL_HEADS_MAX = 480_000;
-/** The names of so many heads are compressed together. */
+/** The revision ids of this many heads are compressed together. */
 const GROUP_HEADS = 64;
 /** One large map would hold the event loop while it grows. */
 const SHARDS = 16;
 
 type DedupCandidate = Pick<HeadEntry, "operation" | "path" | "revision" | "sha256" | "sizeBytes" | "inode" | "timeMs">;
 
-/** What a file has in common with a head. Only large ones are known by inode and size. */
+/** A lookup key. Only large files are also indexed by inode and size. */
 export type DedupKey = { readonly sha256: Uint8Array } | { readonly inode: bigint } | { readonly sizeBytes: number };
 
-/** The heads from which a renamed or copied file may borrow. It only proposes: whoever asks compares the contents. */
+/**
+ * An in-memory index of heads (newest revisions), to find a delta base for a renamed or copied file. Keys are truncated
+ * hashes, so the caller must verify each match.
+ */
 export class DedupIndex implements Disposable {
   private readonly numbers = Array.from({ length: SHARDS }, () => new Map<number, number>());
   private readonly timesMs: number[] = [];
@@ -40,7 +43,8 @@ export class DedupIndex implements Disposable {
     this.timesMs.push(timeMs);
     for (const dedupKey of isLarge ? [{ sha256 }, { inode }, { sizeBytes }] : [{ sha256 }]) {
       const [shard, key] = this.slotOf(dedupKey);
-      // The newest lends, so copies form a chain. If all borrowed from the oldest, each would get its bytes when that goes.
+      // Prefer the newest head as the base, so that copies form a chain. If all referenced the oldest, each would need
+      // its own copy of the bytes when that one expires.
       if (!(this.timesMs[shard.get(key) ?? -1]! > timeMs)) shard.set(key, number);
     }
     if (this.open.push(`${revision} ${operation} ${path}`) < GROUP_HEADS) return;

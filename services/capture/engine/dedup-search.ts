@@ -11,13 +11,15 @@ import type { CaptureDependencies } from "./dependencies.js";
 import type { CaptureRequest } from "./outcome.js";
 import { settle } from "./settling.js";
 
-/** Larger head tables are read only once the files that may have twins are this share of their size. */
+/** Head tables above this size are indexed only once the bytes to deduplicate reach TABLES_SHARE of their size. */
 const CHEAP_TABLES_BYTES = 1024 * 1024;
 const TABLES_SHARE = 1 / 16;
-/** For so many bytes that may have twins, the journals are packed: a twin in a journal cannot lend. */
+/**
+ * With this many bytes to deduplicate, the journals are compacted first: only a packed revision can be a delta base.
+ */
 const PACKING_BYTES = 8 * 1024 * 1024;
 
-/** Finds the twins of the files of one capture. It reads all heads of the volume once, when that is worth it. */
+/** Finds stored duplicates of a capture's files. It indexes all heads of the volume once, when that is worthwhile. */
 export class DedupSearch implements Disposable {
   private readonly candidates = new DedupIndex();
   private readonly throttle: Throttle;
@@ -35,18 +37,21 @@ export class DedupSearch implements Disposable {
     this.soundness = new BlockVerifier(dependencies.archive.packs, () => this.throttle.spend(0));
   }
 
-  /** Call this before a search, and before a deletion is recorded, since that takes the digest out of the head tables. */
+  /**
+   * Announces bytes that may have a duplicate, and builds the index at a threshold. Call this before a search, and
+   * before recording a deletion, which removes the file's digest from the head tables.
+   */
   async expect(sizeBytes: number): Promise<void> {
     const { heads = [] } = this.dependencies.archive.manifests.known.manifest;
     this.expectedBytes += sizeBytes;
     const tablesBytes = this.hasRead ? Infinity : heads.reduce((sum, table) => sum + table.sizeBytes, 0);
-    // First, because a head that other work packs between the two reads would be in neither.
+    // Read the journals before the head tables. In the other order, a head that is packed in between is missed.
     const unpacked = !this.hasPacked && this.expectedBytes >= PACKING_BYTES ? await this.unpackedPaths() : [];
     if (tablesBytes <= CHEAP_TABLES_BYTES || this.expectedBytes >= TABLES_SHARE * tablesBytes) await this.readHeads();
     if (unpacked.length > 0) await this.pack(unpacked);
   }
 
-  /** A large file that this capture has packed may have a copy further on. */
+  /** Indexes the large files that this capture has committed, since the rest of the walk may find copies of them. */
   note({ operation, timeMs, changes }: OperationRecord): void {
     for (const { path, revision, content, inode } of changes)
       if (content && content.sizeBytes > WHOLE_BYTES_MAX)
@@ -78,7 +83,7 @@ export class DedupSearch implements Disposable {
     this.candidates[Symbol.dispose]();
   }
 
-  /** Those of the captured tree come first, since there may be no room for all. */
+  /** Fills the index. The heads of the captured tree come first, since not all may fit. */
   private async readHeads(): Promise<void> {
     const { tree } = this.request;
     this.hasRead = true;

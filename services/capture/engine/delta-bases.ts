@@ -23,14 +23,15 @@ const fileOf = ({ verdict, probed }: Item): ScannedEntry | undefined =>
   verdict === "differs" && probed?.is === "entry" && probed.stat.type === "file" ? probed : undefined;
 
 /**
- * Finds a packed revision from which a captured file can borrow: its own head, the head that had its inode, or one with its
- * digest. It reads a large file once for that, and keeps only the new bytes. Calls must not overlap.
+ * Encodes a captured file as a delta against a packed revision: its own head (newest revision), the head that had its
+ * inode, or a head with its digest. A large file is streamed, and only its literal bytes are kept. Calls must not
+ * overlap.
  */
 export class DeltaBases implements AsyncDisposable {
   readonly dedupSearch: DedupSearch;
   private readonly packed: PackedDeltaBases;
   private readonly spools = new Set<AsyncDisposable>();
-  /** Cleared by a failure: a replica that hangs would hold each large file up. */
+  /** Whether to try `cool`. Cleared after a failure, since a hung replica would otherwise delay every large file. */
   private mayCool = true;
 
   constructor(
@@ -38,14 +39,16 @@ export class DeltaBases implements AsyncDisposable {
     private readonly comparison: HeadComparison,
     private readonly request: CaptureRequest,
     private readonly examining: Examining,
-    /** A file with more new bytes goes through the journal. */
+    /** A file whose delta has more literal bytes than this goes through the journal instead. */
     private readonly ownBytesMax: number,
   ) {
     this.dedupSearch = new DedupSearch(dependencies, request);
     this.packed = new PackedDeltaBases(dependencies.archive);
   }
 
-  /** Undefined if there is none. It may look at the entry again, and change its verdict. */
+  /**
+   * The delta for `item`; undefined if there is no usable base. It may read the entry again, and change its verdict.
+   */
   async of(item: Item): Promise<CapturedDelta | undefined> {
     if (item.verdict === "differs" && item.head?.type === "file" && !fileOf(item) && this.request.hasContents !== false)
       await this.optional(this.dedupSearch.expect(item.head.sizeBytes));
@@ -77,7 +80,7 @@ export class DeltaBases implements AsyncDisposable {
     );
   }
 
-  /** Call this when a pack has the new bytes, or none will. */
+  /** Frees the literal bytes of a delta. Call this once they are packed or no longer needed. */
   async release({ own }: CapturedDelta): Promise<void> {
     if (own && this.spools.delete(own)) await own[Symbol.asyncDispose]();
   }
@@ -87,7 +90,7 @@ export class DeltaBases implements AsyncDisposable {
     for (const spool of this.spools) await spool[Symbol.asyncDispose]();
   }
 
-  /** Retires the baton of a large file, since a journal would need a copy of all its bytes. */
+  /** Makes a large file's path cold by retiring its baton. A hot path is journaled, which would copy all its bytes. */
   private async cool(item: Item): Promise<void> {
     const { volume, archive, history } = this.dependencies;
     const { path } = item;
@@ -99,14 +102,14 @@ export class DeltaBases implements AsyncDisposable {
     const retire = () => history.retirement.now([pathHash(path)], () => settle(this.dependencies, signal), signal);
     if (hasBaton) this.mayCool = (await this.optional(retire())) !== undefined;
     if (await isHot()) return;
-    // A baton is retired only when the manifest has its head. The file is looked at after that head, as always.
+    // With the baton retired, the manifest has the head. Examine the file again: it must be read after its head.
     await archive.refresh();
     const head = await archive.headOf(path);
     Object.assign(item, { head, record: undefined, probed: undefined, isHot: false, verdict: "open" });
     await this.comparison.examine([item], this.examining);
   }
 
-  /** A loan of all bytes, if `deltaBase` has the digest of the file. */
+  /** A delta that copies the whole of `deltaBase`, if that has the file's digest. */
   private async whole(item: Item, deltaBase: RevisionId | undefined): Promise<CapturedDelta | undefined> {
     const { stat, sha256 } = fileOf(item) ?? {};
     if (!deltaBase || !stat || !sha256 || !(await this.optional(this.dedupSearch.has(deltaBase, sha256))))
@@ -173,7 +176,7 @@ export class DeltaBases implements AsyncDisposable {
     );
   }
 
-  /** What only saves room must not keep a file from being captured. Damage has its own reports. */
+  /** Ignores failures of `work`: deduplication must not fail a capture. Store damage is reported elsewhere. */
   private async optional<T>(work: Promise<T>): Promise<T | undefined> {
     try {
       return await work;

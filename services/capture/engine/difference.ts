@@ -9,15 +9,18 @@ export interface PathDifference {
   readonly path: FilePath;
   /** Of the live entry; for "deleted", of the newest revision. */
   readonly type: "file" | "directory" | "symlink";
-  /** Likewise. 0 for a directory. */
+  /** From the same source as `type`. 0 for a directory. */
   readonly sizeBytes: number;
   /** The newest revision of the path; 0 for none. From a capture, it is the one that the capture has made. */
   readonly revision: number;
   /** Undefined for "deleted". */
   readonly stat: Stat | undefined;
-  /** From a capture: the new revision is unsteady. Otherwise: the file keeps changing, or its newest revision is unsteady. */
+  /**
+   * From a capture: the new revision is a fuzzy read, as the file changed while it was read. From a comparison: the
+   * file keeps changing, or its newest revision is a fuzzy read.
+   */
   readonly isUnsteady?: true;
-  /** The place in the walk. For a path in ASCII it is the path. */
+  /** The sort key in the walk, with one character per byte of the path. For an ASCII path it equals the path. */
   readonly position: string;
 }
 
@@ -37,7 +40,7 @@ export interface LeftOutEntry {
     | "sparse"
     | "locked"
     | "withheld";
-  /** Follows the path in a sentence. */
+  /** The rest of a sentence that begins with the path, such as "is a mount point". */
   readonly why: string;
   readonly position: string;
 }

@@ -1,9 +1,9 @@
-/** The trips that are being examined while the caller works on an earlier one. Each may hold some megabytes. */
+/** How many trips (batches of paths) are read ahead of the consumer. Each may hold some megabytes. */
 const AHEAD_MAX = 3;
-/** What they may hold together. A trip that would exceed it waits until the caller is done with earlier ones. */
+/** The memory limit for read-ahead. A trip that would exceed it waits until earlier ones are consumed. */
 const AHEAD_BYTES_MAX = 20 * 1024 * 1024;
 
-/** Yields what `examine` makes of each trip, in order. No call of it is under way when the generator has ended. */
+/** Maps `trips` through `examine` with read-ahead, in order. It awaits all pending calls before it ends. */
 export async function* examined<Trip, Result>(
   trips: AsyncIterable<Trip>,
   examine: (trip: Trip) => Promise<Result>,
@@ -17,7 +17,7 @@ export async function* examined<Trip, Result>(
       const sizeBytes = bytesOf(trip);
       while (lacksSpace(sizeBytes)) yield await ahead.shift()!.result;
       const result = examine(trip);
-      // Its turn reports a failure.
+      // A failure is thrown when this result is awaited below.
       result.catch(() => undefined);
       if (ahead.push({ result, sizeBytes }) >= AHEAD_MAX) yield await ahead.shift()!.result;
     }

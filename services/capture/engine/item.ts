@@ -10,13 +10,13 @@ import type { CaptureDifference, LeftOutEntry } from "./difference.js";
 import type { Walked } from "./walk.js";
 
 /**
- * What is known of a path.
+ * How a live entry compares with its head, the newest revision of its path.
  *
- *     open        the head tables do not prove that the live entry is the head
- *     same        it is the head, or the path holds nothing and its head says so
- *     touched     it is the head, by a look at its bytes and attributes. The head tables can learn its present times
- *     differs     it needs a revision. With `isMinor` only for its time, hard links or unrecorded attributes
- *     left out    it cannot be read
+ *     open        undecided: `stat` alone does not prove the entry unchanged
+ *     same        unchanged, or absent both from the tree and according to the head
+ *     touched     bytes and attributes match. Only the inode and times in the head tables need an update
+ *     differs     needs a revision. With `isMinor`, only for its mtime, hard links or unrecorded attributes
+ *     left out    cannot be captured
  */
 export type ItemVerdict = "open" | "same" | "touched" | "differs" | "left out";
 
@@ -30,24 +30,24 @@ export interface Item {
   head: HeadEntry | undefined;
   /** The record of `head`, if that was needed. */
   record?: Head | undefined;
-  /** Whether the head tables may be behind. The baton then names the head. */
+  /** The path may have unpacked revisions, so its head must be found through its baton, not the head tables. */
   isHot: boolean;
   probed?: ProbeResult | undefined;
-  /** Whether every change since the look gives the entry a later change time. */
+  /** Whether the ctime in `probed` is old enough that any later write must change it. */
   isSettled?: boolean;
   isMinor?: boolean;
-  /** For the content of the new revision. */
+  /** The inode number to record for a file with several hard links. */
   hardLink?: bigint | undefined;
   leftOut?: LeftOutEntry | undefined;
 }
 
 const TYPES = { file: "file", directory: "directory", link: "symlink" } as const;
 
-/** The type of the entry that a head has left; undefined for nothing. */
+/** The entry type that a head records; undefined for a tombstone or no head. */
 export const typeOfHead = (head: HeadEntry | undefined): (typeof TYPES)[keyof typeof TYPES] | undefined =>
   head && TYPES[head.type as keyof typeof TYPES];
 
-/** Whether the head tables prove that an entry is its head. Only the kernel sets a change time. */
+/** Whether `stat` proves an entry unchanged since its head. It relies on the ctime, which programs cannot set. */
 export const isProven = (head: HeadEntry | undefined, stat: Stat | undefined): boolean =>
   head !== undefined &&
   head.ctimeNs === stat?.ctimeNs &&
@@ -70,7 +70,9 @@ const mayLackDetails = (head: HeadEntry, { type, links, mtimeNs }: Stat): boolea
 export const needsNoProbe = (head: HeadEntry | undefined, stat: Stat | undefined): boolean =>
   isProven(head, stat) && !head!.mayLackXattrs && !mayLackDetails(head!, stat!);
 
-/** A huge sparse file is worth its digest if it has a history, or is the very path of the capture. */
+/**
+ * Whether a huge sparse file may be skipped. It is hashed only if it has a revision, or is the captured path itself.
+ */
 export const mayLeaveSparse = ({ head, path }: Item, tree: string): boolean => head?.type !== "file" && path !== tree;
 
 export function leaveOut(item: Item, reason: "locked" | "changing" | "withheld", why: string): void {
@@ -78,9 +80,9 @@ export function leaveOut(item: Item, reason: "locked" | "changing" | "withheld",
   item.leftOut = { state: "left out", path: item.path, reason, why, position: item.key };
 }
 
-/** The live entry is older than its head, and must not become its successor. */
+/** Skips a path whose committed head is not published yet. Its older live entry must not become a new revision. */
 export function leaveUnpublished(item: Item, error: UnpublishedError | undefined): void {
-  // The caller need not have the right to read the path with the obstacle, if that is another one.
+  // Name the obstacle's path only if it is this one: the caller may have no right to see another.
   const more =
     error?.paths[0] === item.path
       ? obstacleAndRemedyOf(error).replace(/\.$/, "")
@@ -88,7 +90,7 @@ export function leaveUnpublished(item: Item, error: UnpublishedError | undefined
   leaveOut(item, "locked", `waits for a committed change that cannot be published. ${more}`);
 }
 
-/** Undefined for a path that holds nothing, as its head says. */
+/** Converts an item for reporting. Undefined for a path that is absent, and is already recorded as absent. */
 export function differenceOf({
   key,
   path,

@@ -23,17 +23,17 @@ import { type Item, leaveOut, leaveUnpublished, mayLeaveSparse } from "./item.js
 import type { CaptureRequest } from "./outcome.js";
 import { assertSpace } from "./space.js";
 
-/** The paths of one operation. Their writers wait for it. */
+/** The limit of paths per operation. Writers of these paths are blocked while it runs. */
 const PATHS_MAX = 64;
-/** The copies of one operation are no larger together, unless there is only one. */
+/** An operation takes no further file once its files total this size. */
 const COPIED_BYTES_MAX = 256 * 1024 * 1024;
 const ROUNDS_MAX = 3;
 const PARALLEL = 16;
-/** How long one path waits for its lease. Several never wait together, since their writers would queue behind them. */
+/** The lease timeout for a single path. A group of paths never waits, since their writers would queue behind it. */
 const LOCK_WAIT_MS = 3_000;
-/** A call at work, such as a sync, ends by itself. Behind one the wait is doubled up to this, for 13 minutes in all. */
+/** A lease that a running call holds will be released. So the timeout is doubled up to this, for 13 minutes in all. */
 const LOCK_WAIT_MS_MAX = 384_000;
-/** A capture asks for room again when it has copied half of what was left, or this much. */
+/** Free space is checked again after copying this much, or half of what was free if that is less. */
 const SPACE_CHECK_BYTES = 32 * 1024 * 1024;
 const NO_PRECONDITION = { etag: undefined, ifRevision: undefined };
 
@@ -47,12 +47,19 @@ interface Copy extends Pick<ObjectBody, "sums"> {
 }
 
 /**
- * Captures hot paths and large files by an ordinary operation: lease, batons, record, commit point. It publishes nothing,
- * and neither does a replay of it.
+ * Captures hot paths (those with a baton) and large files by an ordinary operation: lease, batons, journal record,
+ * commit point.
+ *
+ * Files are read before the leases are taken, so that writers do not wait for a large copy. Under the batons, a path is
+ * recorded only if its head is unchanged and the read provably came after that head was published (`followsHead`).
+ * Other paths are read again, up to ROUNDS_MAX times.
+ *
+ * Neither the operation nor its replay after a crash writes a live file, since that belongs to another program. So the
+ * file system is synced before the record is journaled: no earlier change of these paths may still need a replay.
  */
 export class Journaling {
   private readonly copies = new Map<Item, Copy>();
-  /** The epochs of the batons that were finished before their paths were read. */
+  /** By item: the epoch of its baton, if no operation held that baton just before the file was read. */
   private readonly restingEpochs = new Map<Item, number>();
 
   constructor(
@@ -61,7 +68,7 @@ export class Journaling {
     private readonly request: CaptureRequest,
   ) {}
 
-  /** Looks at the items again. Afterwards, those that differ have their revisions. `onDone` hears of each item. */
+  /** Examines the items again, and commits a revision for each that still differs. Calls `onDone` for every item. */
   async commit(items: readonly Item[], onDone: (item: Item) => void): Promise<void> {
     for (let at = 0; at < items.length; ) {
       const some: Item[] = [];
@@ -72,12 +79,12 @@ export class Journaling {
       const firstHeads = new Map(some.map((item) => [item, item.head?.operation]));
       let open = some;
       for (let round = 0; round < ROUNDS_MAX && open.length > 0; round++) open = await this.attempt(open);
-      // A change through the service that came first has kept what it found. Without one, nothing has.
+      // If the head has moved, that write has backed up the file that it replaced. Otherwise the file is not captured.
       for (const item of open)
         if (item.head?.operation !== firstHeads.get(item)) item.verdict = "same";
         else leaveOut(item, "changing", "was replaced, or its lock was lost, each time before it was stored");
       for (const item of some) {
-        // Its bytes and its rights are protected.
+        // A skipped minor change is no failure: the history already has the file's bytes and permissions.
         if (item.isMinor && item.verdict === "left out") item.verdict = "same";
         onDone(item);
         item.probed = undefined;
@@ -86,7 +93,7 @@ export class Journaling {
     }
   }
 
-  /** Returns the items that need another look: the head or the file was replaced meanwhile, or the lease was lost. */
+  /** Returns the items to retry: the head or the file was replaced meanwhile, or the lease was lost. */
   private async attempt(items: readonly Item[]): Promise<Item[]> {
     const { volume, limits } = this.dependencies;
     const examining = { bytesMax: inlineBytesOf(limits, items.length), signal: this.request.signal };
@@ -100,7 +107,7 @@ export class Journaling {
       if (differing.length === 0) return [];
       const recordBytes = differing.reduce((sum, item) => sum + recordBytesOf(item), 0);
       await assertSpace(volume, recordBytes, differing[0]!.path);
-      // A replay leaves these paths alone, so earlier changes of theirs must need none.
+      // A replay skips captured paths, so their earlier changes must be durable first.
       await volume.syncAll();
       return await this.recordAll(differing);
     } finally {
@@ -124,7 +131,7 @@ export class Journaling {
     const allowsFuzzyRead = this.comparison.isExact(examining);
     const isLarge = verdict === "differs" && probed?.is === "entry" && probed.stat.type === "file" && !probed.bytes;
     if (!isLarge && !(allowsFuzzyRead && verdict === "left out" && probed?.is === "changing")) return;
-    // If this replica dies here, the end of its incarnation removes the file.
+    // If this replica dies here, the cleanup of dead replicas removes the file.
     const name = volume.control(inHistory(volume, `fenced/${incarnation.nextOperation()}.capture`));
     await using file = await volume.create(name);
     this.copies.set(item, { name });
@@ -224,8 +231,9 @@ export class Journaling {
   }
 
   /**
-   * Whether the look came after all that the service has put at the path, whose baton the capture now has at `epoch`.
-   * The same head does not prove that: it may have been committed but not published yet, or a redo may have put it back.
+   * Whether the entry was read after the service last wrote to its path. The capture holds the baton at `epoch`. An
+   * unchanged head does not prove this: it may have been published, or redone by recovery, after the read. So the baton
+   * must have been idle since before the read, or a new stat must show the same entry.
    */
   private async followsHead(item: Item, epoch: number): Promise<boolean> {
     const { volume } = this.dependencies;
@@ -234,8 +242,9 @@ export class Journaling {
     if (probed?.is === "missing" && (await new OldNames(volume).has(path))) return true;
     const now = await readConsistently(volume, path, { reads: () => false, settledNs: 0n, refreshes: true });
     if (probed?.is !== "entry" || now.is !== "entry") return probed?.is === now.is;
-    // A path without a head may have had a file of the service when it was read, and have been purged since. The head's own
-    // file cannot be older than the head, so another program may go on writing into it. But its second name may be a staged one.
+    // The same inode suffices in two cases. Without a head, it only has to rule out that the file was purged since.
+    // With the head's own inode, the read cannot predate the head, so another program may keep writing. A minor change
+    // needs the full check, since the extra hard link that was seen may be the service's staged name.
     const mayChange = !head || (head.inode === probed.stat.inode && !item.isMinor);
     return mayChange ? now.stat.inode === probed.stat.inode : isUnchanged(probed.stat, now.stat);
   }
@@ -250,7 +259,7 @@ export class Journaling {
     return { ...content, body: { object, ...more } };
   }
 
-  /** It only checks its paths, as far as lease and batons know. Its record says which of them get a revision. */
+  /** An operation without intents, which only takes leases and batons. Its record says which paths get a revision. */
   private operationOf(items: readonly Item[], lockWaitMs: number): Operation {
     const { identity = "", labels = {}, traceId = "", signal = new AbortController().signal } = this.request;
     const id = this.dependencies.incarnation.nextOperation();

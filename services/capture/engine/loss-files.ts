@@ -27,8 +27,9 @@ export function differenceKeyOf(
 }
 
 /**
- * What alarms keep outside of the manifest, which version 0.4.0 refuses if it has a new field. A file is a CRC-32C, a
- * line of JSON, and pairs of doubles. A damaged one counts as missing: no open alarm and no revision depends on it.
+ * Stores the loss counts and details of alarms. They are kept outside the manifest, where version 0.4.0 would refuse a
+ * new field. A file has a CRC-32C, a line of JSON, and key-value pairs of doubles. A damaged file is treated as
+ * missing: no open alarm and no revision depends on it.
  */
 export class LossFiles {
   constructor(private readonly volume: Volume) {}

@@ -1,4 +1,4 @@
-/** What callers ask of a capture, and what they learn. */
+/** The request and result types of a capture. */
 import type { Lacking } from "../../model/captured-state.js";
 import type { LeaseId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
@@ -12,7 +12,7 @@ export interface CaptureScope {
   readonly tree: FilePath | "";
   /** Globs as restores take them, relative to `tree`. What they match is neither read nor taken for deleted. */
   readonly exclude?: readonly string[] | undefined;
-  /** The `position` behind which to go on. */
+  /** Resumes the walk after this `position`. */
   readonly after?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -22,23 +22,25 @@ export interface CaptureRequest extends CaptureScope {
   readonly identity?: string | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
   readonly traceId?: string | undefined;
-  /** A ULID from its start that the parts of one capture share, if it is made by several calls. */
+  /** A ULID from the capture's start. All calls that belong to one capture pass the same id. */
   readonly id?: string | undefined;
-  /** Set by the engine: that id in hex, which the records have in the place of a trace id. */
+  /** Set by the engine: `id` in hex. The records store it in their trace id field. */
   readonly mark?: string | undefined;
-  /** Set by the engine, which hears of each record that has committed. */
+  /** Set by the engine. Called for each committed record. */
   readonly onRecord?: ((record: OperationRecord) => void) | undefined;
   /** A lock of the caller. Without it, hot paths and large files below that lock are left out as "locked". */
   readonly underLock?: LeaseId | undefined;
-  /** From an estimate of the same scope, in the place of a walk. The capture uses it up. */
+  /** The result of an estimate of the same scope, which saves a second walk. The capture empties its list. */
   readonly found?: WalkResult | undefined;
-  /** From such an estimate, too. */
+  /** `CaptureEstimate.hasContents` of that estimate. */
   readonly hasContents?: boolean | undefined;
   /** May change the verdict of an entry. It is called before the entry is examined, and again afterwards. */
   readonly filter?: ((item: Item) => void) | undefined;
   /** Called after each batch, and at least every few seconds. The capture waits for it. */
   readonly onProgress?: ((progress: CaptureProgress) => unknown) | undefined;
-  /** Called for each new revision once it is durable, and for each entry that is left out, before the next `onProgress`. */
+  /**
+   * Called for each new revision once it is durable, and for each entry that is left out, before the next `onProgress`.
+   */
   readonly onItem?: ((item: CaptureDifference) => void) | undefined;
 }
 
@@ -57,12 +59,12 @@ export interface CaptureProgress {
   readonly position: string;
 }
 
-/** The state that a capture has seen, once it has come to its end. */
+/** The state of the tree that a completed capture has recorded. */
 export interface CompleteState {
   readonly left: Lacking;
-  /** Names that state as a point. */
+  /** The point in time that selects this state, as for a restore. */
   readonly timeMs: number;
-  /** Likewise; undefined if the capture has found no change. */
+  /** The operation that selects this state; undefined if the capture has found no change. */
   readonly operation: OperationId | undefined;
 }
 
@@ -80,14 +82,14 @@ export interface WalkResult {
 }
 
 export interface CaptureEstimate {
-  /** Undefined if too much differs. */
+  /** Undefined if too many entries differ to keep them in memory. */
   readonly found?: WalkResult | undefined;
   /** The entries that may need a revision. */
   readonly entries: number;
-  /** Whether any of those is a file with bytes. If not, no deleted file can have a new name that needs its bytes. */
+  /** Whether any of them is a non-empty file. If not, deleted files need not be indexed to detect renames. */
   readonly hasContents: boolean;
-  /** The most room that they take: compression, holes and equal contents make it less. */
+  /** An upper bound of the space they need: compression, holes and deduplication reduce it. */
   readonly sizeBytes: number;
-  /** The room that a capture may use. Infinite where the volume does not tell. */
+  /** The free space that a capture may use. Infinite if the volume does not report it. */
   readonly freeBytes: number;
 }

@@ -1,4 +1,4 @@
-/** Joins the walk of a live tree with its heads. Both come in the byte order of their paths. */
+/** A merge join of the live tree with its heads (newest revisions). Both are sorted by the bytes of their paths. */
 
 import { isUtf8 } from "node:buffer";
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
@@ -15,7 +15,7 @@ import { type Item, needsNoProbe, typeOfHead } from "./item.js";
 import type { CaptureScope } from "./outcome.js";
 import { type Passed, Walk, type Walked } from "./walk.js";
 
-/** The paths of one trip to the scanner. A trip ends at the first of these limits. */
+/** The limits of a "trip": the batch of paths for one round trip to the scanner. */
 const ITEMS_MAX = 4096;
 const OPEN_MAX = 256;
 const BYTES_MAX = 4 * 1024 * 1024;
@@ -28,7 +28,7 @@ interface Known {
   readonly isHot: boolean;
 }
 
-/** Yields the paths of a scope that exist or have a history, in trips. What is "open" needs a look. */
+/** Yields, in batches, the paths that exist or have a history. Items with the verdict "open" still have to be read. */
 export async function* tripsOf(
   dependencies: CaptureDependencies,
   scanner: Scanner,
@@ -60,7 +60,7 @@ export async function* tripsOf(
         if (exclude.length === 0) trip.add(itemOf(each, each, own));
         else await add(itemOf(each, each, own));
       } else {
-        // What lies in a directory that could not be listed is not deleted.
+        // Skip the heads below a directory that could not be listed: they must not be recorded as deleted.
         if (each.key === "" || each.key.endsWith("/"))
           while (known?.key.startsWith(each.key)) known = (await heads.next()).value;
         if (each.leftOut) trip.add(passedOver(each));
@@ -82,7 +82,7 @@ export async function* inTrips(items: Item[]): AsyncGenerator<Item[]> {
   yield trip.take();
 }
 
-/** Adds a last entry behind all paths, which brings out the heads that are left. */
+/** Appends a sentinel that sorts after all paths, so that the join emits the remaining heads. */
 async function* ended(runs: AsyncIterable<(Walked | Passed)[]> | []): AsyncGenerator<(Walked | Passed)[]> {
   yield* runs;
   yield [{ key: "\u0100", leftOut: undefined }];
@@ -108,7 +108,7 @@ const passedOver = ({ key, leftOut }: Passed): Item => ({
 const bytesOf = ({ verdict, walked }: Item): number =>
   verdict === "open" ? Math.min(PROBE_BYTES_MAX, walked?.stat?.sizeBytes ?? 0) : 0;
 
-/** The most that the look at a trip brings. */
+/** An upper bound of the bytes that reading these items keeps in memory. */
 export const probeBytesOf = (items: readonly Item[]): number => items.reduce((sum, item) => sum + bytesOf(item), 0);
 
 class Trip {
@@ -155,7 +155,7 @@ export async function* knownOf(
   tree: string,
   afterKey: string,
 ): AsyncGenerator<Known, undefined> {
-  // The journals come first: what leaves them meanwhile is in the head tables then.
+  // Read the journals first: a record that is compacted meanwhile then appears in the head tables.
   const hot = (await journals.unpacked.paths())
     .filter((path) => isWithin(path, tree))
     .map((path) => ({ key: headKeyOf(path), path, head: undefined, isHot: true }))

@@ -16,11 +16,14 @@ import { inTrips, probeBytesOf, tripsOf } from "./pairing.js";
 import { assertSpace } from "./space.js";
 import type { WatchNotifier } from "./watch-notifier.js";
 
-/** The compressed contents of the batches that the captures of one replica are filling. As much is being committed. */
+/** The compressed size of all batches that a replica's captures are filling. As much again may be committing. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
 /** A batch ends after this time, so that progress shows and a kill loses little. */
 const BATCH_MS_MAX = 5_000;
-/** What the files that borrow may bring into one pack, now or when their lenders go. A single file may inherit more. */
+/**
+ * Limits the bytes that deltas add to one pack, now as literals or later when their bases expire. A single large file
+ * may exceed it at that later time.
+ */
 const OWN_BYTES_MAX = 512 * 1024 * 1024;
 const COUNTS = { new: "added", changed: "changed", deleted: "deleted", unchanged: "unchanged" } as const;
 
@@ -55,7 +58,7 @@ export class CaptureRun {
     const { dependencies, comparison, request } = this;
     const { archive, reserve } = dependencies;
     const isLimited = !archive.allows("exactTrees");
-    // Retention must be able to write each pack anew within the reserve (I20).
+    // Retention must be able to rewrite any pack within the reserved disk space, even on a full volume (I20).
     const packBytesMax = packBytesOf(reserve) / 2;
     const examining = { bytesMax: Math.min(PROBE_BYTES_MAX, packBytesMax), signal: request.signal };
     const ownBytesMax = Math.min(OWN_BYTES_MAX, packBytesMax);
@@ -68,7 +71,7 @@ export class CaptureRun {
       return { items, erasures };
     };
     const isForOlder = !dependencies.archive.allows("exactTrees");
-    // An estimate has found all names.
+    // The estimate includes paths that an older replica cannot read, so it is unusable while one runs.
     const found = isForOlder ? undefined : request.found;
     this.counts.unchanged = found?.unchanged ?? 0;
     const trips = examined(
@@ -92,7 +95,7 @@ export class CaptureRun {
             continue;
           await committing;
           committing = this.commit(batch, deltaBases);
-          // The next batch, or the end, reports a failure.
+          // A failure is thrown where `committing` is next awaited.
           committing.catch(() => undefined);
           batch = undefined;
         }

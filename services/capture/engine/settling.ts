@@ -1,8 +1,8 @@
 import type { CaptureDependencies } from "./dependencies.js";
 
-/** A capture can do without the barrier, so it waits only so many heartbeats for a replica. */
+/** This compaction only helps deduplication, so a capture waits at most this many heartbeats for another replica. */
 const BEATS_MAX = 5;
 
-/** Packs all that any replica has begun. Throws BarrierHeldError. */
+/** Waits until the changes that any replica has begun are compacted into packs. Throws BarrierHeldError. */
 export const settle = ({ history, limits }: CaptureDependencies, signal: AbortSignal | undefined): Promise<void> =>
   history.barrier.settle(() => history.pack(signal), BEATS_MAX * limits.heartbeatMs, signal);

@@ -1,4 +1,4 @@
-/** The room that captures may use. */
+/** How much disk space captures may use. */
 import { VolumeFullError } from "../../errors/index.js";
 import { namingFailedRoot } from "../../errors/volume.js";
 import { historyOf, sharesSpace } from "../../volume/history-root.js";
@@ -46,9 +46,9 @@ export interface CaptureRoom {
   readonly freeBytes: number;
 }
 
-/** The room for so many entries with so much content, if none of it compresses or repeats. */
+/** The space that these entries need without compression or deduplication, and the space that is available. */
 export async function spaceFor(volume: Volume, entries: number, sizeBytes: number): Promise<CaptureRoom> {
-  // Neither JSON nor an int64 holds more, and a sparse file may claim it.
+  // Clamp to a safe integer: the apparent size of sparse files may exceed it.
   const bounded = (bytes: number): number => Math.min(bytes, Number.MAX_SAFE_INTEGER);
   return { neededBytes: bounded(sizeBytes + entries * PATH_BYTES), freeBytes: bounded(await freeBytesOf(volume)) };
 }

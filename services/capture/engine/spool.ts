@@ -7,10 +7,10 @@ import type { Handle, Name } from "../../volume/volume.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { assertSpace } from "./space.js";
 
-/** It writes to its file when so much waits in memory. */
+/** The spool spills to its temporary file when this much is buffered. */
 const HELD_BYTES_MAX = 2 * 1024 * 1024;
 
-/** The new bytes of a file that borrows, until a pack has them. The live file cannot be read twice. */
+/** Holds the literal bytes of a delta until they are packed. The live file may change, so it cannot be read again. */
 export class DeltaSpool implements AsyncDisposable {
   sizeBytes = 0;
   private held: Uint8Array[] = [];
@@ -32,7 +32,7 @@ export class DeltaSpool implements AsyncDisposable {
     const all = Buffer.concat(this.held.splice(0));
     await assertSpace(volume, all.length, this.path);
     if (!this.file) {
-      // If this replica dies here, the end of its incarnation removes the file.
+      // If this replica dies here, the cleanup of dead replicas removes the file.
       const name = volume.control(inHistory(volume, `fenced/${incarnation.nextOperation()}.capture`));
       this.file = { name, handle: await volume.create(name) };
     }
@@ -60,7 +60,7 @@ export class DeltaSpool implements AsyncDisposable {
     const { file } = this;
     [this.file, this.held] = [undefined, []];
     if (!file) return;
-    // A file that stays goes with its incarnation.
+    // Errors are ignored: a leftover file is removed after this replica has ended.
     await Promise.allSettled([file.handle[Symbol.asyncDispose]()]);
     await this.dependencies.volume.unlink(file.name).catch(() => undefined);
   }

@@ -12,21 +12,21 @@ import type { Stat } from "../../volume/volume.js";
 import type { LeftOutEntry } from "./difference.js";
 import { leftOutBy } from "./difference.js";
 
-/** The directories that are listed before their turn, so that the walk seldom waits for a trip. */
+/** How many directory listings are prefetched, so that the walk seldom waits for the scanner. */
 const AHEAD_MAX = 8;
 /** Entries are handed on in runs, because a step of an asynchronous generator costs more than an entry. */
 const RUN_ENTRIES = 256;
 
 const TOO_NEW = "an older replica cannot read: upgrade or stop that replica";
 
-/** A name that a listing had. Its key has one character for each byte of its path, as in head tables. */
+/** An entry of a directory listing. Its `key` has one character for each byte of its path, as in head tables. */
 export interface Walked {
   readonly key: string;
   readonly path: FilePath;
-  /** Undefined for a mount, and if the look has failed. */
+  /** Undefined for a mount point, and if `stat` has failed. */
   readonly stat: Stat | undefined;
   readonly parent: Walked | undefined;
-  /** Set by the comparison: whether the head of this path is this very directory. */
+  /** Set by the comparison: whether the path's newest revision records this same directory (by inode). */
   isKnown?: boolean;
 }
 
@@ -38,7 +38,7 @@ export interface Passed {
 
 type Listing = ReturnType<Scanner["list"]>;
 
-/** A directory whose entries come later: behind `a` itself, `a.txt` sorts before `a/b`. */
+/** A directory whose descent is deferred, because siblings may sort in between: `a`, `a.txt`, `a/b`. */
 interface Pending {
   readonly key: string;
   readonly entry: Walked;
@@ -67,7 +67,7 @@ export class Walk {
 
   private async *below(directory: Pending): AsyncGenerator<(Walked | Passed)[]> {
     const listed = await (directory.listing ?? this.scanner.list(directory.entry.path));
-    // The look at each path that has a history finds out whether it is gone.
+    // Nothing to report: the comparison checks each path with a history individually for deletion.
     if (listed.is === "missing") return;
     if (listed.is !== "directory") return void this.run.push(this.blocked(directory, listed));
     const pending: Pending[] = [];
@@ -81,7 +81,7 @@ export class Walk {
         const next = ahead.next().value;
         if (!next) return;
         next.listing = this.scanner.list(next.entry.path);
-        // Its turn reports a failure.
+        // A failure is thrown when the walk enters this directory.
         next.listing.catch(() => undefined);
       };
       for (let count = 0; count < AHEAD_MAX; count++) listNext();
@@ -130,7 +130,7 @@ export class Walk {
     }
   }
 
-  /** The look at an entry without attributes reports that entry. */
+  /** Marks a directory that cannot be listed. If its `stat` has failed too, the comparison reports it instead. */
   private blocked({ key, entry }: Pending, obstacle: ScanObstacle): Passed {
     const isReported =
       (!entry.stat && entry.path !== "") || obstacle.is === "mount" || (key !== "" && key <= this.afterKey);

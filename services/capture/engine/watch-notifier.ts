@@ -4,12 +4,13 @@ import { isOperationId, type OperationId, partsOf } from "../../model/operation.
 import type { OperationRecord } from "../../model/record.js";
 import type { CaptureDependencies } from "./dependencies.js";
 
-/** Watchers get the revisions of a swap one by one up to this number. For more they get a gap, and list the files. */
+/** Watchers get up to this many changes of one commit individually. For more they get a gap event, and must relist. */
 const CHANGES_MAX = 1000;
 
 /**
- * Tells watchers of the revisions that no journal has. No survivor could announce those, so Redis has a note while a swap
- * is under way. The note of a capture that has died becomes a gap.
+ * Notifies watchers of revisions that are committed directly by a compare-and-swap of the manifest. These are in no
+ * journal, so after a crash no other replica could announce them. A pending marker ("note") is therefore kept in Redis
+ * during the commit. An orphaned marker becomes a gap event, which tells watchers that they may have missed changes.
  */
 export class WatchNotifier {
   private readonly underWay = new Set<OperationId>();
@@ -24,7 +25,7 @@ export class WatchNotifier {
     try {
       await index.pendingNotifications.add(note);
       const swapped = await swap().catch(async (error: unknown) => {
-        // After any other failure the swap may have been made.
+        // Only a conflict proves that nothing was committed. After other errors the marker stays.
         if (error instanceof OvertakenError) await index.pendingNotifications.remove(note);
         throw error;
       });
@@ -39,7 +40,7 @@ export class WatchNotifier {
     }
   }
 
-  /** Turns the notes into a gap that have no capture any more. `dead` is an incarnation that is about to be closed. */
+  /** Turns orphaned markers into a gap event. `dead` is an incarnation that is about to be closed. */
   async catchUp(dead?: string): Promise<void> {
     const { index, incarnation, volume } = this.dependencies;
     const left: string[] = [];

@@ -11,7 +11,7 @@ import type { CaptureProgress, CaptureRequest, CompleteState } from "./outcome.j
 
 /** Follows one capture, and notes in the manifest that it was complete (docs/internals/captured-states.md). */
 export class WholeState {
-  /** What the capture is run with. */
+  /** The caller's request, with this object's callbacks added. Run the capture with it. */
   readonly request: CaptureRequest;
   private readonly uncaptured = new Uncaptured();
   private leftOut = 0;
@@ -26,7 +26,7 @@ export class WholeState {
     this.erasures = dependencies.archive.manifests.known.manifest.erasures;
     this.request = {
       ...asked,
-      // The trace of a caller may have several captures, and an undo must take back only one.
+      // Use a capture id, not the caller's trace id: a trace may span several captures, and an undo reverts only one.
       mark: ulidToUUID(asked.id ?? ulid())
         .replaceAll("-", "")
         .toLowerCase(),
@@ -52,7 +52,8 @@ export class WholeState {
     const state = { ...times, operation: logged?.operation, counts: { added, changed, deleted } };
     await archive.manifests.update((now) => {
       const { captures = [] } = now;
-      // A purge may have forgotten live paths that this capture had found unchanged. It has named them there.
+      // A concurrent purge may have erased the history of paths that this capture found unchanged. The purge lists them
+      // as uncaptured in the previous state, so carry that list over.
       const purged = now.erasures === this.erasures ? undefined : newestState(captures, path)?.uncaptured;
       whole.left = purged?.length ? { ...own, uncaptured: mergeUncaptured(own.uncaptured, purged) } : own;
       return { ...now, captures: withState(captures, { path, exclude }, { ...whole.left, ...state }, !recorded) };

@@ -8,7 +8,7 @@ const HASH = /^[0-9a-f]{40}/;
 
 export type BatonFormat = 2 | 3;
 
-/** The names that a path has below `batons/`. */
+/** The files below `batons/` that belong to one path. */
 export interface PathBatons {
   /** Below `.safefile/`. */
   readonly files: readonly string[];
@@ -22,7 +22,7 @@ async function* directories(volume: Volume): AsyncGenerator<{ name: string; leaf
         yield { name: `batons/${shard}/${leaf}`, leaf, layout: SHARD.test(leaf) ? 2 : 3 };
 }
 
-/** Both while an upgrade has not removed the old batons yet. */
+/** The baton layouts found on the volume. Both are present until an upgrade has removed the old batons. */
 export async function batonLayouts(volume: Volume): Promise<Set<BatonFormat>> {
   const layouts = new Set<BatonFormat>();
   for await (const { layout } of directories(volume)) layouts.add(layout);

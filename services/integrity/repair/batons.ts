@@ -40,7 +40,7 @@ export class BatonRepair {
   async run(report: Report, repairLost: () => Promise<unknown>): Promise<void> {
     const { volume, survey, paths } = this;
     const isCold = hasColdPaths(survey.manifest);
-    // Such a `.born` would keep its path from ever getting a baton.
+    // In formats 1 and 2, a `.born` file says that a path's baton was created. Without the baton, it blocks a new one.
     const stuck = [...survey.batons].filter(([hash, { newest }]) => !isCold && !newest && !paths.has(hash));
     if (stuck.length > 0)
       await report.step(
@@ -65,7 +65,7 @@ export class BatonRepair {
     );
   }
 
-  /** Gives the sound batons of hot paths an epoch above `epoch`: one may be an older copy from before a client's lock. */
+  /** Raises the intact, idle batons to `epoch`. One may be an old copy from before a client lock raised its epoch. */
   async raise(epoch: number): Promise<void> {
     const { volume } = this;
     for (const [hash, { newest }] of this.survey.batons)
@@ -77,7 +77,8 @@ export class BatonRepair {
     const { survey } = this;
     if (baton.epoch < survey.epochOf(path)) return true;
     if (isFinished(baton) || isRedo(baton.owner) || survey.isAborted(baton.owner)) return false;
-    // An incarnation is closed, and a record packed, only after their batons were passed on.
+    // An operation releases its batons before its record is packed or its incarnation is closed. So a baton that it
+    // still holds after either is an old copy.
     const isRecorded = survey.journals.changesOf(path).some(({ operation }) => operation === baton.owner);
     return (isRecorded && this.isClosed(baton)) || survey.packs.paths.get(path)?.head?.operation === baton.owner;
   }

@@ -1,4 +1,4 @@
-/** Looks at a volume of which anything may be missing or unreadable. */
+/** File helpers that tolerate missing and unreadable files. */
 import { readWhole } from "../../volume/stale-names.js";
 import { unless, type Volume } from "../../volume/volume.js";
 import { GONE_OR_STALE, isUnreadable } from "../verify/scope.js";

@@ -51,7 +51,7 @@ export async function repairFormat(
   // In doubt the newest format, since an older version would misread its files.
   const version = isOlder ? least : FORMAT_VERSION;
   const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), ...(isUpgraded ? [UPGRADED] : [])];
-  // Likewise with this feature, of which only the manifest that counts proves that it has not begun.
+  // Also assume `exact-trees`: only the current manifest could prove that this feature is unused.
   if (version >= 3 && !manifests.current) needed.add(EXACT_TREES);
   features.push(...needed);
   if (volume.roots) features.push(HISTORY_ROOT);
@@ -67,7 +67,10 @@ export async function repairFormat(
   return format;
 }
 
-/** Packs keep the id that the volume had when they were written. If the mirror lists the newest, its id counts. */
+/**
+ * Recovers the volume id from the newest pack header. The id may have changed since that pack was written, so the
+ * mirror's id is preferred if the mirror lists the pack.
+ */
 async function idLeft(volume: Volume, mirrored: MirrorState | undefined): Promise<string | undefined> {
   const pack = (await packFiles(volume)).find(({ volumeId }) => volumeId);
   const isMirrored = !pack || mirrored?.manifest.packs.some(({ name }) => name === pack.name);
@@ -92,7 +95,7 @@ function parsed(text: string, known: readonly number[]): Format | undefined {
 const differences = (left: string, right: string): number =>
   left.length === right.length ? [...left].filter((letter, at) => letter !== right[at]).length : left.length;
 
-/** The newest format that each replica knew which has served the volume, as far as its file can be read. */
+/** For the replicas that have served the volume: the newest format that each supports, from its identity file. */
 async function formatsKnown(volume: Volume): Promise<number[]> {
   const known = new Set<number>();
   for (const directory of ["closed", "incarnations", "members"])

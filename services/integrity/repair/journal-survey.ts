@@ -15,10 +15,10 @@ export interface JournaledObject {
   readonly sha256: Uint8Array;
 }
 
-/** A change without its content, of which journals hold more than fits into memory. */
+/** A journaled change without its content, since the contents of all journals would not fit into memory. */
 export interface Journaled extends Pick<PathChange, "path" | "epoch" | "revision" | "baseRevision" | "baseOperation"> {
   readonly operation: OperationId;
-  /** Of its record in the journal. */
+  /** The sequence number of its record in the journal. */
   readonly sequence: number;
   readonly objects: readonly JournaledObject[];
   readonly deltas: readonly Dependent[];

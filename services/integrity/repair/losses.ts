@@ -19,7 +19,7 @@ export class RepairLosses {
   constructor(
     private readonly volume: Volume,
     private readonly survey: HistorySurvey,
-    /** The heads that the tables name and the packs lack. */
+    /** The newest revisions that the head tables list, but no pack contains. */
     private readonly tabled: ReadonlyMap<FilePath, PackedHead>,
     private readonly report: Report,
   ) {}
@@ -104,7 +104,7 @@ export class RepairLosses {
     }
   }
 
-  /** A loss reaches the revisions that borrow from a lost one, and those that borrow from these. */
+  /** Reports, transitively, the revisions that are stored as deltas against a lost revision. */
   private reportDependents(): void {
     const { survey, report } = this;
     if (report.losses.length === 0) return;
@@ -113,7 +113,7 @@ export class RepairLosses {
     );
     const byDeltaBase = Map.groupBy([...survey.packs.deltas, ...journaled], ({ deltaBase }): string => deltaBase.path);
     const reported = new Set(report.losses.map(({ revisions }) => `${revisions?.first} ${revisions?.path}`));
-    // The list grows meanwhile.
+    // The loop appends to `report.losses`, and so also visits the losses that it adds.
     for (const { revisions: lost } of report.losses)
       for (const { path, revision, deltaBase } of (lost && byDeltaBase.get(lost.path)) ?? []) {
         if (
@@ -129,7 +129,9 @@ export class RepairLosses {
       }
   }
 
-  /** A baton has only the hash of its path. The live tree may have the name. */
+  /**
+   * Reports paths of which only a baton is left. That has just the path's hash, so search the live tree for the name.
+   */
   private async reportNameless(hashes: Set<PathHash>): Promise<void> {
     const list = async ({ path }: { path: string; type: EntryType }) => {
       const entries = (await unless([...GONE_OR_STALE, "EACCES"], this.volume.listLive(path as FilePath))) ?? [];

@@ -1,4 +1,4 @@
-/** Tells from the workplaces of large transactions what claims a lost manifest had. */
+/** Reconstructs the claims of a lost manifest from the work directories of large transactions. */
 
 import { type PlanPhase, TREES, workDirOf } from "../../history/claims/work-dir.js";
 import type { Manifest } from "../../history/manifest/manifest.js";
@@ -10,13 +10,14 @@ import { listed } from "./files.js";
 export interface LostClaims {
   /** The claims of the new manifest. A replica publishes these transactions. */
   readonly committed: TreeClaim[];
-  /** Their packs count, and nothing proves that they have committed. To publish one could replace a later change. */
+  /** Transactions whose packs are kept, with no proof of a commit. Publishing one could overwrite a later change. */
   readonly undecided: OperationId[];
 }
 
 /**
- * `older` are the claims of the newest manifest that is left. Each may have got further since, so only `committed` proves
- * anything. Without a claim a sweep would remove the staged files, and leave a tree half published.
+ * `older` are the claims in the newest surviving manifest. A transaction may have advanced since, so only the state
+ * `committed` is reliable. Without its claim, garbage collection would remove a transaction's staged files, and leave
+ * the tree half published.
  */
 export async function lostClaims(
   volume: Volume,
@@ -29,7 +30,7 @@ export async function lostClaims(
     const claim = older.find((each) => each.operation === operation);
     if (claim?.state === "committed") found.committed.push(claim);
     else if (!packs.some(({ name }) => isPackOf(operation, name))) continue;
-    // Only a publisher removes `clear`, and its last steps remove the others.
+    // `clear` is removed only after the commit, by publication. `put` and `aside` are removed when publication ends.
     else if (names.includes("clear")) found.undecided.push(operation);
     else if (names.includes("put") || names.includes("aside"))
       found.committed.push({ operation, trees: claim?.trees ?? [""], state: "committed", pages: pagesIn(names) });

@@ -1,4 +1,4 @@
-/** Makes a manifest count again: the one that did, or a new one from what is left. */
+/** Gives the volume a current manifest again: the last one if it survives, or a new one built from the other files. */
 
 import { keepObjects } from "../../history/compaction/quarantine.js";
 import { EMPTY, type Manifest, packsOf } from "../../history/manifest/manifest.js";
@@ -37,7 +37,7 @@ export class ManifestRepair {
   private constructor(
     private readonly volume: Volume,
     private readonly findings: Findings,
-    /** What counts afterwards, but for its `epochFloor`; undefined on a volume that has never had a manifest. */
+    /** The manifest after the repair, except for its `epochFloor`; undefined if the volume has never had one. */
     readonly manifest: Manifest | undefined,
     /** Whether policies, pins and the floor of epochs may have changed since the newest manifest that is left. */
     readonly isLost: boolean,
@@ -80,7 +80,7 @@ export class ManifestRepair {
     if (!this.isRebuilt)
       return await this.repairCurrent(findings.manifests.current as SoundManifest, manifests, report);
     const { spare, locked, forgotten } = findings.packs;
-    // Before the manifest, under which a sweep would judge them.
+    // Move unlisted packs away before installing the manifest, after which garbage collection could delete them.
     for (const { name, file } of spare) {
       const isForgotten = forgotten.some((each) => each.name === name);
       const why = isForgotten ? ": it has deleted paths that were being forgotten or purged. Delete it there" : "";
@@ -100,7 +100,9 @@ export class ManifestRepair {
       await report.step(`move ${shownName(this.volume, file)} to found/`, () => keepFound(volume, file));
   }
 
-  /** A sweep takes the contents that a pack has left in their objects for garbage, once no manifest lists that pack. */
+  /**
+   * Saves the object files of lost packs in `found/`. Once no manifest lists a pack, they would be garbage-collected.
+   */
   private async keepLoose({ packs }: Manifest, report: Report): Promise<void> {
     const { current, sound } = this.findings.manifests;
     const older = (current ?? sound[0])?.manifest ?? EMPTY;
@@ -179,7 +181,7 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
     ...older
   } = (manifests.current ?? manifests.sound[0])?.manifest ?? EMPTY;
   const layouts = await batonLayouts(volume);
-  // With old batons alone, an upgrade may not have ended. It is repeated then.
+  // If only old-format batons exist, the upgrade may be unfinished. Leave the old format, so that it runs again.
   const isCold = hasColdPaths(older) || (format.version >= 3 && (layouts.has(3) || !layouts.has(2)));
   const marks = marksOf(packs.survey, journals, older.journals, await incarnationsWithObjects(volume));
   const sharing: string[] = [];
@@ -193,11 +195,12 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
     ...(isCold && format.features.includes(PATH_ORDER) && { pathOrder: true }),
     generation: Math.max(manifests.generation, ...packs.survey.listed.map(({ name }) => numberOf(name))) + 1,
     packs: packs.survey.listed,
-    // Tables that lack a head would fork its path. Without any, the packs answer until new ones are built.
+    // Keep only complete head tables: a missing head would fork its path's history. Without tables, readers use packs.
     ...(!isLost && packs.locked.length === 0 && tables.isComplete && heads && { heads }),
-    // Or the next repair would bring them back from `found/`.
+    // List the packs of purged or forgotten paths, or the next repair would bring them back from `found/`.
     ...(forgotten.length > 0 && { forgottenPacks: [...new Set([...(older.forgottenPacks ?? []), ...forgotten])] }),
-    // A path that is lost or forgotten would count as one that did not exist, and a restore could delete its file.
+    // Snapshots and captures no longer prove that a path was absent. Otherwise a restore could delete the live file of
+    // a path whose history is lost.
     ...(mayLackPaths(manifests, packs, isLost) && {
       snapshots: older.snapshots?.map((each) => ({ ...each, uncaptured: [each.path] })),
       captures: undefined,

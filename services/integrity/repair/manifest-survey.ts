@@ -11,17 +11,17 @@ import { RepairRefusedError } from "./report.js";
 const MANIFEST = /(?:^|history\.manifests\.)([0-9]{1,15}\.[0-9A-HJKMNP-TV-Z]{26}\.[0-9]+)(?:\.copy)?$/;
 
 export interface SoundManifest extends Current {
-  /** The copies that read, below `.safefile/`. */
+  /** The names of its readable copies, below `.safefile/`. */
   readonly files: string[];
 }
 
 /** What is left of the manifest. */
 export interface ManifestSurvey {
-  /** All that read, also in `found/`, the newest first. */
+  /** All readable manifests, including those in `found/`, newest first. */
   readonly sound: readonly SoundManifest[];
   /** The manifests that the batons in `history/` name, the newest first. */
   readonly batons: readonly string[];
-  /** The one that counted last; undefined if that is lost, or if nothing tells which one it was. */
+  /** The last committed manifest; undefined if it is lost or cannot be identified. */
   readonly current: SoundManifest | undefined;
   /** The highest epoch and generation that any file shows. */
   readonly epoch: number;
@@ -55,7 +55,8 @@ export async function surveyManifests(volume: Volume): Promise<ManifestSurvey> {
     numberOf(name) >= least.epoch &&
     manifest.generation >= least.generation;
   const named = sound.find(({ name }) => name === batons[0]);
-  // Without its baton, the newest manifest counts if it has no rival: one that was about to count is as good.
+  // Without a usable baton (the pointer to the current manifest), take the newest manifest unless another has the same
+  // epoch. It may not have been committed yet, but is just as valid.
   const [newest, rival] = [...new Set([...written, ...batons])].filter((name) => numberOf(name) === epoch);
   const current = [named, rival ? undefined : byName.get(newest ?? "")].find((each) => each && mayCount(each));
   return { sound, batons, current, epoch, generation };

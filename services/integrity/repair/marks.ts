@@ -1,4 +1,4 @@
-/** Finds out how far each journal is packed, when no manifest tells. */
+/** Reconstructs each journal's mark, the position up to which it is compacted, after the manifest was lost. */
 
 import type { Manifest, PackedJournal } from "../../history/manifest/manifest.js";
 import { type IncarnationId, partsOf } from "../../model/operation.js";
@@ -8,8 +8,8 @@ import type { PackSurvey } from "./pack-survey.js";
 import { overlaps } from "./ranges.js";
 
 /**
- * A mark lies behind the last record that a pack has, or compaction would pack that twice (H2). It lies no further, so
- * that compaction decides on all others itself, and keeps what is left of damaged ones.
+ * Each mark is placed right after the last record that a pack contains. With an earlier mark, compaction would pack
+ * that record twice (H2). With a later one, it would skip records that it must still decide on, or salvage if damaged.
  */
 export function marksOf(
   packs: PackSurvey,
@@ -30,7 +30,7 @@ export function marksOf(
     const { entries = [] } = survey.journals.get(incarnation) ?? {};
     const before = older[incarnation];
     let sequence = Math.max(packedUpTo.get(incarnation) ?? 0, before?.at.sequence ?? 0);
-    // Retention may have removed the last receipts. Their revisions are still covered.
+    // Retention may have removed the receipts of the last packed records. Recognize those by their revision numbers.
     for (const entry of entries.filter(({ next }) => next.sequence > sequence)) {
       if (!isAborted(entry) && !isCovered(entry)) break;
       if (!isAborted(entry)) sequence = entry.next.sequence;
@@ -40,7 +40,7 @@ export function marksOf(
       aborts && partsOf(aborts).incarnation !== incarnation ? aborts : [],
     );
     const foreignAborts = [...new Set([...(before?.foreignAborts ?? []), ...aborts])];
-    // The sweep would remove the objects of a journal that is over, and this one may be lost and not packed.
+    // A missing journal may be lost rather than packed. If it has objects, `isOver` would get them garbage-collected.
     const isOver = before?.isOver === true || !(survey.journals.has(incarnation) || withObjects.has(incarnation));
     journals[incarnation] = { at: positionOf(entries, sequence, before?.at), isOver, foreignAborts };
   }
@@ -50,7 +50,7 @@ export function marksOf(
 /** Where reading goes on after record `sequence`. */
 function positionOf(entries: readonly JournalEntry[], sequence: number, older: Mark | undefined): Mark {
   const [first] = entries;
-  // Segments go only when they are packed. Each begins with a record of its own, so the first that is left tells.
+  // Segments are deleted only once packed, and start at a record boundary. So resume at the first remaining one.
   if (first && first.next.sequence > sequence && first.next.segment > (older?.segment ?? 1) && sequence > 0)
     return { sequence: first.next.sequence - 1, segment: first.next.segment, offset: 0 };
   if (older?.sequence === sequence) return older;

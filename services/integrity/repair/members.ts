@@ -1,11 +1,14 @@
-/** Gives incarnations their files again. Without one, nothing ends an incarnation, and its journal is never removed. */
+/**
+ * Recreates missing membership files. Without one, a dead incarnation (a run of a replica) is never cleaned up, and its
+ * journal is never removed.
+ */
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
 import { MEMBER_DIRECTORIES } from "../../storage/journal/members.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { listed } from "./files.js";
 import { counted, type Report } from "./report.js";
 
-/** Names an incarnation that has left anything to resolve. */
+/** The directories in which an incarnation leaves unfinished work, under names that begin with its id. */
 const TRACES = ["journal", "staging", "committed"];
 
 export async function repairMembers(volume: Volume, report: Report): Promise<void> {
@@ -20,7 +23,7 @@ export async function repairMembers(volume: Volume, report: Report): Promise<voi
   const text = `register ${counted(unknown.size, "replica")} whose file is missing, so that the next replica ends it`;
   await report.step(`${text}: ${[...unknown].join(", ")}`, async () => {
     const directory = (await listed(volume, ".")).includes("incarnations") ? "incarnations" : "members";
-    // An empty file says nothing about its process, as one that a power cut has torn.
+    // A blank file identifies no process. Replicas treat it like a file that a power cut has torn.
     for (const id of unknown)
       await succeeded(volume.createWith(volume.control(`${directory}/${id}`), "\n", true), ["EEXIST"]);
     await volume.syncDirectory(volume.control(directory));

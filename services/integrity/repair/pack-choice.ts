@@ -1,4 +1,4 @@
-/** Decides which of the packs on a volume count. */
+/** Decides which of the packs on a volume the repaired manifest lists. */
 
 import type { ListedPack } from "../../history/manifest/manifest.js";
 import { isUncommitted } from "../../history/manifest/tree-claim.js";
@@ -22,27 +22,33 @@ export interface PackChoiceOptions {
 
 export interface PackChoice {
   readonly survey: PackSurvey;
-  /** Those that count, and that the current manifest does not list. */
+  /** Chosen packs that the current manifest does not list. */
   readonly adopted: PackCopy[];
-  /** Those that count, and lie in `found/`. */
+  /** Chosen packs that must be moved back from `found/`. */
   readonly returning: PackCopy[];
-  /** Those of the current manifest that are nowhere. */
+  /** Packs of the current manifest that were not found. */
   readonly missing: ListedPack[];
-  /** Those that have a key which is not given. */
+  /** Packs whose encryption key is not given. */
   readonly locked: PackCopy[];
-  /** Those that have revisions which nothing else has, but also some that another pack has (H2). */
+  /** Rejected packs that have unique revisions, but also overlap a chosen pack (H2). */
   readonly conflicting: PackCopy[];
-  /** Damaged ones that may have counted, and of which nothing new reads. */
+  /** Damaged packs that the lost manifest may have listed, and that yield no additional revision. */
   readonly unread: PackCopy[];
-  /** Those that do not count, because all that only they have is of forgotten paths. */
+  /** Rejected packs whose only unique revisions belong to paths that were purged or forgotten on purpose. */
   readonly forgotten: PackCopy[];
-  /** Those in `history/packs/` that do not count. */
+  /** Rejected packs that lie in `history/packs/`. */
   readonly spare: PackCopy[];
 }
 
 /**
- * The packs of the current manifest count. Of the others, the newest comes first, because it has all that the sources of
- * a merge had. Throws RepairRefusedError if a pack that may count cannot be read by this process.
+ * Chooses the packs of the repaired manifest. Invariant: no revision is in two of them (H2).
+ *
+ * The packs of the current manifest are always chosen. The others are tried newest generation first, because a merged
+ * pack has all that its sources had. A pack is adopted if it adds revisions and overlaps no chosen pack. If the
+ * manifest is intact, the pack must also have a record that no journal has; otherwise it is the leftover of a crashed
+ * writer.
+ *
+ * Throws RepairRefusedError if this process cannot read a candidate, as for lack of its key.
  */
 export async function choosePacks(
   packs: Packs,
@@ -87,12 +93,12 @@ export async function choosePacks(
     if (reading) take(reading);
     else choice.missing.push(pack);
   }
-  // Their successors have all that is not forgotten. The next sweep removes them.
+  // These packs were rewritten without their forgotten paths, and only await garbage collection.
   const spent = new Set(choice.missing.length === 0 ? current?.manifest.forgottenPacks : []);
   const isForgotten = current ? undefined : await forgottenIn(packs, journals);
   const names = new Set(await namesIn(packs.volume, PACKS_DIRECTORY));
   const isTentative = (name: string): boolean => names.has(markerOf(name));
-  // The pack of a capture that has not ended may never have counted. So it comes last, and yields to every record.
+  // The pack of an unfinished capture may never have been committed. So it is tried last, and loses any conflict.
   for (const [name, copies] of [...byName].sort(([left], [right]) => +isTentative(left) - +isTentative(right))) {
     if ((isTentative(name) && current && !listed.has(name)) || (current && isUncommitted(current.manifest, name))) {
       choice.spare.push(...copies.filter(isInPlace));
@@ -124,7 +130,7 @@ export async function choosePacks(
   return choice;
 }
 
-/** Whether a record in a journal has the number of one of its revisions. */
+/** Whether a journal record uses the same path and revision number as a revision in this pack. */
 function isOvertaken({ paths }: PackReading, { journals }: JournalSurvey): boolean {
   const changes = [...journals.values()].flatMap(({ entries }) => entries.flatMap((entry) => entry.changes));
   return changes.some(({ path, baseRevision, revision }) =>

@@ -25,7 +25,7 @@ export interface PackCopy {
 
 export const isInPlace = ({ name, file }: PackCopy): boolean => file === `${PACKS_DIRECTORY}/${name}`;
 
-/** The packs in `history/packs/` and in `found/`, the newest generation first, and the larger one of a generation. */
+/** The packs in `history/packs/` and `found/`, sorted by generation and then by size, both descending. */
 export async function packFiles(volume: Volume): Promise<PackCopy[]> {
   const packCopies: PackCopy[] = [];
   for (const directory of [PACKS_DIRECTORY, inHistory(volume, FOUND)])

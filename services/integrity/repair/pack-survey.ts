@@ -26,14 +26,14 @@ export interface Covered {
   readonly head: { readonly operation: OperationId; readonly revision: number; readonly epoch: number } | undefined;
 }
 
-/** A revision that needs bytes of another one. */
+/** A revision that is stored as a delta against another one. */
 export interface Dependent {
   readonly path: FilePath;
   readonly revision: number;
   readonly deltaBase: RevisionId;
 }
 
-/** One pack, as far as it reads. */
+/** A summary of the readable parts of one pack. */
 export class PackReading {
   readonly paths = new Map<FilePath, Covered>();
   readonly changes: (Range & { readonly path: FilePath; readonly operation: OperationId })[] = [];
@@ -53,13 +53,13 @@ export class PackReading {
     private readonly known: ListedPack | undefined,
   ) {}
 
-  /** `known` is what a manifest says of it. Throws PackRefusedError. */
+  /** Reads a pack. `known` is its entry in a manifest, if any. Throws PackRefusedError. */
   static async of(packs: Packs, copy: PackCopy, known: ListedPack | undefined, readsContents: boolean) {
     const name = isInPlace(copy) ? copy.name : copy.file;
     const unproven = { name, sizeBytes: copy.sizeBytes, sha256: new Uint8Array(32) };
     const ref = known ? { ...known, name } : await refOf(packs.volume, name).catch((error) => or(unproven, error));
     const reading = new PackReading(copy, ref, known);
-    // With a listener it salvages a damaged pack, as a replica does.
+    // Given a damage callback, the reader salvages what it can instead of throwing.
     const salvaging = packs.fresh(() => {
       reading.isDamaged = true;
     });
@@ -150,13 +150,13 @@ function headOf(change: PackedChange): Covered["head"] {
   return { operation: change.record.operation, revision, epoch };
 }
 
-/** Returns `value` after the damage of a pack, and throws any other error. */
+/** Returns `value` if `error` is pack damage, and rethrows any other error. */
 function or<T>(value: T, error: unknown): T {
   if (!isPackDamage(error)) throw error;
   return value;
 }
 
-/** What the packs that count have together. */
+/** The combined contents of the packs that the repair has chosen. */
 export class PackSurvey {
   readonly listed: ListedPack[] = [];
   readonly paths = new Map<FilePath, Covered>();

@@ -21,7 +21,7 @@ import type { Report } from "./report.js";
 import { HistorySurvey } from "./survey.js";
 import { surveyTables, tablesLeft } from "./table-survey.js";
 
-/** A lost manifest may have had a floor above all records: from earlier repairs, or from an upgrade that took an hour. */
+/** A lost manifest's `epochFloor` may have been far above all recorded epochs, after repairs or a long upgrade. */
 const LOST_FLOOR_MARGIN = 256 * EPOCH_MARGIN;
 
 /** What a repair works with. A dry run calls none of the functions. */
@@ -35,7 +35,14 @@ export interface RepairDependencies {
   repairLostBatons(): Promise<unknown>;
 }
 
-/** Reads all that is left, says what is lost, and then changes the volume. Each step may be the last before a kill. */
+/**
+ * Surveys all surviving files, reports the losses, and only then changes the volume. So a dry run is the same code
+ * without the steps, and no step hides a loss before it is printed. A repair may be killed at any step and run again.
+ *
+ * Epochs are fencing tokens, and must never repeat. A client lock raises a baton's epoch without a journal record, so a
+ * lost baton may have been higher than anything that is left. Each repair therefore sets `epochFloor` a wide margin
+ * above the highest epoch in any record, baton, lock or manifest.
+ */
 export async function repair(
   dependencies: RepairDependencies,
   format: Format,
@@ -66,13 +73,14 @@ export async function repair(
   await repairMembers(volume, report);
   await manifestRepair.run(manifests, epochFloor, report);
   if (isCold && !report.dryRun) {
-    // A baton that only client locks had raised leaves no trace when it is lost. So every repair lets the tokens jump.
+    // Raise the floor even if no damage was found: a lost baton that only client locks had used leaves no trace.
     await manifests.update((now) => ({ ...now, epochFloor }));
     await batonRepair.raise(epochFloor);
   }
   if (allows(manifest, "headTables") && (!manifest.heads || tables.damaged.length > 0 || !tables.isComplete)) {
     const why = tables.damaged.length > 0 ? `: ${tables.damaged.join(", ")} is damaged or missing` : "";
-    // Their numbers must not be given again. A head that a journal still leads up to is packed once more.
+    // Keep lost heads in the new tables, so that their revision numbers are not reused. Omit a head if a journal still
+    // has changes up to it, since compaction will pack those again.
     const lost = [...(manifest.heads ? [] : tables.lost.values())].filter(({ path, revision }) =>
       survey.unpackedOf(path).every(({ baseRevision }) => baseRevision >= revision),
     );
@@ -81,7 +89,7 @@ export async function repair(
   await batonRepair.run(report, dependencies.repairLostBatons);
 }
 
-/** Of all records, batons of both layouts, client locks and `floors`. */
+/** The highest epoch among all records, the batons of both layouts, client locks and `floors`. */
 async function highestEpoch(volume: Volume, survey: HistorySurvey, floors: readonly number[]): Promise<number> {
   let highest = Math.max(0, ...floors);
   for (const path of survey.paths) highest = Math.max(highest, survey.epochOf(path));

@@ -5,7 +5,7 @@ import type { PathBatons } from "./baton-survey.js";
 import type { Journaled, JournalSurvey } from "./journal-survey.js";
 import type { PackSurvey } from "./pack-survey.js";
 
-/** All that is left of the history, under the manifest that counts after the repair. */
+/** The surviving history, as seen under the repaired manifest. */
 export class HistorySurvey {
   constructor(
     readonly manifest: Manifest,
@@ -18,7 +18,7 @@ export class HistorySurvey {
     return new Set([...this.packs.paths.keys(), ...this.journals.paths]);
   }
 
-  /** The changes of a path that lie behind the marks of their journals, whether they committed or not. */
+  /** The journaled changes of a path that are not compacted yet, whether they committed or not. */
   unpackedOf(path: FilePath): Journaled[] {
     return this.journals.changesOf(path).filter(({ operation, sequence }) => {
       const mark = this.manifest.journals[partsOf(operation).incarnation];
@@ -26,7 +26,7 @@ export class HistorySurvey {
     });
   }
 
-  /** The highest epoch in a record of the path. Its baton has had that. */
+  /** The highest epoch in any record of the path. An up-to-date baton has at least this epoch. */
   epochOf(path: FilePath): number {
     const packed = this.packs.paths.get(path)?.head?.epoch ?? 0;
     return this.journals.changesOf(path).reduce((most, { epoch }) => Math.max(most, epoch), packed);

@@ -14,7 +14,7 @@ import type { PackSurvey } from "./pack-survey.js";
 
 const TABLE = /^[0-9]{1,15}\..+\.heads$/;
 
-/** How the head tables of a manifest compare with the packs that count. */
+/** How a manifest's head tables (each path's newest revision) compare with the packs that the repair has chosen. */
 export interface TableSurvey {
   /** The names of the tables that are damaged or missing. */
   readonly damaged: readonly string[];
@@ -63,8 +63,8 @@ export async function surveyTables(packs: Packs, tables: readonly PackRef[], sur
 }
 
 /**
- * Tells whether a change in a pack is from before a table in `history/packs/` marked its path as forgotten. A crash after
- * that swap leaves the old packs, and without a manifest only these marks tell them from packs that count.
+ * Returns a test for whether a packed change was erased on purpose: a later head table marks its path as forgotten. A
+ * crash after that commit leaves the old packs behind, and without a manifest only these marks show them obsolete.
  */
 export async function forgottenIn(packs: Packs, journals: JournalSurvey) {
   const marks = new Map<FilePath, { readonly generation: number; readonly revision: number }>();
@@ -72,7 +72,7 @@ export async function forgottenIn(packs: Packs, journals: JournalSurvey) {
   for (const table of await tablesLeft(packs))
     for await (const rows of reader.scan(table, { onDamage: () => undefined }))
       for (const { path, operation, revision } of rows.filter(isForgotten).map(fromRow)) {
-        // A change that builds on the deletion shows that the table has never counted.
+        // If a journaled change builds on the path's tombstone, this table was never committed.
         if (!journals.changesOf(path).some(({ baseOperation }) => baseOperation === operation))
           marks.set(path, { generation: numberOf(table.name), revision });
       }

@@ -17,13 +17,15 @@ export type VerifyCounts = z.infer<typeof VerifyCounts>;
 const VerifyProgress = z.object({ done: z.array(z.string()), counts: VerifyCounts, findings: z.array(Finding) });
 export type VerifyProgress = z.infer<typeof VerifyProgress>;
 
-/** `.safefile/verification`. It only spares work, so it is not flushed, and one that does not read counts as none. */
+/**
+ * The checkpoint in `.safefile/verification`. It only saves work, so it is not fsynced, and is ignored if unreadable.
+ */
 const Bookmark = z.object({
   /** When the last verification of the whole store ended. */
   endedMs: z.number(),
-  /** The replica that is verifying, which is on duty (scheduler/duty.ts). */
+  /** The replica that is elected to verify (scheduler/duty.ts). */
   holder: z.custom<IncarnationId>((id) => typeof id === "string" && isIncarnationId(id)).optional(),
-  /** When it last gave a sign; 0 when none is verifying. Replicas before 0.4.0 go by this. */
+  /** The holder's last heartbeat; 0 if no replica is verifying. Replicas before 0.4.0 rely on this field. */
   beatMs: z.number(),
   unfinished: VerifyProgress.optional(),
 });
@@ -33,7 +35,7 @@ export async function readBookmark({ volume }: VerifyDependencies): Promise<Book
   try {
     return Bookmark.parse(JSON.parse(String(await readWhole(volume, volume.control(NAME)))));
   } catch {
-    // The first interval begins with the volume.
+    // Without a checkpoint, measure the interval from the creation of the volume.
     const made = await volume.stat(volume.control("format"));
     return { endedMs: Number((made?.mtimeNs ?? 0n) / 1_000_000n), beatMs: 0 };
   }

@@ -12,7 +12,7 @@ import { GONE_OR_STALE, isUnreadable, matches, readChunks, type VerifyScope } fr
 
 export type CopyReader = () => AsyncIterable<Uint8Array>;
 
-/** How many places are remembered for one content. */
+/** How many candidate locations are kept for one content. */
 const LOCATIONS_MAX = 256;
 
 function ignoreUnusable(error: unknown): undefined {
@@ -23,7 +23,7 @@ function ignoreUnusable(error: unknown): undefined {
 
 /** Finds other copies of damaged contents: in records, objects and packs, and at each path that ever had them. */
 export class IntactCopies {
-  /** By digest, then by a name of the place. */
+  /** By digest, then by location name. */
   private readonly locations: Map<string, Map<string, CopyReader>>;
 
   private constructor(
@@ -45,7 +45,10 @@ export class IntactCopies {
     return copies;
   }
 
-  /** A copy that has just read back right. If it goes away later, its bytes end early: check them again. */
+  /**
+   * A reader for a copy that has just matched the digest. If the copy vanishes later, the stream ends early without an
+   * error, so the caller must verify the bytes again.
+   */
   async of(content: Content): Promise<CopyReader | undefined> {
     const locations = this.locations.get(asKey(content.sha256));
     for (const [name, bytes] of locations ?? []) {

@@ -14,9 +14,9 @@ export interface VerifyContext extends VerifyScope {
   readonly deltas: DeltaCheck;
 }
 
-/** Checks the revisions that borrow, since damage to a lender reaches them. */
+/** Checks revisions that are stored as deltas, since damage to a delta base also damages its dependents. */
 export class DeltaCheck {
-  /** Whether this run has asked the mirror for all damaged packs, any of which may hold a lender. */
+  /** Whether this run has asked the mirror for all damaged packs, any of which may hold a delta base. */
   hasFetchedBases = false;
   private readonly unpacked: RevisionId[] = [];
   private soundness: BlockVerifier;
@@ -26,7 +26,7 @@ export class DeltaCheck {
     this.soundness = new BlockVerifier(scope.history.packs.fresh(), scope.read);
   }
 
-  /** Drops what it has found, because a pack is back from the mirror. */
+  /** Clears the cached results. Call it after a pack was fetched from the mirror. */
   forget(): void {
     this.soundness = new BlockVerifier(this.scope.history.packs.fresh(), this.scope.read);
     this.layouts = undefined;
@@ -40,13 +40,13 @@ export class DeltaCheck {
         .of(body)
         .then((layout) => this.soundness.of(layout))
         .catch((error: unknown) => (isUnreadable(error) ? false : Promise.reject(error)));
-      // Compaction or a repair may have replaced the pack of a lender (H6).
+      // Retry under a newer manifest: compaction or a repair may have replaced the pack of a delta base (H6).
       if (isSound || (await this.scope.manifest()).generation === this.layouts.manifest.generation) return isSound;
       this.layouts = undefined;
     }
   }
 
-  /** Notes a revision in a journal. It is read when objects and packs have been repaired. */
+  /** Queues a journaled delta for `deferred`, which runs after objects and packs have been repaired. */
   defer(id: RevisionId): void {
     this.unpacked.push(id);
   }

@@ -30,7 +30,7 @@ export async function* checkJournal(scope: VerifyContext, incarnation: Incarnati
   for await (const { sequence, record } of scan.records())
     for (const held of record.changes.filter(scope.takes).flatMap(heldBy)) {
       if ("own" in held.content.body) scope.deltas.defer(held.content.body.of);
-      // The checksum of its frame covers a content that is in its record.
+      // Inline content needs no further check: the journal frame's checksum covers it.
       if (!("object" in held.content.body)) continue;
       const storeName = objectNameOf(held.content.body.object);
       const problem = await problemOf(scope, held, storeName);
@@ -67,7 +67,9 @@ async function problemOf(
   }
 }
 
-/** An aborted operation may have removed its objects. One whose history is damaged counts as committed. */
+/**
+ * Aborted operations may have deleted their objects, which is no damage. If the history is unreadable, assume a commit.
+ */
 async function hasCommitted(
   { revisions }: VerifyContext,
   operation: OperationId,
@@ -82,7 +84,7 @@ async function hasCommitted(
   }
 }
 
-/** A writer or a compaction beside a pass makes holes that the next pass does not find. */
+/** Rescans until two passes agree on the missing records. Concurrent writes or compaction cause transient gaps. */
 async function lasting(
   scope: VerifyContext,
   incarnation: IncarnationId,
@@ -109,17 +111,17 @@ async function findingOf({ volume }: VerifyContext, incarnation: IncarnationId, 
   return { problem, storeName, offset, message };
 }
 
-/** Replaces an object by one rename. False if the copy has changed meanwhile, or if the volume has no room. */
+/** Replaces an object by one rename. False if the copy has changed meanwhile, or if the volume is full. */
 async function replace(scope: VerifyContext, { content, storeName }: BadObject, copy: CopyReader): Promise<boolean> {
   const { volume } = scope;
-  // If this replica dies here, the end of its incarnation removes the draft.
+  // If this replica dies here, the cleanup of dead replicas removes the temporary file.
   const draft = volume.control(inHistory(volume, `fenced/${scope.incarnation.nextOperation()}.object`));
   const shard = volume.control(storeName.slice(0, storeName.lastIndexOf("/")));
   const fill = async (): Promise<void> => {
     await using handle = await volume.create(draft);
     let position = 0;
     for await (const part of copy()) {
-      // Holes stay holes.
+      // Skip all-zero parts, so that a sparse file stays sparse.
       if (!Buffer.alloc(part.length).equals(part)) await handle.write(part, position);
       position += part.length;
       await scope.throttle.spend(part.length);

@@ -9,10 +9,10 @@ import { type Handle, unless, type Volume } from "../../volume/volume.js";
 import { GONE_OR_STALE, isUnreadable, type VerifyScope } from "./scope.js";
 
 const WINDOW_BYTES = 256 * 1024;
-/** Where a frame has the id of its incarnation. */
+/** The offset of the incarnation id in a frame. After damage, the scan searches for the id to find the next frame. */
 const ID_AT = 24;
 
-/** Records that were durable and do not read back: those after the mark, up to `last`. */
+/** A range of records that were durable but are unreadable: from `sequence + 1` to `last`. */
 export interface Hole extends Mark {
   readonly last: number;
 }
@@ -23,11 +23,11 @@ export async function journalsOf(volume: Volume): Promise<IncarnationId[]> {
   return [...new Set(lists.flatMap((names) => names ?? []))].filter(isIncarnationId).sort();
 }
 
-/** A repair has no journal of its own. */
+/** `incarnation` and `writer` are optional, since an offline repair has no journal of its own. */
 type ScanContext = Pick<VerifyScope, "volume" | "recordBytesMax" | "manifest" | "read"> &
   Partial<Pick<VerifyScope, "incarnation" | "writer">>;
 
-/** One pass over what is not packed of a journal. Unlike the service's readers, it goes on behind any damage. */
+/** One pass over the uncompacted part of a journal. It resynchronizes after any damage, and records the gaps. */
 export class JournalScan {
   private readonly id: Buffer;
   private readonly gaps: Hole[] = [];
@@ -40,7 +40,7 @@ export class JournalScan {
     this.id = incarnationBytes(incarnation);
   }
 
-  /** Known once `records` has ended. A gap for which nothing vouches is a torn tail, and no damage. */
+  /** Valid once `records` has ended. A gap beyond the last record known to be durable is a torn tail, not damage. */
   get holes(): Hole[] {
     const checkpointed = this.gaps.filter(({ sequence }) => sequence < this.durableSequence);
     return checkpointed.map((gap) => ({ ...gap, last: Math.min(gap.last, this.durableSequence) }));
@@ -83,7 +83,9 @@ export class JournalScan {
     this.gaps.push({ ...at, last: Number.POSITIVE_INFINITY });
   }
 
-  /** Not by `Checkpoints.read`, which discards the checkpoint of a journal that was cut off. */
+  /**
+   * The checkpointed sequence. It bypasses `Checkpoints.read`, which discards the checkpoint of a truncated journal.
+   */
   private async checkpointed(): Promise<number> {
     const { volume } = this.scope;
     await using handle = await unless(GONE_OR_STALE, volume.openRead(volume.control(checkpointName(this.incarnation))));

@@ -11,12 +11,12 @@ import { codeOf, NotPlainError } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";
 import { GONE_OR_STALE, isUnreadable, matches, readChunks, type VerifyScope } from "./scope.js";
 
-/** What a path counts against the rate besides its bytes, for the calls that it takes. */
+/** The fixed cost per path that is charged to the rate limit, to account for its system calls. */
 const PATH_BYTES = 32 * 1024;
 
 /**
- * Checks the live files of the paths whose batons are in `shard`, except those that the head tables have. Batons also
- * show a journal that is gone.
+ * Checks the live files of the paths whose batons are in `shard`, except those in the head tables, which are checked
+ * later. It also detects a lost journal, since a baton names its path's last operation.
  */
 export async function* checkBatons(
   scope: VerifyScope,
@@ -36,7 +36,7 @@ export async function* checkBatons(
   }
 }
 
-/** Finds the batons that are lost, and makes them anew. Their paths would seem to end at an older revision. */
+/** Recreates lost batons. Without its baton, a path's history would seem to end at an older revision. */
 export async function* checkLostBatons({ lostBatons, dryRun }: VerifyScope): AsyncGenerator<Finding> {
   for (const path of await lostBatons.repair({ dryRun })) {
     const message = `The ownership record of this file was missing.${dryRun ? "" : " It was made anew from the journals."}`;
@@ -124,7 +124,10 @@ async function differenceOf(
   }
 }
 
-/** Finds committed changes that their live paths do not show. Like a read of such a path, it first tries to publish them. */
+/**
+ * Finds committed changes that their live paths do not show. Like a read of such a path, it first tries to publish
+ * them.
+ */
 export async function* checkPublished({ volume, resolver, tree }: VerifyScope): AsyncGenerator<Finding> {
   for (const operation of (await namesIn(volume, "committed")).filter(isOperationId)) {
     try {

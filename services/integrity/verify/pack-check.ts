@@ -24,14 +24,15 @@ interface Damage {
   readonly problems: Map<number, string>;
   /** Revisions with a piece in a damaged block. */
   readonly hit: RevisionContent[];
-  /** Revisions whose bytes were damaged before they came to this pack, or are damaged in a lender. */
+  /** Revisions whose content was already lost when this pack was written, or whose delta base is damaged. */
   readonly lost: RevisionContent[];
   isMissing: boolean;
 }
 
 /**
- * Checks a pack's blocks against their digests. Its writer has compared each content with its own digest. `paths` are
- * all packed paths of the tree, if they are few. Returns "replaced" for a pack that has gone before it was read.
+ * Verifies a pack's blocks against their digests, and repairs what it can. That suffices, since each content's digest
+ * was checked when the pack was written. `paths` lists the packed paths of the verified tree, if they are few. Returns
+ * "replaced" if compaction has replaced the pack meanwhile.
  */
 export async function* checkPack(
   scope: VerifyContext,
@@ -53,10 +54,10 @@ export async function* checkPack(
     const [[offset, what] = [0, ""]] = damage.problems;
     const found = damage.isMissing ? `${storeName} is missing.` : `${storeName} is damaged at byte ${offset}: ${what}.`;
     const finding = { problem: damage.isMissing ? "MISSING" : "CORRUPT", storeName, offset } as const;
-    // A rewrite would give up revisions that the mirror may have.
+    // While the mirror is unreachable, do not rewrite the pack: that would give up revisions that the mirror may have.
     if (fetched.result === "away")
       return yield { ...finding, message: `${found} ${fetched.why} Verify again when it works.` };
-    // "sound" says that a read has met the damage first, and had the pack fetched.
+    // The result is "fetched", or "sound" if a concurrent read has already had the pack fetched.
     damage = await again();
     if (!damage.isMissing && damage.problems.size === 0)
       yield { ...finding, repaired: true, message: `${found} It was fetched from the mirror.` };
@@ -86,7 +87,10 @@ export async function* checkPack(
   return undefined;
 }
 
-/** A content may be lost only because its lender lies in a damaged pack whose turn has not come. True if one is back. */
+/**
+ * Fetches all damaged packs from the mirror, once per run: a content may seem lost only because its delta base is in a
+ * damaged pack that is not checked yet. True if any pack was fetched.
+ */
 async function* fetchDeltaBases(scope: VerifyContext): AsyncGenerator<Finding, boolean> {
   const { history, deltas } = scope;
   if (scope.dryRun || deltas.hasFetchedBases) return false;
@@ -123,7 +127,7 @@ function note({ problems }: Damage, error: unknown, offset: number): void {
   else throw error;
 }
 
-/** What a pack has of `paths`. Undefined if a record is damaged: a scan then finds out what else is. */
+/** Looks up `paths` in a pack. Undefined if a record is damaged; the caller then scans the whole pack. */
 async function lookUp(scope: VerifyContext, packs: Packs, pack: PackRef, paths: readonly FilePath[]) {
   const found: PackedPath[] = [];
   try {
@@ -168,7 +172,7 @@ async function inspect(
       let isWhole = true;
       for (const block of blocksOf(held.body)) if (!(await isSound(block))) isWhole = false;
       const pieces = held.body === "lost" || isDelta(held.body) ? [] : held.body;
-      // No digest of a block covers what a pack has left in an object.
+      // Block digests do not cover content in separate object files, so read it, which verifies it.
       if (pieces.some(({ object }) => object))
         await matches(scope, held.content, packs.read(held.content, pieces)).catch((error: unknown) => {
           note(damage, error, 0);
@@ -191,7 +195,7 @@ interface Repair {
   readonly isWhole: boolean;
 }
 
-/** Replaces the pack. Undefined if it stays. */
+/** Rewrites the pack, using intact copies of its damaged contents. Undefined if the pack was not rewritten. */
 async function repair(
   scope: VerifyContext,
   pack: PackRef,
@@ -212,7 +216,8 @@ async function repair(
   if (!written) return undefined;
   const saved = new Set<RevisionContent>();
   for (const held of wanted) if (await hasBytes(scope, held)) saved.add(held);
-  // A damaged directory hides damaged contents from the check, while the repair may still have it in memory.
+  // Also check the rewrite's own count of losses. A damaged pack directory hides damaged contents from our check, while
+  // the rewrite may find them through a cached directory.
   const isWhole =
     hit.every((held) => saved.has(held)) && written.lost <= lost.filter((held) => !saved.has(held)).length;
   return { saved, isWhole };

@@ -40,7 +40,7 @@ export interface VerifyScope extends VerifyDependencies {
   manifest(): Promise<Manifest>;
   /** Counts bytes as read, and waits as the rate demands. */
   read(sizeBytes: number): Promise<void>;
-  /** Counts the revisions of a change as compared. False, and nothing is counted, if its path is not in the tree. */
+  /** Whether `change` lies in the verified tree. If so, its revisions are added to the counts. */
   takes(change: PathChange): boolean;
 }
 

@@ -10,10 +10,10 @@ import type { VerifyScope } from "./scope.js";
 /** A finding names this many snapshots. */
 const NAMED_MAX = 5;
 
-/** Finds the revisions that a snapshot names and that were removed. The checks of the packs read all others. */
+/** Finds revisions that were removed although a snapshot needs them. The pack checks cover the retained revisions. */
 export async function* checkSnapshots(scope: VerifyScope): AsyncGenerator<Finding> {
   const { packs, snapshots } = await scope.manifest();
-  // The check of its pack reports damage, and a pack that was replaced meanwhile hands its gaps on.
+  // Ignore damage, which `checkPack` reports. If a pack was replaced meanwhile, its successor has the same gaps.
   const scan = { throttle: scope.throttle, onDamage: () => undefined };
   for (const pack of snapshots ? packs.filter(({ hasGaps }) => hasGaps) : [])
     try {
@@ -24,32 +24,35 @@ export async function* checkSnapshots(scope: VerifyScope): AsyncGenerator<Findin
     }
 }
 
-/** Generations never fall along the changes of a path (H12). So if any snapshot lies in a gap, the first since its start does. */
+/**
+ * Checks the gaps (ranges of removed revisions) of one path. Manifest generations never decrease along a path's changes
+ * (H12), so it suffices to test the first snapshot at or after the start of each gap.
+ */
 async function* checkGaps(scope: VerifyScope, { path, ranges, changes }: PackedPath): AsyncGenerator<Finding> {
   const { snapshots = [] } = scope.history.manifests.known.manifest;
   const nextGenerations = new Map(changes.map((each) => [changeIn(each).baseRevision, each.generation ?? 0]));
-  /** By generation. Merges interleave the changes of a path, so many gaps lie before one snapshot. */
+  /** Caches the path's revision at each snapshot generation, since many gaps may lead to the same snapshot. */
   const named = new Map<number, number | undefined>();
   for (const { first, last, isRemoved, firstGeneration = 0 } of ranges) {
     const snapshot =
       isRemoved && snapshots.find((each) => each.generation >= firstGeneration && isWithin(path, each.path));
     if (!snapshot) continue;
     const { generation } = snapshot;
-    // Many gaps end before a revision that was kept for this snapshot, which spares the search.
+    // Fast path: the revision after the gap is no newer than the snapshot, so the snapshot needs none in the gap.
     if ((nextGenerations.get(last) ?? Number.POSITIVE_INFINITY) <= generation) continue;
     if (!named.has(generation)) {
-      // A search in cached blocks never gives callers a turn.
+      // Yield to the event loop, which a search in cached blocks would never do.
       await scope.throttle.spend(0);
       named.set(generation, await scope.journals.packed.revisionAt(path, generation).catch(ignoreDamage));
     }
-    // A snapshot in a gap names its last revision.
+    // For a snapshot that falls into a gap, `revisionAt` returns the gap's last revision.
     if (named.get(generation) !== last) continue;
     const message = `One of the removed revisions ${first} to ${last} of ${path} is still needed.`;
     yield { problem: "MISSING", path, revision: last, message };
   }
 }
 
-/** Adds to the finding of a damaged revision which snapshots it concerns. */
+/** Appends the names of the affected snapshots to the message of a finding. */
 export async function withSnapshots(scope: VerifyScope, finding: Finding): Promise<Finding> {
   const { path, revision, repaired, problem, message } = finding;
   if (!path || !revision || repaired || problem === "LIVE_DIFFERS") return finding;
@@ -62,7 +65,7 @@ async function namesWith(scope: VerifyScope, path: FilePath, revision: number): 
   const { snapshots = [] } = scope.history.manifests.known.manifest;
   const own = snapshots.filter((each) => isWithin(path, each.path));
   const revisionIn = ({ generation }: Snapshot) => scope.journals.packed.revisionAt(path, generation);
-  // Later snapshots have later revisions.
+  // Binary search: later snapshots never have earlier revisions.
   let low = 0;
   for (let high = own.length; low < high; ) {
     const middle = (low + high) >> 1;

@@ -8,7 +8,7 @@ import { codeOf } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";
 import { isUnreadable, type VerifyScope } from "./scope.js";
 
-/** Checks the blocks of a head table against their digests. The tables are built anew if one is damaged. */
+/** Checks the blocks of a head table against their digests. The tables are rebuilt if one is damaged. */
 export async function* checkTable(scope: VerifyScope, table: ListedTable): AsyncGenerator<Finding> {
   const error = await new TableReader(scope.history.packs.fresh()).check(table, scope.read).catch((error: unknown) => {
     if (isUnreadable(error)) return new PackDamagedError(table.name, 0, `the volume answers ${codeOf(error)}`);

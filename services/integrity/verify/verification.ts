@@ -16,36 +16,39 @@ import type { VerifyDependencies } from "./scope.js";
 import { checkSnapshots, withSnapshots } from "./snapshot-check.js";
 import { checkTable } from "./table-check.js";
 
-/** So many live files of packed paths make one step, which is not repeated after a restart. */
+/** How many live files of packed paths are checked per step. A resumed run skips the finished steps. */
 const STEP_PATHS = 5000;
-/** A place remembers this many findings. A step that would exceed them is made again after a resume. */
+/** The limit of findings in the checkpoint. A step that would exceed it is not saved, and is repeated on resume. */
 const FINDINGS_KEPT_MAX = 1000;
-/** A run of the whole store remembers this many paths. For each further one, it reads the record that its baton names. */
+/** A full run caches this many paths by hash. Beyond that, a baton's path is read from the record that it names. */
 const PATHS_KEPT_MAX = 200_000;
 
 export interface VerificationOptions extends Pick<VerifyContext, "tree" | "dryRun" | "signal" | "recordBytesMax"> {
   readonly bytesPerSecond: number;
 }
 
-/** The paths of a larger tree lie in most blocks of a pack, which sorts them by their hashes. */
+/**
+ * With more paths than this, lookups would touch most blocks of a hash-ordered pack, so the pack is scanned instead.
+ */
 const LOOKED_UP_MAX = 10_000;
 const NO_COUNTS: VerifyCounts = { bytes: 0, revisions: 0, findings: 0, repaired: 0, damaged: 0 };
 
 /**
- * One run over manifest, journals with their objects, packs and live files. Compaction moves revisions in that
- * direction, too, and checks what it moves. So none escapes by moving.
+ * One verification run: the manifest, then journals with their objects, then packs, then live files. Compaction moves
+ * revisions from journals to packs, in the same order, and verifies what it moves. So a concurrent compaction lets no
+ * revision go unchecked.
  */
 export class Verification {
   readonly counts: VerifyCounts;
   private readonly scope: VerifyContext;
-  /** The paths met in records. Those of a tree spare the walk over all batons. */
+  /** The paths seen in records. When verifying a subtree, they select the live files without a scan of all batons. */
   private readonly paths = new Map<PathHash, FilePath>();
   private expectedBytes = 0;
 
   constructor(
     dependencies: VerifyDependencies,
     wanted: VerificationOptions,
-    /** Where to go on. It moves with the run. */
+    /** The checkpoint to resume from. It is updated in place after each step. */
     readonly place: VerifyProgress = { done: [], counts: { ...NO_COUNTS }, findings: [] },
   ) {
     const { tree } = wanted;
@@ -75,7 +78,7 @@ export class Verification {
     return Math.round(Math.max(this.counts.bytes, this.expectedBytes));
   }
 
-  /** Yields what it finds after `place`. */
+  /** Runs the steps that the checkpoint does not list as done, and yields their findings. */
   async *findings(): AsyncGenerator<Finding> {
     const { scope } = this;
     try {
@@ -101,7 +104,10 @@ export class Verification {
     }
   }
 
-  /** Only its records lead to the live files of a tree. So for a tree, it follows a replaced pack to its successors. */
+  /**
+   * Checks all packs. A subtree's live files are found only through its records, so a run for a subtree also checks the
+   * successors of packs that compaction replaces meanwhile.
+   */
   private async *checkPacks(): AsyncGenerator<Finding> {
     const { scope } = this;
     const seen = new Set<string>();
@@ -151,7 +157,7 @@ export class Verification {
     if (this.scope.batons.cold.isOn) yield* this.checkPackedLive();
   }
 
-  /** After the batons, so that a path which goes cold meanwhile is not missed. */
+  /** Runs after the scan of batons, so that a path whose baton is retired meanwhile is found in the head tables. */
   private async *checkPackedLive(): AsyncGenerator<Finding> {
     const { scope } = this;
     async function* checkAll(paths: readonly FilePath[]): AsyncGenerator<Finding> {

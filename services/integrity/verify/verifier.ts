@@ -10,7 +10,7 @@ import { Verification, type VerificationOptions } from "./verification.js";
 
 const PROGRESS_MS = 250;
 const BEAT_MS = 5_000;
-/** A replica that has just started has enough to do. */
+/** The longest delay before the first background run, which keeps it out of the replica's startup. */
 const FIRST_MS_MAX = 30_000;
 
 export interface VerifyLimits {
@@ -39,7 +39,7 @@ interface Running {
 /** Runs one verification at a time, for a caller or when one is due. Two replicas that run at once only waste work. */
 export class Verifier {
   private running: Running | undefined;
-  /** Counts where the volume is too full for a bookmark. */
+  /** When the last full run ended here. A fallback for a volume that is too full to store the bookmark (checkpoint). */
   private endedMs = 0;
   private readonly startMs = performance.now();
 
@@ -68,7 +68,7 @@ export class Verifier {
     for await (const _event of this.verify({ tree: "", dryRun: false, resume: true, bytesPerSecond: 0, signal }, true));
   }
 
-  /** Ends without a summary when it is stopped. A caller stops the run in the background, which goes on later. */
+  /** Ends without a summary if it is aborted. A caller's run preempts a background run, which resumes later. */
   async *verify(request: VerifyRequest, isBackground = false): AsyncGenerator<VerifyEvent> {
     if (this.running?.isBackground) this.running.stop.abort();
     if (this.running?.signal.aborted) await this.running.ended;
@@ -121,7 +121,7 @@ export class Verifier {
   /** Repaired damage is an incident, too: the disk that caused it is still there. */
   private record({ problem, path = "", revision = 0, storeName, message }: Finding): void {
     const kind = problem === "LIVE_DIFFERS" ? "EXTERNAL_CHANGE" : "CORRUPTION";
-    // One for a stored file, however many revisions it has, and one a minute for all that other programs changed.
+    // Deduplicates incidents: one per damaged store file, and one a minute for all external changes together.
     const key = problem === "LIVE_DIFFERS" ? problem : (storeName ?? path);
     this.incidents.report(
       { kind, path, revision, message: `${path && `${path}: `}${message} \`safefile verify\` lists all findings.` },

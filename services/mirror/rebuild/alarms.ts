@@ -1,4 +1,4 @@
-/** What a rebuild tells its user about open alarms, and later captures about its own work. */
+/** Reports open alarms after a rebuild, and keeps the rebuild itself from raising one. */
 import { differenceKeyOf, LossFiles, REBUILT } from "../../capture/engine/loss-files.js";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import type { Archive } from "../../history/store/archive.js";
@@ -9,7 +9,10 @@ import { ignoreDamagedPack } from "../../storage/journal/packed.js";
 import type { RebuildPlan, RebuildSelection } from "./plan.js";
 import { timeText } from "./report.js";
 
-/** Stores which files the plan leaves other than their heads, so that no capture takes them for damage. */
+/**
+ * A rebuild of a snapshot or subtree leaves some live files different from their newest revisions. This records those
+ * differences, so that the next capture does not count them as damage.
+ */
 export async function noteOwnDifferences(
   archive: Archive,
   { tree }: RebuildSelection,

@@ -14,28 +14,29 @@ export interface Criteria {
   readonly asOfMs: number | undefined;
   readonly snapshot: string | undefined;
   readonly allowIncomplete: boolean;
-  /** Ends each refusal that the versions of a bucket may overcome. */
+  /** Advice about bucket versions, appended to each error message where they may help. */
   readonly otherWay: string;
 }
 
 export interface StateChoice {
   readonly state: MirrorState;
-  /** That of the newest state that reads. */
+  /** The `epochFloor` of the newest readable state after `state`; 0 if there is none. */
   readonly newestFloor: number;
   /** Says why a newer state that fits was passed over. */
   readonly loss: string | undefined;
 }
 
-/** A state that fits, and lacks files. */
+/** A state that matches the criteria, but some of whose files are missing. */
 interface Incomplete {
   readonly lack: string;
-  /** In the packs that are left of it. */
+  /** The number of revisions in its remaining packs. */
   readonly revisions: number;
 }
 
 /**
- * The newest state that fits, and whose packs and objects are all there. Throws RebuildRefusedError if there is none, or
- * if it has less than what is left of a newer one: then a person chooses between two losses.
+ * Chooses the newest mirror state that matches `wanted` and has all its packs and objects. Throws RebuildRefusedError
+ * if there is none, or if a newer, incomplete state still has more revisions. Either choice then loses data, so the
+ * operator must decide.
  */
 export async function chooseState(reader: MirrorReader, wanted: Criteria, report: RebuildReport): Promise<StateChoice> {
   const { asOfMs = Number.POSITIVE_INFINITY, snapshot, otherWay } = wanted;
@@ -44,7 +45,7 @@ export async function chooseState(reader: MirrorReader, wanted: Criteria, report
     throw new RebuildRefusedError(`The mirror holds no state. Give --from the mirrorUrl of the old volume.${otherWay}`);
   const early = names.filter(({ endMs }) => endMs <= asOfMs);
   const progress = report.begin("search", early.length);
-  // After the names: the files of a state are put before it.
+  // List the files after the states: files are uploaded first, so no file of a listed state is missed.
   const inventory = await reader.inventory();
   const snapshots = new Set<string>();
   let passed: string | undefined;
@@ -68,7 +69,7 @@ export async function chooseState(reader: MirrorReader, wanted: Criteria, report
       passed ??= `${lack}. --allow-incomplete takes it without them`;
       continue;
     }
-    // Not its own time: by then a bucket with versions had not got it yet.
+    // Suggest the latest `--as-of` that selects this state. At its own time it was not in a versioned bucket yet.
     const untilMs = Math.max(name.endMs, (early[early.indexOf(name) - 1]?.endMs ?? 0) - 1);
     if (incomplete && incomplete.revisions > revisions)
       throw new RebuildRefusedError(
@@ -90,7 +91,7 @@ export async function chooseState(reader: MirrorReader, wanted: Criteria, report
   );
 }
 
-/** The packs have all that a head table has. */
+/** Whether a required file is missing. Head tables are not required: they can be rebuilt from the packs. */
 const isMissed = (file: MirrorFile, inventory: Inventory): boolean =>
   !file.name.endsWith(".heads") && !holds(inventory, file);
 

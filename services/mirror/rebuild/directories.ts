@@ -7,7 +7,7 @@ import type { RebuildPlan } from "./plan.js";
 
 type Recorded = Pick<PathChange, "directoryMode" | "directoryRights"> & { readonly mtimeNs: bigint | undefined };
 
-/** The directories of a plan, with the parents that have no revision. They get their rights after all is in them. */
+/** The directories of a rebuild plan, including parents without a revision. Their permissions are applied last. */
 export class PlannedDirectories {
   /** Each comes after its parent. */
   readonly paths: readonly FilePath[];
@@ -31,7 +31,10 @@ export class PlannedDirectories {
     this.recorded.set(path, { directoryMode, directoryRights, mtimeNs: mtimeNs || undefined });
   }
 
-  /** Each comes before its parent, which may not let this user in afterwards. `root` has the rights of the volume's root. */
+  /**
+   * The steps that apply permissions. Children come first, since a parent's final mode may lock this user out. `root`
+   * has the permissions of the volume's root.
+   */
   rightsSteps(root: DirectoryRights): FillStep[] {
     const given = new Map<string, DirectoryRights>([["", root]]);
     const steps: FillStep[] = [];
@@ -50,7 +53,7 @@ export class PlannedDirectories {
   }
 }
 
-/** What a directory gets that `maker` makes by hand. */
+/** The mode, owner and ACLs that a plain `mkdir` by the user `maker` would produce in `parent`. */
 function madeIn(
   parent: DirectoryRights,
   wanted: number | undefined,

@@ -7,11 +7,12 @@ import { ignoreDamage } from "../../storage/protocol/heads.js";
 type Deletion = Pick<HeadEntry, "path" | "revision" | "timeMs">;
 
 /**
- * Finds the directories that a write has made as parents, and whose entries have gone since. They have no revision. The
- * deletion of an entry by the service proves that one was there, and the service records when it removes one.
+ * Finds empty directories that a rebuild must recreate although they have no revision: a write created them implicitly
+ * as parents, and their entries were deleted later. A deletion through the service proves that the parent existed, and
+ * the service would have recorded the parent's own removal.
  */
 export class EmptiedParents {
-  /** By directory, its latest one. */
+  /** By directory: the latest deletion of one of its entries. */
   private readonly deletions = new Map<FilePath, Deletion>();
 
   constructor(private readonly archive: Archive) {}
@@ -22,7 +23,7 @@ export class EmptiedParents {
       this.deletions.set(parent, { path, revision, timeMs });
   }
 
-  /** Those in `tree` whose place none of `entries` takes. */
+  /** The emptied directories in `tree` that are not in `entries`, and not below a file or link of `entries`. */
   async beside(entries: ReadonlyMap<FilePath, { readonly type: string }>, tree: string): Promise<FilePath[]> {
     const found: FilePath[] = [];
     for (const [path, deletion] of this.deletions) {

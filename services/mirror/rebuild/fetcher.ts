@@ -23,13 +23,13 @@ const PARALLEL = 8;
 const DAMAGED = "rebuild/damaged";
 const markOf = (place: string): string => baseNameOf(place as FilePath);
 
-/** A file that has not come as it was sent. */
+/** A file that is damaged, missing or unreadable in the mirror. */
 interface FetchFailure {
   readonly file: MirrorFile;
   readonly what: string;
 }
 
-/** Copies files of a mirror below `.safefile/`. A file has its name only when all its bytes are durable. */
+/** Downloads mirror files into `.safefile/`. Each is fsynced before it is renamed to its final name. */
 export class RebuildFetcher {
   constructor(
     private readonly reader: MirrorReader,
@@ -59,13 +59,13 @@ export class RebuildFetcher {
     lacking.sort((left, right) => right.sizeBytes - left.sizeBytes);
     const flaws: FetchFailure[] = [];
     await eachOf(lacking, PARALLEL, (file) => this.file(file, progress, flaws));
-    // Only now: a pack's header is made again from those of the others.
+    // Assess the damage after all downloads: a damaged pack header is reconstructed from those of the other packs.
     const losses = await this.lossesOf(flaws);
     for (const loss of losses) this.report.lose(loss);
     return losses;
   }
 
-  /** Says which flaws cost nothing, and returns what the others cost. */
+  /** Reports the failures that lose no data, and returns a description of the loss for each of the others. */
   private async lossesOf(flaws: readonly FetchFailure[]): Promise<string[]> {
     const { volume } = this.workDir;
     const packs = new Packs(volume, { keys: this.reader.keys }, () => undefined);
@@ -173,7 +173,10 @@ export class RebuildFetcher {
 
 const isTable = ({ name }: MirrorFile): boolean => name.endsWith(".heads");
 
-/** Header, directory, trailer and a block of revisions are made again from the rest of a pack (docs/internals/damage.md). */
+/**
+ * Whether all revisions of a damaged pack are readable. Its header, directory, trailer and a block of revisions can be
+ * reconstructed from the rest (docs/internals/damage.md).
+ */
 async function hasAllRevisions(packs: Packs, file: MirrorFile): Promise<boolean> {
   try {
     const opened = await packs.file(file);

@@ -7,13 +7,13 @@ import { closedName } from "../../storage/protocol/names.js";
 import { EPOCH_MARGIN } from "../../storage/recovery/lost-batons.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 
-/** Lost changes and locks have used epochs of which the mirror knows nothing. Their fencing tokens must not come again. */
+/** Lost changes and locks used epochs that the mirror never saw. This margin avoids reusing their fencing tokens. */
 const FLOOR_MARGIN = 256 * EPOCH_MARGIN;
 
 /**
- * The manifest of a mirrored state, without what belonged to the replicas of the old volume. A committed large
- * transaction needs no claim: its packs count, and the rebuild writes every head. `newestFloor` is that of the mirror's
- * newest state.
+ * The initial manifest of a rebuilt volume: the mirrored one, without the coordination state of the old replicas. A
+ * committed large transaction no longer needs its claim: its packs are listed, and the rebuild writes all live files.
+ * `newestFloor` is the `epochFloor` of the mirror's newest state.
  */
 export function firstManifest(shipped: Manifest, newestFloor: number): Manifest {
   const { offer, claims, instant, paused, carriedMoves, forgottenPacks, ...kept } = shipped;
@@ -32,7 +32,7 @@ export function firstManifest(shipped: Manifest, newestFloor: number): Manifest 
   return withDue(first, treesFreed(shipped, first));
 }
 
-/** Makes `manifest` count with an epoch after `epoch`, also in the place of one that an earlier run has chosen. */
+/** Makes `manifest` current, with an epoch above `epoch`. It replaces any that an interrupted run has installed. */
 export async function installManifest(volume: Volume, manifest: Manifest, epoch = 0): Promise<void> {
   const own = ulid() as IncarnationId;
   await markClosed(volume, [own, ...Object.keys(manifest.journals)]);

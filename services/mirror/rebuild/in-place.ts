@@ -1,4 +1,4 @@
-/** What a rebuild in place adds: the old store goes aside, and the new one continues the volume and its mirror. */
+/** The extra steps of `rebuild --in-place`: the old store is moved aside, and the new one keeps its id and mirror. */
 import { numberOf } from "../../history/manifest/manifests.js";
 import { ScheduleFiles } from "../../jobs/schedule-files.js";
 import { formatLeft } from "../../storage/protocol/format.js";
@@ -16,7 +16,7 @@ import { RebuildRefusedError } from "./request.js";
 
 /** A copy of a volume that takes a new id keeps this many letters of the old one (replica/key-space.ts). */
 const KEPT_ID_CHARS = 10;
-/** A state that does not read, and is further ahead than this, is a foreign object. */
+/** A key that is this many epochs ahead of the chosen state is taken for another program's object. */
 const EPOCHS_AHEAD_MAX = 1_000_000_000;
 const NAMED_MAX = 100;
 
@@ -34,7 +34,8 @@ export async function assertReplaceable(volume: Volume, state: MirrorState, watc
   if (volume.roots && current && numberOf(current.name) >= state.epoch && (await hasIntent(volume, state)))
     throw new RebuildRefusedError("Its history root is no older than the mirror. Leave out --from.");
   if (!current || numberOf(current.name) < state.epoch) return;
-  // An older copy that has been served since may have any epoch. But it has offered neither this state nor a later one.
+  // An old copy that has been served since may have any epoch. It is recognized by having no intent record (lineage.ts)
+  // for this state or a later one.
   if (current.name !== state.manifestName && !(await hasIntent(volume, state))) return;
   throw new RebuildRefusedError(
     "Its own history is no older than the mirror's. `safefile restore` brings lost files back from it, " +
@@ -53,7 +54,7 @@ export async function lostChangesOf(volume: Volume, state: MirrorState): Promise
   return count > NAMED_MAX ? [...lines, `${many(count - NAMED_MAX, "more change")} that the mirror lacks`] : lines;
 }
 
-/** Moves the old store to `aside` in `found/`, but for the names in `staying`. It can be repeated. */
+/** Moves the old store to the directory `aside` in `found/`, except for the names in `staying`. Idempotent. */
 export async function setAside(volume: Volume, aside: string, staying: readonly string[]): Promise<void> {
   await makeDirectories(volume, [FOUND, aside]);
   for (const name of (await volume.list(volume.control("."))) ?? [])
@@ -63,11 +64,11 @@ export async function setAside(volume: Volume, aside: string, staying: readonly 
   await volume.syncAll();
 }
 
-/** The end of the mirror, behind which the next state has to sort. A rebuild may have chosen an earlier state. */
+/** The mirror's last state, which the next upload must sort after, even if the rebuild has chosen an earlier one. */
 export interface MirrorEnd {
   readonly url: string;
   readonly last: StateName;
-  /** The newest state that reads. */
+  /** The newest readable state. */
   readonly newest: MirrorState;
 }
 
@@ -86,13 +87,13 @@ export async function mirrorEndOf(reader: MirrorReader, chosen: MirrorState): Pr
   return { ...end, newest: chosen };
 }
 
-/** Lets the next replica go on with the old mirror and the old keys in Redis, whose index it builds anew. */
+/** Lets the next replica keep using the old mirror and the old Redis key space, and makes it rebuild the index. */
 export async function continueVolume(
   volume: Volume,
   chosen: MirrorState,
   { url, last, newest }: MirrorEnd,
 ): Promise<void> {
-  // The shipper would put these back.
+  // Without tombstones, the shipper would take these schedules for lost, and restore them from the newest state.
   for (const file of newest.schedules)
     if (!chosen.schedules.some(({ place }) => place === file.place)) await new ScheduleFiles(volume).addTombstone(file);
   await continueMirror(volume, url, last);

@@ -1,4 +1,4 @@
-/** A rebuild in place whose source is the history root: only the tree's `.safefile` is made anew. */
+/** A rebuild in place whose source is the history root: only the tree's `.safefile` is recreated. */
 import assert from "node:assert/strict";
 import { decodeTime } from "ulid";
 import { assertCurrent } from "../../history/manifest/evidence.js";
@@ -90,14 +90,17 @@ async function lostChanges(volume: Volume, archive: Archive): Promise<string[]> 
   return count > NAMED_MAX ? [...lines, `${many(count - NAMED_MAX, "earlier change")} that no pack has`] : lines;
 }
 
-/** Right after a move there is no note yet. Then the start of the oldest replica with unpacked records stands in. */
+/**
+ * The time before which all acknowledged changes are packed. Right after the history was moved to its own root, that
+ * time is not stored yet. The fallback is the start of the oldest replica with unpacked records.
+ */
 async function wholeUntilMs(volume: Volume, { journals }: Manifest): Promise<number> {
   const ids = [...Object.keys(journals), ...(await chainsOn(volume))].filter(isIncarnationId).sort();
   const oldest = ids.find((id) => !journals[id]?.isOver) ?? ids.at(-1);
   return (await readPackedMs(volume)) ?? (oldest ? decodeTime(oldest) : 0);
 }
 
-/** Ends all that the replicas of the lost tree had begun in the history root. It can be repeated. */
+/** Cleans up the unfinished work that the lost tree's replicas have left in the history root. Idempotent. */
 export async function continueHistory(
   volume: Volume,
   report: RebuildReport,
@@ -110,7 +113,7 @@ export async function continueHistory(
     await markClosed(volume, new Set(words.filter(isIncarnationId)));
   }
   let kept = 0;
-  // Such an object may be the only copy of a lost change, and a sweep would take it for garbage (I19).
+  // An object that no pack covers may be the only copy of a lost change. Save it from garbage collection (I19).
   for (const shard of await list(volume, "objects"))
     for (const object of await list(volume, `objects/${shard}`)) {
       const operation = ownerOf(object)?.operation;
@@ -120,14 +123,14 @@ export async function continueHistory(
   if (kept > 0)
     report.say(`${volume.roots?.historyPath}/found has ${many(kept, "content")} of changes that no pack has.`);
   for (const name of JOBS_OF_THE_TREE) await removeTree(volume, name);
-  // Without its earlier runs a schedule is due at once, and records what has become of the files.
+  // Drop the schedules' past runs, so that each captures the current files at once.
   for (const name of await list(volume, SCHEDULES))
     if (/\.\d+$/.test(name)) await removeTree(volume, `${SCHEDULES}/${name}`);
   const { keptForRepair, forgottenPacks } = manifest;
   // A later capture may have had some of its revisions in a journal.
   const captures = capturedUntil(manifest.captures, timeMs);
   await installManifest(volume, { ...firstManifest(manifest, 0), keptForRepair, forgottenPacks, captures });
-  // The next replica keeps the keys in Redis, and builds the index anew.
+  // The next replica keeps the keys in Redis, and rebuilds the index.
   await new RebuildMark(volume).set();
   const mark = new RepairMark(volume);
   await mark.begin();

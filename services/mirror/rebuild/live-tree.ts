@@ -18,7 +18,7 @@ import { PlannedDirectories } from "./directories.js";
 import type { RebuildPlan } from "./plan.js";
 import type { RebuildProgress, RebuildReport } from "./report.js";
 
-/** One job of a thread. A larger file travels in parts of this size. */
+/** The size of a "trip": one batch of files for a writer thread. A larger file is sent in parts of this size. */
 const TRIP_BYTES = 2 * 1024 * 1024;
 const TRIP_STEPS_MAX = 256;
 
@@ -29,7 +29,7 @@ interface PackedFile {
   readonly body: PackedBody;
 }
 
-/** The files of one pack on their way. */
+/** The progress of writing the live files of one pack. */
 interface Share {
   readonly pack: string;
   trips: number;
@@ -51,21 +51,22 @@ export interface LiveTreeParts {
   readonly archive: Archive;
   readonly filler: Filler;
   readonly report: RebuildReport;
-  /** The packs whose files an earlier run has written, each with how many of them lack their owner. */
+  /** By pack that an earlier run has finished: the number of its files whose owner could not be set. */
   readonly written: Readonly<Record<string, number>>;
   /** All files of this pack are written, though not durably. */
   onWritten(pack: string, unowned: number): void;
 }
 
 /**
- * Writes the entries of a plan: directories, then files pack by pack in the order of their blocks, then hard and symbolic
- * links, and last the rights and times of directories. So no link exists while files are written, and other users see no unfinished tree.
+ * Writes the entries of a plan: directories, then files pack by pack in the order of their blocks, then hard and
+ * symbolic links, and last the rights and times of directories. So no link exists while files are written, and other
+ * users see no unfinished tree.
  */
 export class LiveTree {
   private readonly directories: PlannedDirectories;
   private readonly layouts: Layouts;
   private readonly links: FillStep[] = [];
-  /** By `hardLinkId`: the name that is written. */
+  /** By `hardLinkId`: the first path, which gets the content. The other paths become hard links to it. */
   private readonly firstNames = new Map<string, FilePath>();
   private readonly furtherNames: (PackedFile & { readonly of: FilePath })[] = [];
   private readonly counts = { files: 0, sizeBytes: 0, unowned: 0 };
@@ -123,7 +124,7 @@ export class LiveTree {
   }
 
   private async writeFiles(): Promise<void> {
-    // All lanes draw from one generator. A lane that fails closes it, which ends the others.
+    // All workers share one generator. A worker that fails closes it, which stops the others.
     const trips = this.trips();
     const worker = async (): Promise<void> => {
       for await (const { share, files } of trips) {
@@ -179,7 +180,10 @@ export class LiveTree {
     }
   }
 
-  /** Notes the links and directories on the way. What damage hides stays in the plan. */
+  /**
+   * Returns the planned files of `pack`, and collects its links and directories. Entries whose records are damaged stay
+   * in the plan, and are reported as lost at the end.
+   */
   private async filesIn(pack: ListedPack): Promise<PackedFile[]> {
     const { entries } = this.plan;
     const files: PackedFile[] = [];
@@ -210,7 +214,7 @@ export class LiveTree {
     return files;
   }
 
-  /** Adds a file to `files`, unless it is a further name of an earlier one. */
+  /** Adds `file` to `files`, or to `furtherNames` if it is a hard link to an earlier file. */
   private place(file: PackedFile, files: PackedFile[]): void {
     const { path, content, mtimeNs } = file;
     if (content.isUnsteady) this.parts.report.say(`unsteady: ${JSON.stringify(path)} ${UNSTEADY}`);
@@ -243,7 +247,7 @@ export class LiveTree {
     return read.filter(({ path }) => !failed.has(path));
   }
 
-  /** As `Packs.read`, without its cost for each content. */
+  /** Like `Packs.read`, but with less overhead for each file. */
   private async readInto(bytes: Buffer, file: PackedFile): Promise<void> {
     const { packs } = this.parts.archive;
     const pieces = await this.piecesOf(file);
@@ -267,7 +271,7 @@ export class LiveTree {
         if ((await writing).size > 0) return [];
         const attributes = end === content.sizeBytes ? attributesOf(file) : undefined;
         writing = this.take([{ is: "file", path, offset, bytes, attributes }], share);
-        // The next turn reports a failure.
+        // A failure is thrown where `writing` is next awaited.
         writing.catch(() => undefined);
         this.progress.doneBytes += end - offset;
         [bytes, offset] = [[], end];
@@ -303,10 +307,10 @@ const isLarge = ({ content }: PackedFile): boolean => content.sizeBytes > TRIP_B
 const bytesOf = (files: readonly PackedFile[]): number =>
   files.reduce((sum, { content }) => sum + content.sizeBytes, 0);
 
-/** Sorts files by the place of their bytes, and cuts them into trips. A large file is a trip of its own. */
+/** Sorts files by pack block, and splits them into batches. A large file is a batch of its own. */
 function tripsOf(files: readonly PackedFile[]): PackedFile[][] {
   const placed = files.map((file) => {
-    // A file's last piece is its own more often than its first, which many may share.
+    // Sort by the last piece: the first one is more often shared with other files.
     const last = file.body === "lost" || isDelta(file.body) ? undefined : file.body.at(-1);
     return { file, block: last?.block ?? -1 };
   });

@@ -7,8 +7,9 @@ import { type IncarnationId, operationId } from "../../model/operation.js";
 import { markClosed } from "./first-manifest.js";
 
 /**
- * Makes the head tables from what reads of tables and packs, as a repair does. The packs stand in for a damaged table
- * only while all of them read, so without this no path could be listed.
+ * Rebuilds the head tables (each path's newest revision) from the readable parts of tables and packs, as a repair does.
+ * Readers can fall back from a damaged table to the packs only if all packs are readable. With both damaged, no path
+ * could be listed without this.
  */
 export async function makeHeads(packs: Packs): Promise<void> {
   const { volume } = packs;

@@ -28,7 +28,7 @@ export interface PlannedRevision {
 /** Which revision each live path gets. No entry lies below a file or a link. */
 export interface RebuildPlan {
   readonly entries: Map<FilePath, PlannedRevision>;
-  /** Directories without a revision that may have no entry. */
+  /** Implicitly created directories, which have no revision and must be created even if they stay empty. */
   readonly emptied: readonly FilePath[];
   /** How many paths have another revision in the snapshot than their newest. */
   readonly behindHeads: number;
@@ -36,7 +36,7 @@ export interface RebuildPlan {
 
 export interface RebuildSelection {
   readonly tree: FilePath | "";
-  /** Decides for the paths that are part of it. All others get their newest revision. */
+  /** Selects the revision of each path that it covers. All other paths get their newest revision. */
   readonly snapshot: Snapshot | undefined;
 }
 

@@ -35,11 +35,11 @@ import { assertMayTake, assertSameRoots, setHistoryAside } from "./second-root.j
 
 const DIRECTORY = "rebuild";
 const NOTE = `${DIRECTORY}/note`;
-/** Has an `OldStore`, and gets the second name once that store is set aside. */
+/** A file with an `OldStore`. It is renamed from CLEARING to CLEARED once the old store has been moved aside. */
 const CLEARING = `${DIRECTORY}/clearing`;
 const CLEARED = `${DIRECTORY}/cleared`;
 
-/** Where a rebuild in place keeps the old store, and which lost changes that has named. */
+/** Where a rebuild in place moves the old store, and the lost changes that were found in it. */
 const OldStore = z.object({ aside: z.string(), losses: z.array(z.string()), keepsHistory: z.boolean().optional() });
 
 export interface Site {
@@ -58,12 +58,12 @@ export interface InPlaceTakeover {
 const RebuildCheckpoint = z.object({
   /** `optionsOf` the request. */
   options: z.string(),
-  /** Up to when the state has everything. */
+  /** The state has all changes that were acknowledged before this time. */
   timeMs: z.number(),
   schedules: z.number(),
   /** What was lost in choosing and fetching the state. */
   losses: z.array(z.string()),
-  /** The packs whose live files are durable, each with how many of them lack their owner. */
+  /** By pack whose live files are durable: the number of files whose owner could not be set. */
   written: z.record(z.string(), z.number()),
   /** In place: the directory had live entries, so none is written. */
   keepsFiles: z.boolean().optional(),
@@ -80,7 +80,7 @@ const USE_ANOTHER = "Rebuild into an empty directory, or move this one aside. --
  *       ↓          `open` locks `rebuild/lock`, and writes a `format` with the feature `rebuilding`
  *     rebuilding   replicas, `recover` and `repair` refuse it. After a kill, `open` finds it so again
  *       ↓          `finish` syncs the file system, and drops the feature
- *     a volume     with an id of its own, so that it meets neither the index nor the mirror of the old one
+ *     a volume     with a new id, so that it uses neither the Redis index nor the mirror of the old one
  *
  * `openInPlace` begins with any directory, keeps the old id, and has the feature `rebuilding-in-place`.
  */
@@ -92,7 +92,9 @@ export class RebuildDirectory implements AsyncDisposable {
     private readonly lock: AsyncDisposable,
   ) {}
 
-  /** Whether a rebuild has begun in `directory`. Changes nothing. Throws RebuildRefusedError if it holds anything else. */
+  /**
+   * Whether a rebuild has begun in `directory`. Changes nothing. Throws RebuildRefusedError if it holds anything else.
+   */
   static async hasBegun(directory: string, kind: "auto" | VolumeKind): Promise<boolean> {
     const names = (await namesInTarget(directory).catch(refuseDirectory)) ?? [];
     if (names.includes(CONTROL)) {
@@ -121,7 +123,7 @@ export class RebuildDirectory implements AsyncDisposable {
       if (volume.roots && !(await formatLeft(volume))) await assertUnused(volume.roots, true);
       else await assertSameRoots(volume);
       await createFormat(volume, 3, [REBUILDING]);
-      // A replica may have been first, or another rebuild may have ended.
+      // Throws if a replica has made this a volume meanwhile, or another rebuild has finished here.
       await isRebuilding(volume);
       await lock();
       await isRebuilding(volume);
@@ -161,7 +163,7 @@ export class RebuildDirectory implements AsyncDisposable {
     });
   }
 
-  /** `claim` calls `lock`, and leaves a `format` that keeps replicas out. */
+  /** Opens the directory. The callback `claim` must call `lock`, and write a `format` that replicas refuse. */
   private static async take(
     site: Site,
     claim: (volume: Volume, lock: () => Promise<void>) => Promise<void>,
@@ -192,7 +194,7 @@ export class RebuildDirectory implements AsyncDisposable {
     }
   }
 
-  /** A name for a file of the history that is not complete yet. */
+  /** A temporary file name, on the file system of the history. */
   draft(): string {
     return inHistory(this.volume, this.draftInTree());
   }
@@ -215,7 +217,7 @@ export class RebuildDirectory implements AsyncDisposable {
     );
   }
 
-  /** What the note says must be durable. */
+  /** Saves the checkpoint. The caller must first sync all that `note` declares done. */
   async writeNote(note: RebuildCheckpoint): Promise<void> {
     const { volume } = this;
     const draft = volume.control(this.draftInTree());
@@ -224,7 +226,7 @@ export class RebuildDirectory implements AsyncDisposable {
     for (const directory of [DIRECTORY, "."]) await volume.syncDirectory(volume.control(directory));
   }
 
-  /** `manifest` is the one that counts, and says whether the history needs a feature. */
+  /** Makes the directory a servable volume. The current `manifest` determines the features in `format`. */
   async finish(manifest: Manifest): Promise<void> {
     const { volume } = this;
     await volume.syncAll();
@@ -234,10 +236,10 @@ export class RebuildDirectory implements AsyncDisposable {
     await writeFormat(volume, { ...format, features });
   }
 
-  /** What a kill leaves of `rebuild/` on a finished volume is never read. */
+  /** Removes `rebuild/` if the rebuild has finished. If a kill prevents that, the leftovers are never read. */
   async [Symbol.asyncDispose](): Promise<void> {
     const { volume } = this;
-    // First, because NFS keeps an open file under a hidden name.
+    // Close the lock file first: NFS would keep an open, unlinked file under a hidden name.
     await this.lock[Symbol.asyncDispose]();
     const format = await formatOf(volume).catch(() => undefined);
     if (format && !isUnfinished(format))

@@ -1,4 +1,4 @@
-/** Makes a volume anew from its mirror or history root. docs/internals/rebuild.md has the steps. */
+/** Rebuilds a volume from its mirror or history root. docs/internals/rebuild.md has the steps. */
 import assert from "node:assert/strict";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { Manifests } from "../../history/manifest/manifests.js";
@@ -61,7 +61,7 @@ export interface RebuiltVolume extends WrittenTree, RebuildSelection, Pick<Rebui
   readonly keepsHistory?: true;
 }
 
-/** It needs no Redis, and only reads the mirror. It may be killed and repeated. Throws RebuildRefusedError. */
+/** Runs a rebuild. It needs no Redis, only reads the mirror, and resumes after a kill. Throws RebuildRefusedError. */
 export async function rebuild(settings: RebuildSettings, request: RebuildRequest, report: RebuildReport) {
   if (request.inPlace && (request.snapshot !== undefined || request.path !== undefined))
     throw new RebuildRefusedError("--in-place takes neither --snapshot nor --path. Use `safefile restore` afterwards.");
@@ -85,7 +85,7 @@ export async function rebuild(settings: RebuildSettings, request: RebuildRequest
   }
 }
 
-/** The versions of that time, if the store keeps any. */
+/** A view of the store as of `asOfMs` if it keeps object versions; otherwise the store itself. */
 async function sourceAt(store: MirrorStore, asOfMs: number, report: RebuildReport): Promise<MirrorSource> {
   const past = await PastBucket.at(store, asOfMs).catch((error: unknown) => {
     if (!(error instanceof VersionsRefusedError)) throw error;
@@ -144,7 +144,7 @@ class Rebuild {
     const selection = { tree, snapshot: this.snapshotIn(manifest) };
     const { timeMs, schedules, keepsFiles = false } = note;
     const facts = { ...selection, timeMs, schedules, manifest, keepsFiles, inPlace: this.request.inPlace === true };
-    // Only a person can tell later work from damage.
+    // Existing live files are left alone: only the operator can tell newer work from damage.
     if (keepsFiles)
       return { ...NOTHING_WRITTEN, ...facts, behindHeads: 0, rebuiltMs: await new RebuildMark(volume).timeMs() };
     await using filler = await Filler.open(settings.directory, volume.kind);
@@ -240,7 +240,10 @@ class FromMirror extends Rebuild {
     return choice;
   }
 
-  /** Brings the manifest and all files of a state to the volume. Until live files are written, that may be another state than before. */
+  /**
+   * Downloads the manifest and all files of a state. A resumed run may choose another state, unless it has already
+   * begun to write live files.
+   */
   private async fetch(
     workDir: RebuildDirectory,
     fetching: RebuildFetcher,
@@ -269,7 +272,7 @@ class FromMirror extends Rebuild {
     const first = firstManifest(state.manifest, Math.max(newestFloor, epochFloor));
     await installManifest(volume, { ...first, generation: Math.max(generation, first.generation) }, end?.last.epoch);
     const losses = await fetching.state(state);
-    // A capture would record all other trees as deleted.
+    // With `--path`, restore no schedules: their captures would record the unwritten trees as deleted.
     await fetching.replace("captures", this.tree === "" ? state.schedules : []);
     await fetching.replace("incidents", state.suspects ?? []);
     if (end) await continueVolume(volume, state, end);

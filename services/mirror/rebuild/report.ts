@@ -8,7 +8,7 @@ export interface RebuildProgress {
   readonly totalBytes: number;
 }
 
-/** What a rebuild tells while it runs. */
+/** The progress and the output lines of a running rebuild. */
 export class RebuildReport {
   progress: RebuildProgress = { step: "search", done: 0, doneBytes: 0, total: 0, totalBytes: 0 };
   /** How many lines "lost" there were. */

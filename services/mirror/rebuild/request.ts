@@ -1,7 +1,7 @@
 import { type FilePath, problemOfPath } from "../../model/path.js";
 import { parseWhen } from "../../model/when.js";
 
-/** What the operator has asked for, as it was typed. A rebuild goes on when it is asked for the same again. */
+/** The operator's arguments, as typed. Repeating the same request resumes an interrupted rebuild. */
 export interface RebuildRequest {
   /** Without it, the history root is the source. */
   readonly from?: string | undefined;
@@ -31,7 +31,7 @@ export function treeAskedFor({ path = "." }: RebuildRequest): FilePath | "" {
   return tree === "." ? "" : (tree as FilePath);
 }
 
-/** A sentence with a space before it, for a rebuild that lacks something; empty where versions cannot help. */
+/** Advice about bucket versions to append to an error message, with a leading space. Empty unless the mirror is S3. */
 export function otherWayOf({ from = "", asOf }: RebuildRequest): string {
   if (!/^s3:/i.test(from)) return "";
   return asOf === undefined

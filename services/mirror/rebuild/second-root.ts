@@ -9,7 +9,9 @@ import { PACKED_TIME } from "../packed-time.js";
 import { setAside } from "./in-place.js";
 import { RebuildRefusedError } from "./request.js";
 
-/** The default of the setting. The printed command of a rebuild runs without the replicas' settings. */
+/**
+ * The default of `heartbeatMs`. The rebuild command that error messages suggest runs without the replicas' settings.
+ */
 const HEARTBEAT_MS = 2_000;
 
 /** Before a rebuild in place. Throws if the history root is not named, is another volume's, or is in use. */
@@ -39,7 +41,7 @@ export async function assertSameRoots(volume: Volume): Promise<void> {
   );
 }
 
-/** Moves only names of the store: the directory may be the top of a file system, or a wrong argument. */
+/** Moves the old history aside. Other names stay: the directory may be a mount point, or a mistyped argument. */
 export async function setHistoryAside({ history }: Roots, aside: string): Promise<void> {
   const isOwn = (name: string): boolean =>
     HISTORY_NAMES.has(name) || name === PACKED_TIME || name.startsWith("witness.");

@@ -1,10 +1,13 @@
 import { pause } from "../../model/waiting.js";
 import type { RebuildCheckpoint, RebuildDirectory } from "./rebuild-directory.js";
 
-/** How much writing a kill may undo, besides the packs that are under way. */
+/** The checkpoint interval. A kill loses this much work, plus the packs in progress. */
 const NOTE_MS = 10_000;
 
-/** Notes now and then, and at its end, whose live files are durable, so that a run after a kill or a power cut need not write them again. */
+/**
+ * Checkpoints, periodically and on disposal, the packs whose live files are written and synced. A rebuild that resumes
+ * after a kill or power cut skips those packs.
+ */
 export class WrittenPacks implements AsyncDisposable {
   private readonly written: Record<string, number>;
   private isAhead = false;
@@ -17,7 +20,7 @@ export class WrittenPacks implements AsyncDisposable {
   ) {
     this.written = { ...note.written };
     this.loop = this.keep();
-    // The end reports a failed flush. A later flush may wrongly succeed (I10).
+    // A failed sync ends the loop, and is thrown on disposal. It is not retried: a retry may falsely succeed (I10).
     this.loop.catch(() => undefined);
   }
 

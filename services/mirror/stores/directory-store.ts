@@ -28,7 +28,9 @@ type Call = <T>(work: () => Promise<T>) => Promise<T>;
 export class DirectoryStore implements MirrorStore {
   readonly url: string;
   private readonly root: string;
-  /** Each holds a thread of the pool that the volume needs, too. So no further call begins until they have ended. */
+  /**
+   * The number of hung calls. Each blocks a thread of the pool that the volume also uses, so new calls fail meanwhile.
+   */
   private hung = 0;
 
   constructor(
@@ -61,7 +63,7 @@ export class DirectoryStore implements MirrorStore {
       await call(() => sync(path.dirname(file)));
     } catch (error) {
       release(handle);
-      // `removeDrafts` removes one that stays.
+      // If the temporary file is left behind, `removeDrafts` removes it later.
       if (!signal?.aborted) await call(() => unlink(draft)).catch(() => undefined);
       throw error;
     }
@@ -108,7 +110,7 @@ export class DirectoryStore implements MirrorStore {
     const call = this.calls("cleaned", signal);
     const directory = path.dirname(this.at(key));
     await call(() => this.unlessMissing(unlink(this.at(key))));
-    // A state must be gone for good before its files go, and a purged pack must not come back.
+    // Make the delete durable: a state must not reappear after its files are removed, nor a pack after a purge.
     await call(() => this.unlessMissing(sync(directory)));
     if (key.split("/").length > 2) await call(() => succeeded(rmdir(directory), ["ENOENT", "ENOTEMPTY", "EEXIST"]));
   }
@@ -127,16 +129,19 @@ export class DirectoryStore implements MirrorStore {
     if (heldBytes >= sizeBytes) return;
     const handle = await call(() => open(this.at(SPARE), "a", 0o600));
     try {
-      // A file system that compresses would keep no room for zeros.
+      // Random bytes, since zeros would reserve no space on a compressing file system.
       for (; heldBytes < sizeBytes; heldBytes += CHUNK_BYTES)
         await call(() => handle.writeFile(randomBytes(CHUNK_BYTES)));
     } finally {
-      // A file that is open keeps its room.
+      // Wait for the close: deleting an open file would not free its space.
       await call(() => handle.close()).catch(() => release(handle));
     }
   }
 
-  /** A mount point without its mount is empty, and a link into it leads nowhere. */
+  /**
+   * True if the parent directory has entries, but not the mirror. An unmounted mirror looks different: its parent is
+   * empty, or it is a dangling link.
+   */
   async isNotMadeYet(): Promise<boolean> {
     const call = this.calls("listed", undefined);
     const beside = (await call(() => unless(["ENOENT"], readdir(path.dirname(this.root))))) ?? [];
@@ -161,14 +166,17 @@ export class DirectoryStore implements MirrorStore {
     }
   }
 
-  /** The settings are checked by their text. A link shows only here, where a file system that hangs does no harm. */
+  /**
+   * Throws if the mirror resolves to a path inside the volume. The settings are validated only as text. Symlinks are
+   * resolved here, where a timeout guards against a hung file system.
+   */
   private async assertElsewhere(): Promise<void> {
     const real = this.volumeRoot && (await this.unlessMissing(realpath(this.root)));
     if (real && path.relative(await realpath(this.volumeRoot as string), real).split("/")[0] !== "..")
       throw new Error("it lies within the volume, and would be lost with it");
   }
 
-  /** A missing file is an answer. A missing mirror is none. */
+  /** Undefined for a missing file. Throws if the mirror's root directory itself is missing. */
   private async unlessMissing<T>(call: Promise<T>): Promise<T | undefined> {
     const found = await unless(["ENOENT"], call);
     if (found === undefined && !(await unless(["ENOENT"], stat(this.root))))
@@ -176,7 +184,7 @@ export class DirectoryStore implements MirrorStore {
     return found;
   }
 
-  /** Gives calls to the file system a limit of time, and words their errors. */
+  /** Returns a wrapper that gives a file system call a timeout, and converts its errors to MirrorStoreError. */
   private calls(doing: Doing, signal: AbortSignal | undefined): Call {
     const silent = (): Error => new MirrorStoreError(this.url, doing, "its file system does not answer");
     return async <T>(work: () => Promise<T>): Promise<T> => {

@@ -9,7 +9,7 @@ import type { MirrorStore } from "./store.js";
 export async function openStore(url: string, volumeRoot?: string): Promise<MirrorStore> {
   const location = parseMirrorUrl(url);
   if (location.kind === "directory") return new DirectoryStore(location, undefined, volumeRoot);
-  // The client of S3 takes time and memory, which only its users should pay.
+  // Imported lazily: the S3 client costs startup time and memory.
   const { S3Store } = await import("./s3-store.js");
   return new S3Store(location);
 }

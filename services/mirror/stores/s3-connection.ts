@@ -9,14 +9,14 @@ import { type Doing, MirrorStoreError } from "./store.js";
 const ATTEMPTS_MAX = 6;
 const CONNECT_MS_MAX = 5_000;
 const SILENT_MS_MAX = 30_000;
-/** As the client's own agents have it. */
+/** The default of the SDK's own HTTP agents. */
 const SOCKETS_MAX = 50;
-/** S3 refuses a session's token with 400, and all other keys with 403. */
+/** S3 rejects an expired session token with 400 and these names, but other bad credentials with 403. */
 const OLD_TOKEN = ["ExpiredToken", "InvalidToken", "TokenRefreshRequired"];
 
 export type S3Request<T> = (client: S3Client, options: { abortSignal?: AbortSignal }) => Promise<T>;
 
-/** The client calls the bucket's region and STS, and NO_PROXY may name only one of them. */
+/** Keeps one HTTP handler per origin: the client calls both S3 and STS, and NO_PROXY may cover only one of them. */
 class HandlerByServer extends NodeHttpHandler {
   private readonly handlers = new Map<string, NodeHttpHandler>();
 
@@ -37,14 +37,17 @@ class HandlerByServer extends NodeHttpHandler {
   }
 }
 
-/** The way to a server of S3: through the proxy of the environment, and with credentials that may change. */
+/** An S3 client that honours the proxy environment variables, and picks up rotated credentials. */
 export class S3Connection {
   private client: S3Client | undefined;
   private readonly handler = new HandlerByServer();
 
   constructor(private readonly location: S3Location) {}
 
-  /** Words the errors of requests. The client's pauses between attempts do not hear the signal, so this does. */
+  /**
+   * Returns a wrapper that sends a request, and converts its errors to MirrorStoreError. It also watches `signal`
+   * itself, since the SDK's retry backoff ignores it.
+   */
   calls(doing: Doing, signal: AbortSignal | undefined) {
     return async <T>(request: S3Request<T>): Promise<T> => {
       signal?.throwIfAborted();
@@ -61,7 +64,7 @@ export class S3Connection {
     this.handler.destroy();
   }
 
-  /** A client keeps keys without an expiry for good. After a refusal, a new one reads their file again. */
+  /** The SDK caches non-expiring credentials forever. After an auth error, a new client reloads them for one retry. */
   private async send<T>(request: S3Request<T>, options: Parameters<S3Request<T>>[1]): Promise<T> {
     this.client ??= this.newClient();
     const { client } = this;
@@ -84,7 +87,7 @@ export class S3Connection {
     return new S3Client({
       ...(endpoint && { endpoint }),
       ...(region && { region }),
-      // The providers of credentials get this. Without it, a process reads each file of profiles only once.
+      // Passed on to the credential providers, which would otherwise read each profile file only once per process.
       ...{ ignoreCache: true },
       forcePathStyle: location.isPathStyle ?? isOtherServer,
       followRegionRedirects: !isOtherServer,

@@ -32,19 +32,19 @@ import {
 
 /** S3 takes up to 10,000 parts, of at least 5 MiB but for the last. Some servers want all of them equal. */
 const PART_BYTES = 8 * 1024 * 1024;
-/** Behind so many parts their size doubles every PARTS_A_DOUBLING, which makes room for more than a terabyte. */
+/** After this many parts, the part size doubles every PARTS_A_DOUBLING parts, which allows over a terabyte. */
 const EQUAL_PARTS = 4_000;
 const PARTS_A_DOUBLING = 1_000;
-/** How often a body may break off in a row without a byte. */
+/** The limit of consecutive interrupted downloads without progress. */
 const BREAKS_MAX = 6;
 const PAGE_KEYS_MAX = 1_000;
-/** How long the end of a failed upload may take. `removeDrafts` removes one that stays. */
+/** The timeout for aborting a failed multipart upload. `removeDrafts` cleans up if the abort fails. */
 const ABORT_MS_MAX = 5_000;
 /** Objects of these classes are read only after a restore. GLACIER_IR needs none. */
 const ARCHIVES = ["GLACIER", "DEEP_ARCHIVE"];
 /** How servers refuse a listing of versions that they do not know, or do not allow. */
 const NO_VERSIONS = [400, 403, 405, 501];
-/** How S3 refuses an object with a key of its writer (SSE-C), and one with a foreign KMS key or owner. */
+/** The statuses for an object with a customer-provided key (SSE-C), or with another account's KMS key or owner. */
 const DENIED = [400, 403];
 /** An error within a 200, or the page of a proxy, must not pass for a success, a damaged file or an empty mirror. */
 const NOT_S3 = "the server's answer is no result of S3; check the endpoint and the proxy";
@@ -55,7 +55,9 @@ interface Part {
   readonly isLast: boolean;
 }
 
-/** A mirror in a bucket of S3, or of a server that speaks its protocol. Credentials come from the client's usual chain. */
+/**
+ * A mirror in a bucket of S3, or of a server that speaks its protocol. Credentials come from the client's usual chain.
+ */
 export class S3Store implements MirrorStore {
   readonly url: string;
   private readonly connection: S3Connection;
@@ -105,7 +107,7 @@ export class S3Store implements MirrorStore {
     }
   }
 
-  /** The client repeats nothing once a body has begun. So this asks for the rest of one that breaks off. */
+  /** The SDK does not retry once the body is streaming, so this resumes an interrupted download by a range request. */
   async *get(key: string, signal?: AbortSignal, VersionId?: string): AsyncGenerator<Uint8Array> {
     const call = this.connection.calls("read", signal);
     let position = 0;
@@ -235,7 +237,10 @@ export class S3Store implements MirrorStore {
     this.connection.close();
   }
 
-  /** Bad credentials get the same statuses as an object with a foreign key. A listing tells the two apart. */
+  /**
+   * Returns an error handler for one object. Bad credentials give the same status as an object with another owner or
+   * encryption key. If a listing still works, the credentials are good, and it throws MirrorFileDeniedError.
+   */
   private ofObject(key: string, signal: AbortSignal | undefined) {
     return async (error: unknown): Promise<never> => {
       if (!(error instanceof MirrorStoreError) || !DENIED.includes(httpStatusOf(error.cause))) throw error;
@@ -276,7 +281,7 @@ function fileOf(key: string, found: _Object & Pick<HeadObjectOutput, "ArchiveSta
   return { key, sizeBytes, tag: ETag?.replace(/^W\/|"/g, ""), storedMs: LastModified?.getTime(), isArchived };
 }
 
-/** A part is in memory, so that the client can send it again. The last one comes only after `chunks` has ended well. */
+/** Buffers each part, so that it can be retried. The last part is yielded only if `chunks` ends without an error. */
 async function* partsOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Part> {
   let pieces = [] as Uint8Array[];
   let sizeBytes = 0;

@@ -2,11 +2,11 @@ export interface StoredFile {
   /** Parts with slashes in between, such as `packs/<name>`. */
   readonly key: string;
   readonly sizeBytes: number;
-  /** Changes when other bytes take the place of the file. Undefined, as the time, where the store does not tell. */
+  /** Changes when the file is overwritten, like an ETag. Undefined, like `storedMs`, if the store reports none. */
   readonly tag?: string | undefined;
   /** By the clock of the store. */
   readonly storedMs?: number | undefined;
-  /** The store gives it out only after a restore, which takes hours. */
+  /** The file is in an archive tier, and is readable only after a restore, which takes hours. */
   readonly isArchived?: boolean;
 }
 
@@ -29,9 +29,11 @@ export interface MirrorSource {
   passOver?(key: string): boolean;
 }
 
-/** The place of a mirror. It needs only an atomic put, and listings that show all that was put before. */
+/** The storage backend of a mirror. It needs only atomic puts, and list-after-write consistency. */
 export interface MirrorStore extends MirrorSource {
-  /** The file appears whole and durable, or not at all. An error of `chunks` is thrown as it is, and nothing appears. */
+  /**
+   * The file appears whole and durable, or not at all. An error of `chunks` is thrown as it is, and nothing appears.
+   */
   put(key: string, chunks: AsyncIterable<Uint8Array>, signal?: AbortSignal): Promise<void>;
   /** Undefined for a file that is missing. Throws MirrorFileDeniedError. */
   stat(key: string, signal?: AbortSignal): Promise<StoredFile | undefined>;
@@ -41,16 +43,18 @@ export interface MirrorStore extends MirrorSource {
   remove(key: string, signal?: AbortSignal): Promise<void>;
   /** Removes what is left of unfinished puts that began before that time. */
   removeDrafts(beforeMs: number, signal?: AbortSignal): Promise<void>;
-  /** Holds back at least so much room, where other files could take it. 0 frees it. */
+  /** Reserves at least `sizeBytes` of free space, in stores that share it with other files. 0 releases it. */
   keepSpare?(sizeBytes: number, signal?: AbortSignal): Promise<void>;
-  /** Whether the place of the mirror is missing, and no missing mount seems to be the cause. */
+  /** Whether the mirror's location has never been created, as opposed to being unmounted. */
   isNotMadeYet?(): Promise<boolean>;
   close(): void;
 }
 
 export type Doing = "read" | "written" | "listed" | "cleaned";
 
-/** The mirror does not answer, or refuses a call. It has no `code`, so that it never passes for an error of the volume. */
+/**
+ * The mirror does not answer, or refuses a call. It has no `code`, so that it never passes for an error of the volume.
+ */
 export class MirrorStoreError extends Error {
   constructor(
     url: string,
@@ -63,7 +67,7 @@ export class MirrorStoreError extends Error {
   }
 }
 
-/** The store has this file, and does not give it out: it is archived, or lies on a bad sector. That proves no loss. */
+/** The file exists but cannot be read: it is archived, or lies on a bad sector. This does not prove it lost. */
 export class MirrorFileUnreadableError extends MirrorStoreError {
   constructor(
     url: string,
