@@ -112,7 +112,9 @@ test("a repeated `put` continues where an earlier run was interrupted, and repor
   assert.ok(kept.sizeBytes > 0);
   const first = await running;
   const says = /resumed at [\d.]+ MiB of 24/;
-  if (first.code === 0) assert.match(first.stderr, says);
+  assert.equal(first.code, 0, first.stderr);
+  assert.match(first.stderr, says);
+  assert.ok((await readFile(path.join(cluster.volume, "a.bin"))).equals(BYTES));
 
   const client = new SafefileClient({ address: replica.address });
   cleanup.defer(() => client.close());
