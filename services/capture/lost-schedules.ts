@@ -3,7 +3,7 @@ import type { JobStore } from "../jobs/job-store.js";
 import { SCHEDULES, ScheduleFiles } from "../jobs/schedule-files.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 import { shownName } from "../volume/history-root.js";
-import type { CaptureEntry, CaptureJobRequest } from "./job.js";
+import { type CaptureEntry, type CaptureJobRequest, scheduledPathOf } from "./job.js";
 import type { Schedule } from "./schedule-store.js";
 
 const SCHEDULE_OR_RUN = /^([0-9a-f]{64})(?:\.(\d+))?$/;
@@ -61,7 +61,7 @@ export class LostSchedules {
         if (path !== undefined) known.set(name, { path, timeMs });
       } else if (!this.listed.has(name)) {
         const job = await jobs.byKey(`schedules/${name}.${Math.max(...runs)}`).catch(ignoreDamagedJob);
-        if (job) known.set(name, { path: job.request.path, timeMs: job.createTimeMs });
+        if (job) known.set(name, { path: scheduledPathOf(job.request), timeMs: job.createTimeMs });
       }
     }
     this.listed = new Set(byName.keys());

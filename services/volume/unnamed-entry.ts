@@ -11,13 +11,10 @@ import { toStat } from "./stat.js";
 import { type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "./volume.js";
 import { xattrsAt } from "./xattrs.js";
 
-const [link, lstat, rename, unlink] = [fs.link, fs.lstat, fs.rename, fs.unlink].map((call) => promisify(call)) as [
-  (from: Buffer, to: string) => Promise<void>,
-  (path: Buffer, options: { bigint: true }) => Promise<fs.BigIntStats>,
-  (from: Buffer, to: string) => Promise<void>,
-  (path: Buffer) => Promise<void>,
-];
-
+const link = promisify(fs.link);
+const lstat = promisify(fs.lstat);
+const rename = promisify(fs.rename);
+const unlink = promisify(fs.unlink);
 const readlink = promisify(fs.readlink);
 
 /**

@@ -53,14 +53,14 @@ export class Erasing {
   ) {}
 
   /** Forgets the paths of `tree` whose tombstones have expired. With `packs`, only tombstones in those packs. */
-  async forgetLapsed(tree: string, packs?: readonly ListedPack[], rewritePolicy?: RewritePolicy): Promise<void> {
+  async forgetExpired(tree: string, packs?: readonly ListedPack[], rewritePolicy?: RewritePolicy): Promise<void> {
     const expiry: TombstoneExpiry = (manifest) => tombstoneExpiryOf(manifest, this.run.nowMs);
-    const hasLapsed = expiry(await this.run.manifest());
+    const hasTombstoneExpired = expiry(await this.run.manifest());
     const hidden = new UnreadableDeltas(this.dependencies);
     let heads: HeadEntry[] = [];
     for await (const head of packs ? this.deletedIn(packs) : this.dependencies.archive.headsIn(tree)) {
       await this.run.throttle.spend(0);
-      if (!hasLapsed(head) || (await livesOn(this.dependencies, head))) continue;
+      if (!hasTombstoneExpired(head) || (await livesOn(this.dependencies, head))) continue;
       const { manifest } = this.dependencies.archive.manifests.known;
       if ((await hidden.mayNeed(manifest, head, this.run.throttle)) || heads.push(head) < SORTED_MAX) continue;
       await this.forget(heads, expiry, needsDeleted, rewritePolicy);

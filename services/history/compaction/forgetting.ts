@@ -3,7 +3,7 @@ import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { Reservation } from "../coordination/reservation.js";
 import { memberOf } from "../deltas/dependents.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { tombstoneExpiryOf as lapseAt } from "../manifest/deleted.js";
+import { tombstoneExpiryOf as tombstoneExpiryAt } from "../manifest/deleted.js";
 import type { ListedPack, ListedTable, Manifest } from "../manifest/manifest.js";
 import { numberOf } from "../manifest/manifests.js";
 import type { GenerationRange } from "../manifest/snapshot-retention.js";
@@ -83,7 +83,7 @@ export class Forgetting {
     const packs = manifest.packs.filter(({ name }) => this.sources.has(name));
     return (
       rewritePolicy.isWorthwhile(packs, ({ name }) => going.get(name)) ||
-      this.heads.some(lapseAt(manifest, rewritePolicy.overdueMs))
+      this.heads.some(tombstoneExpiryAt(manifest, rewritePolicy.overdueMs))
     );
   }
 
@@ -91,11 +91,11 @@ export class Forgetting {
   private async lapsedOf(manifest: Manifest, paths: readonly FilePath[]) {
     const { dependencies, tombstoneExpiryOf } = this;
     const { throttle } = this.run;
-    const hasLapsed = tombstoneExpiryOf(manifest);
+    const hasTombstoneExpired = tombstoneExpiryOf(manifest);
     const heads: { head: HeadEntry; hash: string }[] = [];
     for (const path of paths.toSorted()) {
       const head = await dependencies.archive.tables.find(manifest, path);
-      if (head && hasLapsed(head)) heads.push({ head, hash: pathHash(path) });
+      if (head && hasTombstoneExpired(head)) heads.push({ head, hash: pathHash(path) });
       await throttle.spend(0);
     }
     const lapsed = new Map<FilePath, { head: HeadEntry } & Awaited<ReturnType<typeof packedPath>>>();

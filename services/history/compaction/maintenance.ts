@@ -18,7 +18,7 @@ import { Throttle } from "../packs/throttle.js";
 import { RetentionPlan, sumOf } from "../retention/plan.js";
 import { Removals } from "../retention/removals.js";
 import type { ExpiredChange } from "../retention/retention.js";
-import { isVisitDue, RetentionScan } from "../retention/scan.js";
+import { isScanDue, RetentionScan } from "../retention/scan.js";
 import { buildHeads } from "../writers/build.js";
 import { OvertakenError } from "../writers/new-pack.js";
 import { mergeTables, tablesToMerge } from "../writers/table-merges.js";
@@ -175,7 +175,7 @@ export class Maintenance {
     // A `RetentionScan` writes tables, so a full volume uses the read-only survey and saves its space for rewrites.
     if (!manifest.heads || this.steps.isTight)
       return manifest.policies.some(({ keepAll }) => !keepAll) ? await this.survey(plan) : undefined;
-    if (!isVisitDue(manifest, this.nowMs)) return;
+    if (!isScanDue(manifest, this.nowMs)) return;
     const visit = new RetentionScan(this.dependencies, plan);
     try {
       await visit.run();
@@ -189,7 +189,7 @@ export class Maintenance {
 
   /** Forgets all deleted paths of `tree` whose tombstones have expired. */
   async forget(tree: string): Promise<void> {
-    if (forgetsAny((await this.manifest()).policies)) await this.erasing.forgetLapsed(tree);
+    if (forgetsAny((await this.manifest()).policies)) await this.erasing.forgetExpired(tree);
   }
 
   /** Background variant of `forget`, after `findExpired`: only worthwhile rewrites. True if the packs changed. */
@@ -199,11 +199,11 @@ export class Maintenance {
     const due: ListedPack[] = [];
     for (const pack of packs) {
       const tally = plan.tallyOf(pack);
-      const isCheap = plan.hasMetLapsed && pack.sizeBytes <= SMALL_PACK_BYTES;
+      const isCheap = plan.hasMetExpiredTombstone && pack.sizeBytes <= SMALL_PACK_BYTES;
       if (tally && (isCheap || (await this.due.isDue(pack, tally)))) due.push(pack);
     }
     // On a full volume no retention scan has recorded estimates, so check all paths.
-    await this.erasing.forgetLapsed("", this.steps.isTight ? undefined : due, this.due.rewritePolicy);
+    await this.erasing.forgetExpired("", this.steps.isTight ? undefined : due, this.due.rewritePolicy);
     return (await this.manifest()).generation !== generation;
   }
 

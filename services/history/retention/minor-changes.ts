@@ -17,12 +17,12 @@ export class MinorChanges {
     ranges: readonly RevisionRange[],
     private readonly nowMs: number,
   ) {
-    const light = new Set(ranges.filter(({ isLight }) => isLight).map(({ last }) => last));
+    const minor = new Set(ranges.filter(({ isMinor }) => isMinor).map(({ last }) => last));
     let last = 0;
     let untilMs = 0;
-    for (const change of light.size > 0 ? lifetimes : []) {
+    for (const change of minor.size > 0 ? lifetimes : []) {
       untilMs = Math.max(untilMs, change.untilMs);
-      if (light.has(change.last)) continue;
+      if (minor.has(change.last)) continue;
       const first = last - (change.last - change.first);
       this.others.push({ ...change, first, last, untilMs, change });
       [last, untilMs] = [first - 1, 0];

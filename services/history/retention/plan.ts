@@ -59,8 +59,8 @@ export class RetentionPlan {
   revisionsSeen = 0;
   isSurveyed = false;
   /** Whether `schedule` has found an expired tombstone. */
-  hasMetLapsed = false;
-  readonly hasLapsed: (head: HeadEntry) => boolean;
+  hasMetExpiredTombstone = false;
+  readonly hasTombstoneExpired: (head: HeadEntry) => boolean;
   private readonly isProtected: (change: ExpiredChange) => boolean;
   private readonly remembered = new Map<FilePath, readonly ExpiredChange[]>();
   private rememberedCount = 0;
@@ -77,7 +77,7 @@ export class RetentionPlan {
     this.isProtected = protectionOf(manifest);
     this.unreadableDeltas = new UnreadableDeltas(dependencies);
     this.moveLinks = new MoveLinks(dependencies, manifest, throttle);
-    this.hasLapsed = tombstoneExpiryOf(manifest, nowMs);
+    this.hasTombstoneExpired = tombstoneExpiryOf(manifest, nowMs);
   }
 
   /** Evaluates every path of the tree through the head tables. A whole volume in hash order is read from its packs. */
@@ -131,7 +131,7 @@ export class RetentionPlan {
       // Poll: nothing makes this path due when its move target expires, or a missing pack is restored.
       return { expired, dueMs: Math.min(dueMs, nowMs + pauseMs) };
     }
-    this.hasMetLapsed = true;
+    this.hasMetExpiredTombstone = true;
     return { expired: lapsed, dueMs: nowMs + pauseMs };
   }
 
@@ -143,7 +143,7 @@ export class RetentionPlan {
 
   /** All packed changes of a deleted path that may be forgotten; undefined for any other path. */
   async lapsedChangesOf(head: HeadEntry): Promise<ExpiredChange[] | undefined> {
-    if (!this.hasLapsed(head)) return undefined;
+    if (!this.hasTombstoneExpired(head)) return undefined;
     const { dependencies, manifest, throttle } = this;
     const { ranges } = await packedPath(dependencies, manifest, head.path, head, throttle);
     const changes = lifetimesOf(manifest, head.path, ranges);
@@ -211,8 +211,8 @@ export class RetentionPlan {
     if (!policy) return { expired: [], dueMs: NEVER_MS, revisions };
     const lifetimes = lifetimesOf(this.manifest, path, ranges);
     const times = withAllTimes(lifetimes, ranges);
-    const light = new MinorChanges(policy, times, ranges, this.nowMs);
-    const unprotected = light
+    const minor = new MinorChanges(policy, times, ranges, this.nowMs);
+    const unprotected = minor
       .among(expiredWithMove(policy, lifetimes, ranges, this.nowMs))
       .filter((change) => !this.isProtected(change));
     const deltaBases = await this.unreadableDeltas.basesAmong(packs, unprotected);
@@ -224,6 +224,6 @@ export class RetentionPlan {
     }
     const retryMs = deltaBases.size + links.size > 0 ? this.nowMs + RETRY_MS : NEVER_MS;
     const expiryMs = nextExpiryMsOf(policy, times, this.nowMs);
-    return { expired, dueMs: Math.min(retryMs, expiryMs, light.nextExpiryMs), revisions };
+    return { expired, dueMs: Math.min(retryMs, expiryMs, minor.nextExpiryMs), revisions };
   }
 }

@@ -30,7 +30,7 @@ export interface RevisionRange
   /** When the service found it, if it begins with a change of another program. */
   readonly foundMs?: number | undefined;
   /** It is a minor change or a fuzzy read, and must not push other changes out of retention. */
-  readonly isLight?: boolean;
+  readonly isMinor?: boolean;
   /** See `isBaseAtAnySize`. */
   readonly mayBeDeltaBase?: boolean;
 }
@@ -223,9 +223,7 @@ const revisionRangesOf = ({ ranges, changes }: PackedPath, { name }: ListedPack)
     foundMs: foundMsOf(record),
     movedFrom: record.changes[0]?.movedFrom,
     movedTo: record.changes[0]?.movedTo,
-    isLight: record.changes.some(
-      ({ content, captured, external }) => !external && (content?.isUnsteady || captured?.isMinor),
-    ),
+    isMinor: isMinorChange(record),
     mayBeDeltaBase: record.changes.some(({ content }) => isBaseAtAnySize(content)),
     generation: generation ?? 0,
   })),
@@ -241,3 +239,7 @@ async function passOver({ archive, warn }: HistoryDependencies, pack: ListedPack
   if (!isPackDamage(error)) throw error;
   warn("retention passes over a damaged pack", fromPack(error));
 }
+
+/** See `MinorChanges`. */
+export const isMinorChange = ({ changes }: OperationRecord): boolean =>
+  changes.some(({ content, captured, external }) => !external && (content?.isUnsteady || captured?.isMinor));

@@ -15,7 +15,7 @@ const ENTRIES_MAX = 20_000;
 /** Progress through due trees is committed only after at least this many paths, or at the end. */
 export const JUDGED_MIN = 5_000;
 
-export const isVisitDue = ({ heads = [], dueTrees = [] }: Manifest, nowMs: number): boolean =>
+export const isScanDue = ({ heads = [], dueTrees = [] }: Manifest, nowMs: number): boolean =>
   dueTrees.length > 0 || heads.some(({ dueMs }) => dueMs <= nowMs);
 
 /**

@@ -5,8 +5,9 @@ import type { Manifest } from "../manifest/manifest.js";
 import { policyOf } from "../manifest/policy.js";
 import { changeIn } from "../packs/packed-change.js";
 import { recordSizeOf, revisionRangeOf } from "../writers/new-pack.js";
-import { expiredWithMove } from "./move-links.js";
-import { type ExpiredChange, foundMsOf, lifetimesOf, protectionOf } from "./retention.js";
+import { MinorChanges } from "./minor-changes.js";
+import { expiredWithMove, withAllTimes } from "./move-links.js";
+import { type ExpiredChange, foundMsOf, isMinorChange, lifetimesOf, protectionOf } from "./retention.js";
 
 type Change = { readonly record: OperationRecord };
 
@@ -39,12 +40,15 @@ export function expiredUnpacked<Each extends Change>(
       pack: "journal",
       sizeBytes: recordSizeOf(record),
       isClosed: true,
+      isMinor: isMinorChange(record),
       foundMs: foundMsOf(record),
       // No snapshot contains these changes yet, and a later snapshot needs only the newest.
       generation: manifest.generation + 1,
     }));
+    const lifetimes = lifetimesOf(manifest, path, ranges);
+    const minor = new MinorChanges(policy, withAllTimes(lifetimes, ranges), ranges, nowMs);
     // Keep all moves: only a `RetentionPlan` can tell whether one links to retained revisions at the old name.
-    for (const expired of expiredWithMove(policy, lifetimesOf(manifest, path, ranges), ranges, nowMs))
+    for (const expired of minor.among(expiredWithMove(policy, lifetimes, ranges, nowMs)))
       if (!isProtected(expired) && !changeIn(byRevision.get(expired.last) as Each).movedFrom)
         found.set(byRevision.get(expired.last) as Each, expired);
   }

@@ -46,18 +46,18 @@ export async function commitPacks(
   files: readonly { name: string }[],
   change: (manifest: Manifest) => Manifest,
 ): Promise<void> {
-  let isReserved = false;
+  let mayBeListed = false;
   try {
     await dependencies.archive.manifests.update((manifest) => {
       // Already committed: an earlier attempt's rename succeeded, but its reply was lost.
       if ([...manifest.packs, ...(manifest.heads ?? [])].some(({ name }) => name === files[0]?.name)) return undefined;
       const next = change(manifest);
-      isReserved = true;
+      mayBeListed = true;
       return next;
     });
   } catch (error) {
     // A file that any manifest has named may be in use. Only a sweep can tell.
-    if (!isReserved) await discard(dependencies, files);
+    if (!mayBeListed) await discard(dependencies, files);
     throw error;
   }
 }

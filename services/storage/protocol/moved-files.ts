@@ -41,7 +41,7 @@ export async function linkMoved(volume: Volume, { path, inode }: Identified, nam
 export const followsCopy = ({ movedTo, inode }: PathChange): boolean => movedTo !== undefined && inode !== 0n;
 
 /** The target path and expected inode of each moved file in `record` that is published as a copy first. */
-export const followersIn = (record: OperationRecord): Identified[] =>
+export const movedFilesIn = (record: OperationRecord): Identified[] =>
   record.changes.filter(followsCopy).flatMap(({ movedTo }) => (movedTo && changeOf(record, movedTo.path)) ?? []);
 
 /**

@@ -18,7 +18,7 @@ import { type Baton, isFinished } from "./batons.js";
 import { changeInPlace, locksOwnerOut } from "./directory-change.js";
 import { keepFound } from "./found.js";
 import { ignoreDamage, isDamage, MissingRecordError } from "./heads.js";
-import { deliver, followersIn, followsCopy, warnOfAllCopies, warnOfCopies } from "./moved-files.js";
+import { deliver, followsCopy, movedFilesIn, warnOfAllCopies, warnOfCopies } from "./moved-files.js";
 import {
   closedName,
   committedName,
@@ -202,7 +202,7 @@ export class Resolver {
   async warningsOf(record: OperationRecord): Promise<Warnings> {
     const warnings = new Warnings();
     if (this.volume.keepsOldNames) warnOfAllCopies(record, warnings);
-    else await warnOfCopies(this.volume, followersIn(record), warnings);
+    else await warnOfCopies(this.volume, movedFilesIn(record), warnings);
     return warnings;
   }
 
