@@ -5,7 +5,7 @@ import { endWithParent } from "../test/support/cleanup.js";
 import { LeftOutError } from "./peers.js";
 
 const BUILD = fileURLToPath(new URL("../../bench/generator/build.sh", import.meta.url));
-/** Room for the latencies of some million writes. */
+/** Enough for the latencies of some million writes. */
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The account at a server of S3, which listens on loopback for one run. */

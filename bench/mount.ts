@@ -1,6 +1,6 @@
 /**
- * `grep -r` over a mounted snapshot of FILES (8,000) real files, beside `restic mount` of the same tree. Each of ROUNDS (3)
- * has a new tree and new mounts. A small round that does not count warms the replica up.
+ * `grep -r` over a mounted snapshot of FILES (8,000) real files, beside `restic mount` of the same tree. Each of ROUNDS
+ * (3) has a new tree and new mounts. A small round that does not count warms the replica up.
  */
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";

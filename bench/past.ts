@@ -1,6 +1,6 @@
 /**
- * What reads of the past cost in a captured tree of FILES (20,000) files of which 1 % have changed: the replica's processor
- * time for each, its ratio to that of a live `ls -r`, and the replica's peak of memory during it.
+ * What reads of the past cost in a captured tree of FILES (20,000) files of which 1 % have changed: the replica's
+ * processor time for each, its ratio to that of a live `ls -r`, and the replica's peak of memory during it.
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { Cleanup } from "../test/support/cleanup.js";

@@ -1,4 +1,6 @@
-/** The servers that the generator writes to: Safefile, and what people would run instead. Each is one node on loopback. */
+/**
+ * The servers that the generator writes to: Safefile, and what people would run instead. Each is one node on loopback.
+ */
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";

@@ -21,7 +21,10 @@ export interface LocalTree {
   readonly links: number;
 }
 
-/** The paths below `root`, sorted, without those of a volume's store. It follows no link, as the `recursive` option of readdir would. */
+/**
+ * The paths below `root`, sorted, without those of a volume's store. It follows no link, as the `recursive` option of
+ * readdir would.
+ */
 function pathsIn(root: string, directory = ""): string[] {
   const entries = readdirSync(path.join(root, directory), { withFileTypes: true });
   return entries

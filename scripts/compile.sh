@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Compiles the TypeScript into dist/. `compile.sh packages` may leave out what no package needs: tests, benchmarks, demo.
+# Compiles the TypeScript into dist/. `compile.sh packages` may leave out what no package needs: tests, benchmarks,
+# demo.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 PATH=$PWD/node_modules/.bin:$PATH

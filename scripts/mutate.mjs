@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 
 /**
- * The tests that cover each folder, the fastest first, because the first failure ends the run of a mutant. The simulation
- * comes last.
+ * The tests that cover each folder, the fastest first, because the first failure ends the run of a mutant. The
+ * simulation comes last.
  */
 const TESTS = {
   journal: [

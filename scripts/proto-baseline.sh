@@ -1,6 +1,7 @@
 #!/bin/sh
 # Builds proto/implemented.binpb: the parts of the API that proto/implemented.txt lists, with everything that they use.
-# These parts must stay compatible. All others may still change. Run this after a change of the list or of a listed part.
+# These parts must stay compatible. All others may still change. Run this after a change of the list or of a listed
+# part.
 #
 #   scripts/proto-baseline.sh            builds it, unless that would remove or break a listed part
 #   scripts/proto-baseline.sh --accept   builds it in any case, for a deliberate break with an entry in the changelog

@@ -147,7 +147,7 @@ function* revisionsIn({ kinds, rawOf }: Pack) {
 type Run = { pack: Pack; block: number; offset: number; length: number };
 type Found = { pack: Pack; body: Buffer };
 
-/** The runs of a body, with each lent one replaced by those of its lender. */
+/** The byte runs of a body, with each run that a delta copies replaced by the runs of its base. */
 function runsOf({ pack, body }: Found, find: (path: string, revision: number) => Found): Run[] {
   const fields = message(body);
   check(fields.number(2) === 0, "that revision was lost to damage before it came to this pack");

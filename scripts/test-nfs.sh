@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs dist/test/network/main.js on a kernel with an NFS server and client: this one, or Debian's User-mode Linux, which
-# sees this machine's files read-only. Needs root, and Debian's packages nfs-kernel-server, nfs-common, kmod and busybox-static.
+# sees this machine's files read-only. Needs root, and Debian's packages nfs-kernel-server, nfs-common, kmod and
+# busybox-static.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 run=(node --enable-source-maps dist/test/network/main.js)
@@ -14,7 +15,8 @@ need modprobe kmod
 
 if { modprobe -a nfsd nfsv4 2>/dev/null || true; } && grep -q nfsd /proc/filesystems; then exec "${run[@]}"; fi
 
-# It runs programs on this processor and intercepts only their system calls, so Node is several times as fast as in QEMU.
+# It runs programs on this processor and intercepts only their system calls, so Node is several times as fast as in
+# QEMU.
 need busybox busybox-static
 kernel=$PWD/.tools/user-mode-linux
 if [ ! -e "$kernel/lib/modules" ]; then

@@ -1,4 +1,6 @@
-/** What compaction costs for a small change, what a cold path leaves on the volume, and what a look at its head costs. */
+/**
+ * What compaction costs for a small change, what a cold path leaves on the volume, and what a lookup of its head costs.
+ */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { ulid } from "ulid";
@@ -23,7 +25,7 @@ const LOOKUPS = 5000;
 const digits = (number: number, length: number): string => String(number).padStart(length, "0");
 const pathOf = (tree: string, at: number) => `${tree}/d${digits(at >> 8, 4)}/file-${digits(at, 7)}.json` as FilePath;
 const dependenciesOf = ({ history }: Core): HistoryDependencies => Reflect.get(history, "dependencies");
-/** Spreads consecutive numbers over `count` places, so that no cache helps. */
+/** Spreads consecutive numbers over `count` positions, so that no cache helps. */
 const scattered = (at: number, count: number): number => (at * 7919) % count;
 
 /** The processor time of this process with all its threads, for each of `count` things. */

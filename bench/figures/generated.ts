@@ -96,7 +96,8 @@ export async function generate(root: string, { changes, pathOf, live, policies }
   await storage.checkpointer.stop("final");
   await storage.writer.close();
   await new Closing(volume, storage.batons).closeOwn(incarnation.id);
-  // A replica that finds an unknown incarnation in Redis takes the keys for those of another copy, and rebuilds the index.
+  // A replica that finds an unknown incarnation in Redis takes the keys for those of another copy, and rebuilds the
+  // index.
   await volume.createWith(volume.control(`closed/${author}`), "", false);
   await volume.close();
 }

@@ -25,7 +25,10 @@ function makeTree(root: string): void {
   }
 }
 
-/** One transaction at the limit, beside a mirror: the replica's memory, and what callers that write elsewhere notice of it. */
+/**
+ * One transaction at the limit, beside a mirror: the replica's memory, and what callers that write elsewhere notice of
+ * it.
+ */
 export const largeTransaction: Measure = async (cleanup, directory) => {
   const tree = path.join(directory, "tree");
   makeTree(tree);

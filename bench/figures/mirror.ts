@@ -137,9 +137,9 @@ class Side {
 }
 
 /**
- * Every replica packs its changes: with a mirror twice a minute, and without one after `compactMs`. So only a whole period
- * compares equal work. The replicas take short turns, since the speed of a shared machine drifts more than they differ.
- * Each has the machine alone in its turn, so its background work slows only its own writers.
+ * Every replica packs its changes: with a mirror twice a minute, and without one after `compactMs`. So only a whole
+ * period compares equal work. The replicas take short turns, since the speed of a shared machine drifts more than they
+ * differ. Each has the machine alone in its turn, so its background work slows only its own writers.
  */
 async function writes(directory: string): Promise<Figure[]> {
   const plain = path.join(directory, "without");

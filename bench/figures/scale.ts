@@ -1,4 +1,6 @@
-/** Two volumes at rest, one with ten times the paths of the other: what a replica pays for paths that it does not touch. */
+/**
+ * Two volumes at rest, one with ten times the paths of the other: what a replica pays for paths that it does not touch.
+ */
 import assert from "node:assert/strict";
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
@@ -20,7 +22,10 @@ import { usedBytes } from "./revisions.js";
 const PATHS = Number(process.env.SAFEFILE_BENCH_PATHS ?? 1_000_000);
 const ROUNDS = 5;
 const MiB = 1024 * 1024;
-/** Ten files make a directory. Only those of so many directories, spread over the volume, are live: no others are touched. */
+/**
+ * Ten files make a directory. Only those of so many directories, spread over the volume, are live: no others are
+ * touched.
+ */
 const LIVE_DIRECTORIES = 500;
 const CALLS = 40;
 const IDLE_MS = 6_000;

@@ -1,7 +1,7 @@
 /**
- * Compares this replica with the one that AGAINST names: `plain`, which lacks the direct gRPC path, or a released version.
- * Both take the same load in turns, in ROUNDS (7) pairs. WORKLOADS (write,read,stat) chooses the calls. The workload
- * `restore` gives the latency of other writers while a lost tree of FILES (8000) files is restored.
+ * Compares this replica with the one that AGAINST names: `plain`, which lacks the direct gRPC path, or a released
+ * version. Both take the same load in turns, in ROUNDS (7) pairs. WORKLOADS (write,read,stat) chooses the calls. The
+ * workload `restore` gives the latency of other writers while a lost tree of FILES (8000) files is restored.
  */
 import { SafefileClient } from "@safefile/client";
 import { COMMITS, releasedVersion } from "../../test/redis/first-version.js";

@@ -32,7 +32,9 @@ function pairsAt(replicaCount: number): Array<readonly [CallName, CallName]> {
   ).filter((names) => ONLY?.test(titleOf(replicaCount, names)) ?? true);
 }
 
-/** A median, since a call that waits for other replicas takes a heartbeat more or less, and its first run loads code. */
+/**
+ * A median, since a call that waits for other replicas takes a heartbeat more or less, and its first run loads code.
+ */
 async function timeAlone(site: Site, call: Placed): Promise<number> {
   const times: number[] = [];
   while (times.length < ROUNDS) {
@@ -55,7 +57,7 @@ async function measure(cleanup: Cleanup, replicaCount: number): Promise<Findings
   };
   const pairs: Pair[] = [];
   for (const [at, [first, second]] of pairsAt(replicaCount).entries()) {
-    // These read all packs, and the store grows with each pair. So each row takes their times anew.
+    // These read all packs, and the store grows with each pair. So each row measures them again.
     if (first !== pairs.at(-1)?.calls[0].name)
       for (const names of stale) for (const name of READ_ALL_PACKS) names.add(name);
     const firstMs = await aloneMsOf(first, 0);

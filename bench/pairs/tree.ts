@@ -23,7 +23,9 @@ export class Tree {
     return createHash("shake256", { outputLength: FILE_BYTES }).update(`${file}@${version}`).digest();
   }
 
-  /** Writes all files through the service, which leaves their paths hot. Returns the operation that ends the writing. */
+  /**
+   * Writes all files through the service, which leaves their paths hot. Returns the operation that ends the writing.
+   */
   async write(version: number): Promise<string> {
     const steps = this.files.map((path) => ({ action: "write" as const, path, data: this.contentOf(path, version) }));
     return (await this.client.transaction(steps)).result.operationId;

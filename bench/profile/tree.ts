@@ -70,7 +70,10 @@ export function partsOf(root: Frame): Map<string, number> {
   return new Map([...parts].sort(([, left], [, right]) => right - left));
 }
 
-/** services/write/pipeline/backup.ts counts for "services/write/pipeline", and services/replica/engine.ts for "services". */
+/**
+ * services/write/pipeline/backup.ts counts for "services/write/pipeline", and services/replica/engine.ts for
+ * "services".
+ */
 function partOf({ name, origin }: Frame): string | undefined {
   if (name === "(garbage collector)") return "garbage collector";
   const parts = origin.split("/");

@@ -10,7 +10,7 @@ export interface MemberOptions {
   readonly env: Readonly<Record<string, string>>;
 }
 
-/** A replica's place in the cluster. After each kill, a new replica starts at the same address. */
+/** A replica's slot in the cluster. After each kill, a new replica starts at the same address. */
 export class Member {
   private replica: Replica | undefined;
   /**
@@ -19,7 +19,7 @@ export class Member {
   private own = new Cleanup();
   private readonly failing = Promise.withResolvers<never>();
 
-  /** The kernel's high-water mark of the resident size, of all replicas in this place so far. */
+  /** The kernel's high-water mark of the resident size, of all replicas in this slot so far. */
   highestBytes = 0;
   /** Rejects when the replica ends without having been killed. */
   readonly failed: Promise<never> = this.failing.promise;

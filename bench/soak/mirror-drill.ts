@@ -35,7 +35,7 @@ export class MirrorDrill {
     this.count();
   }
 
-  /** Each file stays for `mirrorKeepMs`, which is longer than the time between two looks. */
+  /** Each file stays for `mirrorKeepMs`, which is longer than the time between two polls. */
   private count(): void {
     const directory = fileURLToPath(this.url);
     const before = this.arrived;

@@ -5,7 +5,9 @@ import type { Rng } from "../../test/locks/leases/rng.js";
 import { increment } from "./meter.js";
 import { Violation } from "./violation.js";
 
-/** A capture, a snapshot or a shipment waits for compactions and for killed replicas, so it gets longer than a write. */
+/**
+ * A capture, a snapshot or a shipment waits for compactions and for killed replicas, so it gets longer than a write.
+ */
 export const PATIENCE_MS = 600_000;
 export const AGAIN_MS = 500;
 

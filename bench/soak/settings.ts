@@ -45,12 +45,15 @@ export const hasProtection = ({ captureMs, snapshotMs, mirrorMs }: Settings): bo
   [captureMs, snapshotMs, mirrorMs].some(Number.isFinite);
 
 /**
- * A low rate has fewer workers, and so fewer paths. Retention keeps two revisions of each path, so the store grows until
- * all paths have them.
+ * A low rate has fewer workers, and so fewer paths. Retention keeps two revisions of each path, so the store grows
+ * until all paths have them.
  */
 export const workersOf = ({ callsPerSecond }: Settings): number => 2 * Math.min(8, Math.ceil(callsPerSecond / 8));
 
-/** The settings of the replicas. With a retention, compaction, request ids and the states of the mirror follow its scale. */
+/**
+ * The settings of the replicas. With a retention, compaction, request ids and the states of the mirror follow its
+ * scale.
+ */
 export function environmentOf({ retentionMs, mirrorMs }: Settings): Record<string, string> {
   const mirror = Number.isFinite(mirrorMs) ? { SAFEFILE_MIRROR_MS: `${mirrorMs}` } : undefined;
   if (!Number.isFinite(retentionMs)) return { ...mirror };

@@ -39,7 +39,7 @@ export class Snapshotter {
   /** The volume that `retrier` calls must have just the snapshots that were not deleted, each as it was at first. */
   async compareKept(retrier: Retrier): Promise<void> {
     const listed = await retrier.call("", (client, signal) => client.snapshots.list("", { signal }));
-    // A capture that finds many changes takes a precaution of its own.
+    // A capture that finds many changes takes a provisional snapshot of its own.
     const asked = listed.filter(({ role }) => !role);
     const [due, found] = [this.kept, asked].map((all) => all.map(({ name }) => name).join(", "));
     if (due !== found) throw Violation.at("", `the snapshots ${due}`, `${found}`);

@@ -2,7 +2,9 @@ import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "n
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** A larger tree consists of several copies of so many files, and a smaller one of a sample. So all sizes have one mix. */
+/**
+ * A larger tree consists of several copies of so many files, and a smaller one of a sample. So all sizes have one mix.
+ */
 export const FILES_USUAL = 8_000;
 /** A few larger files would decide the result. */
 const BYTES_MAX = 4 * 1024 * 1024;
@@ -27,7 +29,8 @@ export class RealTree {
   write(root: string, count: number): { sizeBytes: number; file: string } {
     const written = { sizeBytes: 0, file: "" };
     for (let done = 0; done < count; done += this.files.length) {
-      // Each copy swaps the values of bytes in its own way. It then compresses as well as the original, and a store finds none of it again.
+      // Each copy swaps the values of bytes in its own way. It then compresses as well as the original, and a store
+      // finds none of it again.
       const mask = this.copies++ % 256;
       for (const [name, bytes] of sampleOf(this.files, count - done)) {
         written.file = path.join(root, `${done}`, name);

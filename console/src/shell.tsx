@@ -33,7 +33,7 @@ export function Shell({ onSignIn, onSignOut }: { onSignIn(): void; onSignOut(): 
   const current = session.mayAdminister && route.page === "locks" ? "cluster" : route.page;
   const hrefOf = (name: string) => linkTo(name, name === "files" ? { path: session.readablePaths[0] } : {});
   const main = useRef<HTMLElement>(null);
-  // Another place is another page: it starts afresh, at its top, and a screen reader begins there.
+  // Another location is another page: it starts afresh, at its top, and a screen reader begins there.
   const place = JSON.stringify([route.page, route.args.path, route.args.id, route.args.view]);
   const before = useRef(place);
   useLayoutEffect(() => {

@@ -73,7 +73,8 @@ export async function bundle(
     platform: "node",
     legalComments: "none",
     logLevel: "error",
-    // Otherwise a module's text would depend on whether a plugin or the bundler, which reads tsconfig.json, finds it first.
+    // Otherwise a module's text would depend on whether a plugin or the bundler, which reads tsconfig.json, finds it
+    // first.
     tsconfigRaw: {},
     ...options,
     plugins: [...(options.plugins ?? []), nativeBase64, prefixedBuiltins, ownModules],

@@ -21,8 +21,8 @@ const ENTRIES = [
 ];
 
 /**
- * `node --import` loads these before the bundle, for telemetry and for tests. They and all that they import stay outside
- * it, so that both sides see one instance.
+ * `node --import` loads these before the bundle, for telemetry and for tests. They and all that they import stay
+ * outside it, so that both sides see one instance.
  */
 export const PRELOADED = ["monitoring/telemetry/register.js", "storage/protocol/fast-path/counts.js"];
 

@@ -1,5 +1,6 @@
 /**
- * Makes the pages that come from the protos, the settings, the command, the scheduler and the benchmarks, and checks all links.
+ * Makes the pages that come from the protos, the settings, the command, the scheduler and the benchmarks, and checks
+ * all links.
  *
  *  node dist/scripts/docs/main.js            writes the pages
  *  node dist/scripts/docs/main.js --check    fails if a page is out of date or a link is broken

@@ -57,7 +57,7 @@ function bodyOf(command: Command, forms: readonly Command[]): string[] {
       each === command ? ".SH DESCRIPTION" : `.SS ${roff(fullNameOf(each))}`,
       roff(sentenceOf(each.description())),
       ...entriesOf(each).flatMap(([term, text]) => item(term, text)),
-      // A line that begins with a space keeps its place, and the others are filled.
+      // A line that begins with a space keeps its layout, and the others are filled.
       ...(notes ? [".PP", ...notes.split("\n").flatMap((line) => [roff(line), ".br"])] : []),
     ];
   });

@@ -1,4 +1,6 @@
-/** `make check-layers`: fails for an import in `services/` that `layers.ts` forbids, a circle of files, and a long file. */
+/**
+ * `make check-layers`: fails for an import in `services/` that `layers.ts` forbids, a circle of files, and a long file.
+ */
 import { existsSync, globSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { LAYERS } from "./layers.js";

@@ -34,7 +34,7 @@ interface Locked {
   readonly peerDependencies?: object;
 }
 
-/** All that the npm package in `directory` needs at run time, by the lockfile. `has` filters by place in it. */
+/** All that the npm package in `directory` needs at run time, by the lockfile. `has` filters by path in it. */
 export function npmDependencies(directory: string, has = (_place: string) => true): Dependency[] {
   const { packages } = JSON.parse(readSource("package-lock.json")) as { packages: Record<string, Locked> };
   const placeOf = (name: string, from: string): string | undefined => {

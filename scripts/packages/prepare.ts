@@ -1,4 +1,7 @@
-/** The last step of scripts/prepare.sh: fills lib/ and share/ of the server's or the command's package, for npm to pack it. */
+/**
+ * The last step of scripts/prepare.sh: fills lib/ and share/ of the server's or the command's package, for npm to pack
+ * it.
+ */
 import assert from "node:assert/strict";
 import path from "node:path";
 import { writeManPages } from "../docs/man.js";

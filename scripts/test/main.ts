@@ -34,9 +34,9 @@ const UNTRACKED_PROMISES = ["--import", new URL("./untracked-promises.js", impor
 /** The tests of the command, as scripts/lowest-node.sh names them. */
 const OF_COMMAND = "test/clients/cli";
 /**
- * These files install packages, compile, or start hundreds of replicas, and their temporary directory is in memory where
- * there is room. On the disk, each replica of another test would wait for their gigabytes, because it flushes the whole
- * file system.
+ * These files install packages, compile, or start hundreds of replicas, and their temporary directory is in memory if
+ * there is enough. On the disk, each replica of another test would wait for their gigabytes, because it flushes the
+ * whole file system.
  */
 const IN_MEMORY = /^test\/(install\/(clients|npm|packages)|history\/repair\/)/;
 

@@ -1,7 +1,7 @@
 /**
  * Loaded before a test file (`node --import`). Node's test runner follows every promise, only to know which test an
- * uncaught error belongs to. That makes each `await` many times slower. Without it, such an error fails the file instead
- * of one of its tests.
+ * uncaught error belongs to. That makes each `await` many times slower. Without it, such an error fails the file
+ * instead of one of its tests.
  */
 import hooks from "node:async_hooks";
 

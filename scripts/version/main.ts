@@ -21,7 +21,7 @@ if (!new RegExp(`^${VERSION_PATTERN}$`).test(version)) {
 
 const listed = execFileSync("git", ["ls-files", "-z", "--cached", "--others", "--exclude-standard"], { cwd: root });
 const present = `${listed}`.split("\0").filter((file) => mayHoldVersion(file) && existsSync(path.join(root, file)));
-// All texts are made before one is written, so a manifest that has lost its place leaves every file as it was.
+// All texts are made before one is written, so a manifest that lacks its version field leaves every file as it was.
 const outdated = [...new Set([...Object.keys(MANIFESTS), ...present])]
   .map((file) => ({ file, text: withVersion(file, read(file), version) }))
   .filter(({ file, text }) => text !== read(file));

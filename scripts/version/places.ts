@@ -1,6 +1,8 @@
 /** Where the version stands beside package.json, which is its source. */
 
-/** A version of Safefile. It has no suffix such as `-rc.1`, because npm, Python and Maven each spell those differently. */
+/**
+ * A version of Safefile. It has no suffix such as `-rc.1`, because npm, Python and Maven each spell those differently.
+ */
 export const VERSION_PATTERN = String.raw`\d+\.\d+\.\d+`;
 
 /** For each file, the patterns that stand right before the version. Each of them must be found. */
@@ -25,7 +27,7 @@ const NAMES = ["safefile(?:[-_][a-z]+)?[-:]", "\\$module@v", "<artifactId>safefi
 /** Whether a file may hold the version. */
 export const mayHoldVersion = (file: string): boolean => file in MANIFESTS || INSTRUCTIONS.test(file);
 
-/** Returns the text of a file with `version` in each of its places. It throws when a manifest has lost a place. */
+/** Returns the text of a file with `version` in each version field. Throws if a manifest lacks an expected field. */
 export function withVersion(file: string, text: string, version: string): string {
   let changed = text;
   for (const before of MANIFESTS[file] ?? NAMES) {

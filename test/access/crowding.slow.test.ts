@@ -1,4 +1,4 @@
-/** One caller takes all that it can of a lent place, and another one still gets its work done. */
+/** One caller takes all it can of a quota, including others' unused shares, and another still gets its work done. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FileOpsService, SnapshotService, TreeService } from "@safefile/client";

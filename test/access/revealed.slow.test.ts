@@ -1,4 +1,4 @@
-/** What tokens, counts, timing and errors tell of forbidden paths; and what the audit trail learns of calls. */
+/** What tokens, counts, timing and errors reveal of forbidden paths; and what the audit trail learns of calls. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { timestampNow } from "@bufbuild/protobuf/wkt";

@@ -1,4 +1,4 @@
-/** Goes over the table of scarce places. crowding.slow.test.ts fills some of them in real replicas. */
+/** Goes over the table of quotas. crowding.slow.test.ts fills some of them in real replicas. */
 
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
@@ -131,7 +131,7 @@ for (const [name, { rpcs = [], what, share }] of ALL_QUOTAS)
       const needsRight = rowOf(method).needs(create(method.input, (FIRST[rpc] ?? { path: "a" }) as never)).length > 0;
       if (needsRight) assert.doesNotMatch((await flood("token:nobody", method)).refusal, /limit/);
       const greedy = await flood("greedy", method);
-      // An export takes two places, and the smaller one refuses it.
+      // An export takes a slot of two quotas, and the smaller quota rejects it.
       if (name === "reads" && rpc === "ExportTree") return;
       const { limit } = new Shares(name, SETTINGS);
       assert.equal(greedy.open, share === "lent" ? limit : Math.ceil(limit / 2));

@@ -9,7 +9,7 @@ import { widenWindows } from "../../services/api/grpc/windows.js";
 const NARROW = 65_535;
 const WIDE = 300_000;
 const BYTES = Buffer.alloc(1_000_000);
-/** Room for the headers of frames, for settings and for pings. */
+/** An allowance for the headers of frames, for settings and for pings. */
 const FRAMES_BYTES_MAX = 10_000;
 const POLL_MS = 5;
 const TIMEOUT_MS = 20_000;

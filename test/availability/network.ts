@@ -7,7 +7,7 @@ export const isInOwnNetwork = process.env[MARK] === "1";
 export const whyNoOwnNetwork = (): string | false =>
   spawnSync("unshare", ["--net", "nft", "list", "tables"]).status !== 0 && "it needs root, and nft of nftables";
 
-/** Starts this program anew in a network namespace that has only loopback. It returns only there. */
+/** Starts this program again in a network namespace that has only loopback. It returns only there. */
 export function enterOwnNetwork(): void {
   if (isInOwnNetwork) return void execFileSync("ip", ["link", "set", "lo", "up"]);
   const command = ["env", "unshare", "--net", process.execPath, ...process.execArgv, ...process.argv.slice(1)];

@@ -1,4 +1,6 @@
-/** The due captures of several replicas on one real volume. The test moves their clocks, and says when a capture ends. */
+/**
+ * The due captures of several replicas on one real volume. The test moves their clocks, and says when a capture ends.
+ */
 import assert from "node:assert/strict";
 import { readdir, writeFile } from "node:fs/promises";
 import path from "node:path";

@@ -19,7 +19,10 @@ const INTERVAL_MS = Math.max(1_000, WORK_MS / 120);
 const STEP_MS = INTERVAL_MS / 3;
 const KEEP = { last: 5, hourly: 3 };
 
-/** Of about 3,300 files, a build has 6%, a checkout changes 5%, and the logs are 1%. The first two exceed `alarmFilesMin`. */
+/**
+ * Of about 3,300 files, a build has 6%, a checkout changes 5%, and the logs are 1%. The first two exceed
+ * `alarmFilesMin`.
+ */
 const SETUP = `mkdir -p docs/{1..25} build logs repo; for d in docs/*; do for n in {1..100}; do echo $d$n > $d/$n; done; done
   cd repo; git init -q -b one; for n in {1..200}; do echo $n > $n.c; done; git add .; git commit -qm one
   git checkout -qb two; rm {1..30}.c; for n in {31..150} {201..230}; do echo two $n > $n.c; done; git add .; git commit -qm two

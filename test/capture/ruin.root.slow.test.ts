@@ -30,7 +30,7 @@ echo noted > noted; setfattr -n user.note -v kept noted; setfattr -n user.note -
 setfacl -m u:4321:r noted; setfacl -m u:4321:rx -m d:u:4321:rx shared; chmod g+s shared; chmod +t empty
 if [ "$(id -u)" = 0 ]; then chown -h 4321:4322 private dangling shared; fi`;
 
-/** `pick TYPE EVERY FROM` selects entries by their place in the sorted tree. */
+/** `pick TYPE EVERY FROM` selects entries by their position in the sorted tree. */
 const RUIN = `
 pick() { find . -mindepth 1 -type "$1" -print0 | sort -z | awk -v RS='\\0' -v ORS='\\0' "NR % $2 == $3"; }
 echo ruined > ../../ruined; touch -d 2001-01-01 ../../ruined

@@ -129,7 +129,9 @@ test("a mistake in the configuration is named", async (t) => {
   assert.deepEqual(fake.seen, []);
 });
 
-/** A server with TLS that holds the file "a", and a folder with a certificate of alice where the command is configured. */
+/**
+ * A server with TLS that holds the file "a", and a folder with a certificate of alice where the command is configured.
+ */
 async function start(t: TestContext) {
   const cleanup = Cleanup.of(t);
   const home = await tempDir(cleanup);

@@ -6,7 +6,10 @@ import test from "node:test";
 import { safefile, tempDir } from "../support/cli.js";
 import { served } from "./served.js";
 
-/** Prints the packages that the process has loaded from files, the services that it has decoded, and what became of the cache. */
+/**
+ * Prints the packages that the process has loaded from files, the services that it has decoded, and what became of the
+ * cache.
+ */
 const OBSERVER = `const vm = require("node:vm");
 let cache;
 const services = [];

@@ -1,4 +1,6 @@
-/** What spares a program its own loops and plumbing: update, strings, locks in scope, profiles, and watches of changes. */
+/**
+ * What spares a program its own loops and plumbing: update, strings, locks in scope, profiles, and watches of changes.
+ */
 import assert from "node:assert/strict";
 import { mkdir, readFile, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";

@@ -19,7 +19,9 @@ const FAILED_TEST = [
   /^\s*✖ (.+) \([\d.]+ms\)$/gm,
 ];
 
-/** The error of a command of a client. Its last line names the tests that failed, since CI shows only the last lines. */
+/**
+ * The error of a command of a client. Its last line names the tests that failed, since CI shows only the last lines.
+ */
 export class CommandFailure extends Error {
   constructor(command: readonly string[], { stdout, stderr }: { stdout: string; stderr: string }) {
     const output = `${stdout}\n${stderr}`;

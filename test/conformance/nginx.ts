@@ -22,7 +22,9 @@ export const MANUAL_SETTINGS = codeOf(PAGE, "upstream safefile");
 /** The same server without its limits and timeouts, as people first set it up. */
 export const DEFAULT_SETTINGS = MANUAL_SETTINGS.replace(/^ *(client_|send_|grpc_(?!pass)|http2_|keepalive_).*\n/gm, "");
 
-/** Starts nginx before the replicas, and returns its address. Only addresses and file names of `settings` are changed. */
+/**
+ * Starts nginx before the replicas, and returns its address. Only addresses and file names of `settings` are changed.
+ */
 export async function startNginx(
   cleanup: Cleanup,
   settings: string,

@@ -1,4 +1,4 @@
-/** From the damage to the cure: the console's first page and `safefile status`, an alarm, and its way back. */
+/** From damage to recovery: the console's first page and `safefile status`, an alarm, and its restore. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdir, writeFile } from "node:fs/promises";

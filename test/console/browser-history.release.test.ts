@@ -1,4 +1,6 @@
-/** The console's views of a tree's history in headless Chromium: operations, the past, protection, sizes, the mirror. */
+/**
+ * The console's views of a tree's history in headless Chromium: operations, the past, protection, sizes, the mirror.
+ */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";

@@ -112,7 +112,7 @@ export class Tab {
     if (PICTURES) await part.screenshot({ path: path.join(PICTURES, `${name}.png`), caret: "initial" });
   }
 
-  /** Checks accessibility and width in both themes and on a phone. The docs show the looks in `pictured`. */
+  /** Checks accessibility and width in both themes and on a phone. The docs show the variants named in `pictured`. */
   async inspect(name: string, ...pictured: (keyof typeof LOOKS)[]): Promise<void> {
     const { page } = this;
     await page.locator(".loading").first().waitFor({ state: "detached" });

@@ -23,7 +23,9 @@ export interface Placement {
   readonly volume: string;
   /** The beginning of the command that runs it. */
   readonly under?: readonly string[];
-  /** For a replica in another network namespace: the Unix sockets of Redis, the same at all places, and its own. */
+  /**
+   * For a replica in another network namespace: the Unix sockets of Redis, the same for all placements, and its own.
+   */
   readonly sockets?: { readonly redis: string; readonly own: string };
 }
 
@@ -36,11 +38,11 @@ export class Cluster {
     private readonly cleanup: Cleanup,
     readonly redis: Redis,
     private readonly config: Readonly<Record<string, unknown>>,
-    /** Replicas take these places in turn. */
+    /** Replicas take these placements in turn. */
     private readonly places: readonly Placement[],
   ) {}
 
-  /** Starts replicas over a new volume, or over the given directory or places. */
+  /** Starts replicas over a new volume, or over the given directory or placements. */
   static async start(
     cleanup: Cleanup,
     replicas: number,
@@ -67,7 +69,7 @@ export class Cluster {
     return this.running.map(({ client }) => client);
   }
 
-  /** How many changes the lane's thread has finished at least, in all replicas so far. */
+  /** How many changes the fast path's thread has finished at least, in all replicas so far. */
   get onFastPath(): number {
     const countOf = (replica: Replica) => Number([...replica.logs().matchAll(/"onLane":(\d+)/g)].at(-1)?.[1] ?? 0);
     return this.started.reduce((sum, replica) => sum + countOf(replica), 0);

@@ -1,4 +1,7 @@
-/** Loaded into a replica (`node --import`). Prints the lane's count as it grows, since a killed replica cannot be asked. */
+/**
+ * Loaded into a replica (`node --import`). Prints the fast path's count as it grows, since a killed replica cannot be
+ * asked.
+ */
 import { isMainThread } from "node:worker_threads";
 import { fastPathCounts } from "../../services/storage/protocol/fast-path/counts.js";
 

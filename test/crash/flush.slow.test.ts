@@ -74,7 +74,7 @@ async function listing(client: SafefileClient, ledger: Ledger): Promise<unknown[
   return all;
 }
 
-/** Waits until Redis has every revision. Replicas tell Redis after they have answered the caller. */
+/** Waits until Redis has every revision. Replicas notify Redis after they have answered the caller. */
 async function untilIndexed(redis: Redis, revisions: number): Promise<void> {
   const deadline = performance.now() + 10_000;
   for (;;) {

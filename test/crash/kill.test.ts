@@ -10,9 +10,14 @@ import { Caller, Ledger } from "./ledger.js";
 import { RETIRING, Resting } from "./resting.js";
 
 const ROUNDS = Number(process.env.SAFEFILE_TEST_KILLS ?? 2);
-/** A replica that lives for seconds may finish no compaction. After so many kills, one gets the time to retire a baton. */
+/**
+ * A replica that lives for seconds may finish no compaction. After so many kills, one gets the time to retire a baton.
+ */
 const ROUNDS_IN_A_ROW = 25;
-/** Between the writes of a caller while a replica starts. The survivor then has time to retire batons before its own kill. */
+/**
+ * Between the writes of a caller while a replica starts. The survivor then has time to retire batons before its own
+ * kill.
+ */
 const EASY_MS = 400;
 const PRIVATE_WRITERS = 4;
 const SHARED_WRITERS = 4;

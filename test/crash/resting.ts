@@ -14,8 +14,9 @@ const COLD_MS_MAX = 90_000 * SLOWNESS;
 export const RETIRING = { compactMs: 400 * SLOWNESS };
 
 /**
- * Keeps writers away from one path after the other, because only the baton of an idle path is retired. Every second rest
- * lasts until the path is cold. The others end at a random moment, so that writers meet every step of a retirement.
+ * Keeps writers away from one path after the other, because only the baton of an idle path is retired. Every second
+ * rest lasts until the path is cold. The others end at a random moment, so that writers meet every step of a
+ * retirement.
  */
 export class Resting {
   /** How often a path went cold, and got a baton again. */

@@ -56,9 +56,11 @@ export function testErrorPoints(tier: Tier): void {
           }
           const counts = `${faults.length - missed} errors, callers were told ${JSON.stringify(reported)}`;
           t.diagnostic(`${calls.length} calls, ${counts}, ${left} times the replica left`);
-          // Some calls are made by some changes only: for the directory of an object, or for the next zeros of the journal.
+          // Some calls are made by some changes only: for the directory of an object, or for the next zeros of the
+          // journal.
           if (missed * 4 <= faults.length) return;
-          // Background work that ran beside the counted change has shifted the numbers of its calls, so they are counted again.
+          // Background work that ran beside the counted change has shifted the numbers of its calls, so they are
+          // counted again.
           assert(round < ROUNDS_MAX, `${missed} of ${faults.length} errors did not happen, in each of ${round} rounds`);
         }
       });

@@ -45,7 +45,7 @@ export interface State {
   readonly calls: readonly Call[];
   /** How often the fault happened. */
   readonly hits: number;
-  /** How many changes the lane's thread has finished since the process began. */
+  /** How many changes the fast path's thread has finished since the process began. */
   readonly onFastPath: number;
 }
 
@@ -104,7 +104,7 @@ export const closesUnseen = (call: Call, calls: readonly Call[]): boolean =>
 
 /**
  * Whether the replica may take a failed close for a loss although the file was flushed: that happened through another
- * descriptor, or the lane closes it together with other files, and reports one error for all.
+ * descriptor, or the fast path closes it together with other files, and reports one error for all.
  */
 export function closesBeside(call: Call, calls: readonly Call[]): boolean {
   const closes = (other: Call | undefined): boolean => other?.name === "close" && other.writable;
@@ -119,13 +119,13 @@ export function closesBeside(call: Call, calls: readonly Call[]): boolean {
 function mayLose(call: Call, calls: readonly Call[]): boolean {
   if (call.name !== "close") return FLUSHES.includes(call.name);
   const earlier = calls.slice(0, calls.indexOf(call)).filter(({ inode }) => inode === call.inode);
-  // An open that fails at its look at the file closes a descriptor through which nothing was written.
+  // An open that fails at its fstat closes a descriptor through which nothing was written.
   if (earlier.at(-2)?.name === "open" && earlier.at(-1)?.name === "fstat" && earlier.at(-1)?.isHit) return false;
   return earlier.findLast(({ name }) => WRITES.includes(name) || name === "fdatasync")?.name !== "fdatasync";
 }
 
 /**
- * A failed write of records may leave some of them behind. After an error for lack of room the journal removes them.
+ * A failed write of records may leave some of them behind. After an error for lack of space the journal removes them.
  */
 const mayLeaveRecord = (code: Code, call: Call): boolean =>
   isRecord(call) && !["ENOSPC", "EDQUOT"].includes(errnoName(code));

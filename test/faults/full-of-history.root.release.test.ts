@@ -116,7 +116,7 @@ for (const [fileSystem, largeBytes] of [
     for (const caller of callers) caller.madeMax = caller.made + 1;
     await until("changes stay refused", () => callers.every(({ made, madeMax }) => made >= madeMax));
     for (const caller of callers) await caller.stop();
-    // The callers have used some of the room meanwhile.
+    // The callers have used some of the free space meanwhile.
     for (const each of [other, one]) await each.command("prune");
     // XFS frees the blocks of a removed file in the background.
     await until("prune has freed too little", () => freeBytesOf(disk.live) > 20 * largeBytes);
@@ -143,7 +143,7 @@ for (const [fileSystem, what] of [
     await first.command("prune");
     const outside = randomBytes(12 * MIB);
     writeFileSync(path.join(disk.live, "outside"), outside);
-    // The kernel lets a replica link only a file that it may write. A copy would need room.
+    // The kernel lets a replica link only a file that it may write. A copy would need free space.
     giveToOrdinaryUser(path.join(disk.live, "outside"));
     await first.replica.kill();
     disk.fill(what);

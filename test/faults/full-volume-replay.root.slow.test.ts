@@ -115,7 +115,7 @@ test("I1/I11: a file for which there is no room after a power cut is never serve
   skip,
 }, async (t) => {
   const { disk, client, holds, start } = await afterCut(t, (before) => before.upload("large", LARGE));
-  // The upload may have survived the cut. Its bytes could be used without new room, so it is removed.
+  // The upload may have survived the cut. Its bytes could be used without allocating space, so it is removed.
   for (const name of ["staging", "uploads"])
     run("find", path.join(disk.live, ".safefile", name), "-type", "f", "-delete");
   disk.fill("blocks");

@@ -12,7 +12,7 @@ import { type Replica, startReplica } from "../support/replica.js";
 import { type FileSystem, whyNoDisk } from "./disk.js";
 import { SmallDisk } from "./small-disk.js";
 
-/** A replica notices within one or two heartbeats that there is room again. */
+/** A replica notices within one or two heartbeats that there is free space again. */
 const NOTICED_MS = 10_000;
 const SMALL = Buffer.from("small");
 const LARGE = Buffer.alloc(200_000, "large");

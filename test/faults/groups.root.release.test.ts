@@ -1,4 +1,6 @@
-/** A real replica makes a group of changes, and is killed or meets an error at each step. The power is cut then, too. */
+/**
+ * A real replica makes a group of changes, and is killed or meets an error at each step. The power is cut then, too.
+ */
 import assert from "node:assert/strict";
 import { mkdir, readFile } from "node:fs/promises";
 import path from "node:path";

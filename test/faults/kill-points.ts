@@ -52,7 +52,8 @@ export function testKillPoints(tier: Tier): void {
           else missed += 1;
           await victim.end();
         }
-        // The first run creates directories for batons, so later runs make a few calls less and may end before the kill.
+        // The first run creates directories for batons, so later runs make a few calls less and may end before the
+        // kill.
         assert(missed <= MISSED_MAX, `${missed} of ${faults.length} kills did not happen`);
         assert(onFastPath > 0 || !ON_FAST_PATH.includes(operation.name), "the change did not go through the lane");
         t.diagnostic(

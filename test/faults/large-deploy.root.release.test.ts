@@ -14,7 +14,7 @@ import { chosen, IS_EACH_CALL, type Stop, watchFor } from "../trees/stops.js";
 import { type Cut, Disk, type FileSystem, whyNoDisk } from "./disk.js";
 
 const FILE_SYSTEMS = (process.env.SAFEFILE_TEST_FILE_SYSTEMS ?? "ext4").split(",") as FileSystem[];
-/** The old tree and the new one, each with its packs, and room to spare. */
+/** The old tree and the new one, each with its packs, and space to spare. */
 const DISK_GIB = 1 + Math.floor((4 * FILES * (FILE_BYTES + 8192)) / 1024 ** 3);
 const STOPS = chosen();
 /** The retry of a large deploy costs more than all checks together. */
@@ -28,7 +28,9 @@ async function start(cleanup: Cleanup, fileSystem: FileSystem) {
   return { disk, root, redis: await startRedis({ cleanup }) };
 }
 
-/** Recovers a copy of the disk as a new replica does, with a Redis that has lost everything. Tells which tree it has. */
+/**
+ * Recovers a copy of the disk as a new replica does, with a Redis that has lost everything. Tells which tree it has.
+ */
 async function recover(cut: Cut, redis: Redis, options: CoreOptions, isRetried: boolean): Promise<string> {
   const cleanup = new Cleanup();
   try {

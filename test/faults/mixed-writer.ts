@@ -5,7 +5,7 @@ import { contentOf } from "../crash/content.js";
 /** Some go into the journal, with and without whole pages, and some into the store. */
 const SIZES = [150, 4_096, 20_000, 60_000, 90_000];
 const KEPT = 4;
-/** A file that reaches this size is written anew, so that none grows without end. */
+/** A file that reaches this size is rewritten, so that none grows without end. */
 const BYTES_MAX = 200_000;
 
 /** The modes that files get. A staged file has 0600, so it can be recognized. */

@@ -60,7 +60,9 @@ export async function runPoint(
   }
 }
 
-/** A checkpoint that has met the fault may still hold a part of the reserve. Until it ends, the replica refuses changes. */
+/**
+ * A checkpoint that has met the fault may still hold a part of the reserve. Until it ends, the replica refuses changes.
+ */
 async function whenAdmitted(change: () => Promise<unknown>): Promise<void> {
   for (const untilMs = performance.now() + SETTLE_MS_MAX; ; await sleep(20)) {
     try {

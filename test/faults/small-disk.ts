@@ -51,7 +51,8 @@ export class SmallDisk {
   }
 
   /**
-   * Uses up all blocks and then all room for names, or only the inodes. Repeats this until a sync frees nothing more.
+   * Uses up all blocks and then all space for directory entries, or only the inodes. Repeats this until a sync frees
+   * nothing more.
    */
   fill(what: "blocks" | "inodes"): void {
     this.prepare();

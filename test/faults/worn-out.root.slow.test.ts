@@ -10,7 +10,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { Disk, whyNoDisk } from "./disk.js";
 
 const SIZE_BYTES = 60_000;
-/** So few that the journal still has room afterwards. Otherwise the journal would fail first. */
+/** So few that the journal still has free space afterwards. Otherwise the journal would fail first. */
 const WRITES = 5;
 const EXIT_LEFT = 70;
 

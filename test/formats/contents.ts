@@ -5,5 +5,5 @@ export const CONTENTS: Readonly<Record<string, readonly (string | undefined)[]>>
   "team/notes.txt": ["first\n", "second\n", "third\n"],
 };
 
-/** Only in the volume of format 3: a large file and what was appended to it, whose revisions borrow their bytes. */
+/** Only in the volume of format 3: a large file and what was appended to it, whose revisions are stored as deltas. */
 export const LOG = { path: "team/events.log", parts: ["an event\n".repeat(20_000), "packed\n", "journaled\n"] };

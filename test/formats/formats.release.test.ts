@@ -59,7 +59,8 @@ for (const [name, volumeKind] of [
       for (const [at, text] of texts.entries())
         if (text) assert.equal(Buffer.from((await client.readRevision(file, at + 1)).bytes).toString(), text);
     for (const [file, texts] of Object.entries(CONTENTS)) {
-      // The files in the archive belong to root. Another user unpacks them with another owner, which becomes a revision.
+      // The files in the archive belong to root. Another user unpacks them with another owner, which becomes a
+      // revision.
       const next = texts.length + (!IS_ROOT && texts.at(-1) ? 2 : 1);
       assert.equal(Number((await client.write(file, Buffer.from("next"))).revision?.revision), next);
     }

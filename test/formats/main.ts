@@ -1,7 +1,8 @@
 /**
- * Writes a volume for formats.slow.test.ts: `node dist/test/formats/main.js ARCHIVE local|network [KIND]`, as root. KIND is
- * `first`, `exact-trees`, `path-order`, or `history-root` for an archive with the directories `tree` and `history`.
- * With `first`, version 0.1 writes it. The replica is killed in the end, so that the next one has something to recover.
+ * Writes a volume for formats.slow.test.ts: `node dist/test/formats/main.js ARCHIVE local|network [KIND]`, as root.
+ * KIND is `first`, `exact-trees`, `path-order`, or `history-root` for an archive with the directories `tree` and
+ * `history`. With `first`, version 0.1 writes it. The replica is killed in the end, so that the next one has something
+ * to recover.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";

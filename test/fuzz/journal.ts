@@ -14,7 +14,9 @@ import { type FuzzTarget, mutated } from "./target.js";
 const ID = "01ARZ3NDEKTSV4RRFFQ69G5FA1" as IncarnationId;
 const RECORD_BYTES_MAX = 65_536;
 
-/** Reads changed segments in each mode. A frame that is read is one that was written, and they keep their order (I9). */
+/**
+ * Reads changed segments in each mode. A frame that is read is one that was written, and they keep their order (I9).
+ */
 export const journalTarget: FuzzTarget = async (cleanup) => {
   const root = await tempVolume(cleanup);
   const volume = await PosixVolume.open(root, "local", assert.ifError);

@@ -9,7 +9,9 @@ import { type FuzzTarget, mutated } from "./target.js";
 
 const FILES = { a: [noise(1, 300), Buffer.alloc(2_000, "text")], "d/b": [noise(2, 10)] };
 
-/** Reads changed packs, on the manifest's word or on that of their own trailer. A read is right, or reports damage (I9). */
+/**
+ * Reads changed packs, on the manifest's word or on that of their own trailer. A read is right, or reports damage (I9).
+ */
 export const packTarget: FuzzTarget = async (cleanup) => {
   const { volume, directory } = await packFixture({ after: (end) => cleanup.defer(end as () => unknown) });
   const packs = new Packs(volume, { work: inline });

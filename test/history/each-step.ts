@@ -1,4 +1,6 @@
-/** Stops a replica's work before each of its calls to a simulated volume, whose directories lose names independently. */
+/**
+ * Stops a replica's work before each of its calls to a simulated volume, whose directories lose names independently.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Config, schema } from "../../services/config/config.js";

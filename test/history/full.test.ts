@@ -1,4 +1,7 @@
-/** A volume whose quota is used up, without root. test/faults/full-of-history.root.release.test.ts has real file systems. */
+/**
+ * A volume whose quota is used up, without root. test/faults/full-of-history.root.release.test.ts has real file
+ * systems.
+ */
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";

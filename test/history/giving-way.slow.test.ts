@@ -122,7 +122,9 @@ test("a purge does not look for a forgotten path in packs that never had it", as
   assert.deepEqual([names.length > 0, names.filter((name) => others.includes(name))], [true, []]);
 });
 
-/** The periodic run at `core` has a draft, and waits for an instant that another replica packs after `resolve`. */
+/**
+ * The periodic run at `core` has a draft, and waits for a consistent cut that another replica packs after `resolve`.
+ */
 async function beforeCut(t: TestContext, signal?: AbortSignal) {
   const { world, core } = await start(t);
   const other = await world.core(FAST);

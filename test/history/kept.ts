@@ -66,7 +66,10 @@ export async function assertHeads({ manifests, packs }: Engine["history"]): Prom
   assert.deepEqual(tables.damageIn(manifest), []);
 }
 
-/** Checks that the packs of format 3 have the revisions of each path from the first on, none before an earlier one (H12). */
+/**
+ * Checks that the packs of format 3 have the revisions of each path from the first on, none before an earlier one
+ * (H12).
+ */
 export async function assertClosed({ manifests, packs }: Engine["history"]): Promise<void> {
   const { manifest } = await manifests.current();
   if (manifest.format !== 3) return;

@@ -80,7 +80,7 @@ test("a prune that removes nothing and the capture of a deleted tree read no rec
   const deletion = await reads.during(() => capture("s"));
   const [alarm, another] = await alarmsOf("s");
   assert(alarm && !another);
-  // The walk, the census, and the check of the heads. The one record is that of the tree itself.
+  // The walk, the loss counter, and the check of the heads. The one record is that of the tree itself.
   assert(deletion.records <= 1 && deletion.leaves <= 3.5 * leaves, JSON.stringify({ deletion, leaves }));
 
   const { revisions } = await history.usage();

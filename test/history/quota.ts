@@ -1,4 +1,6 @@
-/** A quota that needs no root: it counts the real blocks and inodes of a directory before each call that needs room. */
+/**
+ * A quota that needs no root: it counts the real blocks and inodes of a directory before each call that needs space.
+ */
 import { existsSync, fstatSync, lstatSync, readdirSync } from "node:fs";
 import path from "node:path";
 import type { PosixHandle } from "../../services/volume/handle.js";

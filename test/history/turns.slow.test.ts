@@ -18,7 +18,7 @@ for (const [what, call] of Object.entries(CALLS))
     const other = await world.core(FAST);
     const { manifests } = core.history;
     await core.write("data", "before");
-    // The snapshot has struck its instant, and waits for `other` to note that.
+    // The snapshot has marked its consistent cut, and waits for `other` to note that.
     const making = snap(core, "s");
     await until(() => manifests.known.manifest.instant !== undefined);
     await other.history.barrier.note();

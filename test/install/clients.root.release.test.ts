@@ -1,4 +1,6 @@
-/** Follows the README of each client as a new user does: in an empty project, with an empty HOME and so with no cache. */
+/**
+ * Follows the README of each client as a new user does: in an empty project, with an empty HOME and so with no cache.
+ */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
@@ -16,7 +18,10 @@ import { builtPackages, ROOT, WEB_ADDRESS } from "./machine.js";
 
 /** Go and Rust compile gRPC from its sources. */
 const INSTALL_MS_MAX = 15 * 60_000;
-/** Unless an install is timed, it finds what the one before has compiled, and Go what dev.sh has. Each downloads everything. */
+/**
+ * Unless an install is timed, it finds what the one before has compiled, and Go what dev.sh has. Each downloads
+ * everything.
+ */
 const IS_TIMED = process.env.SAFEFILE_TEST_INSTALL_TIMES === "1";
 
 interface Client {
@@ -187,7 +192,9 @@ function newUser(home: string, project: string): NodeJS.ProcessEnv {
   };
 }
 
-/** Runs lines of bash and returns their output. Compilers yield to the replicas of other tests, whose leases run out. */
+/**
+ * Runs lines of bash and returns their output. Compilers yield to the replicas of other tests, whose leases run out.
+ */
 async function shell(lines: string, cwd: string, env = process.env): Promise<string> {
   const running = promisify(execFile)("nice", ["-n", "5", "bash", "-euc", lines], { cwd, env: { ...env, ROOT } });
   endWithParent(running.child);

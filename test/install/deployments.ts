@@ -11,9 +11,9 @@ export interface ContainerSpec {
   readonly args?: readonly string[];
   readonly health?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
-  /** Names of volumes, by their place in the container. */
+  /** Names of volumes, by their path in the container. */
   readonly volumes: Readonly<Record<string, string>>;
-  /** Read-only files, by their place in the container. */
+  /** Read-only files, by their path in the container. */
   readonly files?: Readonly<Record<string, string>>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * A share of real files is protected by docs/production.md alone, and a script ruins a quarter of it. Each way back from the
- * alarm must give what restic gives. SAFEFILE_TEST_RESCUE_FILES sets the size.
+ * A share of real files is protected by docs/production.md alone, and a script ruins a quarter of it. Each way back
+ * from the alarm must give what restic gives. SAFEFILE_TEST_RESCUE_FILES sets the size.
  */
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";

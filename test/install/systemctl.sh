@@ -1,6 +1,7 @@
 #!/bin/bash
-# Stands in for `systemctl enable --now UNIT...`, `stop NAME...` and `restart NAME...` on the host of host.ts. It runs the commands
-# of each service with its user, variables and directories. It knows no sandbox, no timer, and no path that needs quotes.
+# Stands in for `systemctl enable --now UNIT...`, `stop NAME...` and `restart NAME...` on the host of host.ts. It runs
+# the commands of each service with its user, variables and directories. It knows no sandbox, no timer, and no path that
+# needs quotes.
 set -euo pipefail
 if [[ $1 == stop || $1 == restart ]]; then
   units=()

@@ -15,7 +15,10 @@ const MAKE_CGROUPS = `make() {
   make "$(findmnt -nfo TARGET -t cgroup2)" ""
   make "$(findmnt -nfo TARGET -t cgroup -O name=systemd)" name=systemd`;
 
-/** Boots Debian with systemd, OpenSSL and the Redis program, but no Node and no network. Returns a shell of its root user. */
+/**
+ * Boots Debian with systemd, OpenSSL and the Redis program, but no Node and no network. Returns a shell of its root
+ * user.
+ */
 export async function bootDebian(
   cleanup: Cleanup,
   images: Images,

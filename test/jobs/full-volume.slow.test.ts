@@ -28,7 +28,7 @@ const OPTIONS = {
 };
 const RESTORE = { tree: true, include: [], overwrite: "always", deleteExtra: false, allowWriters: true };
 
-/** A real capture waits only seconds for a lease, and then needs room. */
+/** A real capture waits only seconds for a lease, and then needs free space. */
 const endless = ({ captures }: Core): Core["captures"] =>
   Object.assign(Object.create(captures), {
     capture: async ({ signal }: { signal: AbortSignal }) => {

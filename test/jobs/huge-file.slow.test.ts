@@ -24,7 +24,7 @@ async function readingJob(t: TestContext, begin: Begin) {
   const world = await startWorld(Cleanup.of(t), { SAFEFILE_DRAIN_MS: "0", SAFEFILE_DRAIN_GRACE_MS: "30000" });
   execFileSync("bash", ["-ec", `mkdir a b; truncate -s ${HUGE_BYTES} a/huge b/huge`], { cwd: world.volume });
   const id = await begin(world.client);
-  // A look at the file opens it, too, but only for a moment.
+  // A probe of the file opens it, too, but only for a moment.
   let looks = 0;
   await until(async () => {
     looks = (await hasHugeFileOpen(world.replica.pid)) ? looks + 1 : 0;

@@ -33,7 +33,7 @@ export class Caller {
   async run(until: AbortSignal, resting: Pick<Resting, "has">): Promise<void> {
     while (!until.aborted) {
       const path = this.paths[Math.floor(Math.random() * this.paths.length)] as string;
-      // The lower half of the dice only reads.
+      // Random values below 0.5 select only reads.
       const rng = Math.random() * (resting.has(path) ? 0.5 : 1);
       if (Math.random() < 0.05) this.at += 1;
       if (rng < 0.3) await this.read(path);

@@ -6,13 +6,13 @@ import { Caller } from "./caller.js";
 import { History, nowNs } from "./history.js";
 import { Watched } from "./watched.js";
 
-/** How long the volume may take to answer after the last mishap. */
+/** How long the volume may take to answer after the last fault. */
 const ANSWER_MS_MAX = 90_000 * Number(process.env.SLOWNESS || 1);
 /** How long a replica that has ended may take to say so. */
 const EXIT_MS = 50;
 
 export interface Recording {
-  /** It takes longer if a mishap has not had its turn yet. */
+  /** It takes longer if a fault has not had its turn yet. */
   readonly seconds: number;
   readonly callers: number;
   readonly paths: number;
@@ -45,7 +45,7 @@ export interface Recorded {
   readonly kills: number;
   /** How often a path went cold and hot again: at least once. */
   readonly warmed: number;
-  /** The longest that a caller waited for an answer, with all repeats, from a mishap to the next: in ms, by name. */
+  /** The longest that a caller waited for an answer, with all repeats, from a fault to the next: in ms, by name. */
   readonly pauses: ReadonlyMap<string, number>;
   /** How many calls were refused or interrupted, by reason. */
   readonly failures: ReadonlyMap<string, number>;
@@ -140,7 +140,7 @@ async function happenInTurn(
     const { name, happen } = faults[happened.length % faults.length] as Fault;
     happened.push({ name, atNs: nowNs() });
     await happen(cluster);
-    // Otherwise the pause that this mishap causes would count for the next one.
+    // Otherwise the pause that this fault causes would count for the next one.
     await answering(cluster);
   }
 }

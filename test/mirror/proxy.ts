@@ -9,8 +9,8 @@ import type { Cleanup } from "../support/cleanup.js";
 const DELAY_MS = 150;
 
 /**
- * `drop` closes the connection before the server has the request, and `lose` after it has carried it out. `cut` closes it
- * in the middle of the answer's body. `refuse` answers 503, `deny` 403, and `late` 200 with an error in its body.
+ * `drop` closes the connection before the server has the request, and `lose` after it has carried it out. `cut` closes
+ * it in the middle of the answer's body. `refuse` answers 503, `deny` 403, and `late` 200 with an error in its body.
  */
 export type Fault = "drop" | "lose" | "cut" | "delay" | "refuse" | "deny" | "late";
 

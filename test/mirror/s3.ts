@@ -1,6 +1,6 @@
 /**
- * A real server of S3 on 127.0.0.1: SeaweedFS, from the PATH or from SAFEFILE_TEST_WEED. It makes sockets in /tmp, where
- * on some machines only root may write. So a test that starts it keeps root.
+ * A real server of S3 on 127.0.0.1: SeaweedFS, from the PATH or from SAFEFILE_TEST_WEED. It makes sockets in /tmp,
+ * where on some machines only root may write. So a test that starts it keeps root.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";

@@ -34,7 +34,7 @@ const DAMAGES: Readonly<Record<string, (file: string, bytes: Buffer, draw: Draw,
   "another pack": (file, _bytes, _draw, other) => writeFileSync(file, other),
 };
 
-/** Four packs, of which the later ones borrow from the earlier ones. No live file has an older content. */
+/** Four packs, of which the later ones have deltas against the earlier ones. No live file has an older content. */
 async function filled(t: TestContext, draw: Draw, isEncrypted: boolean) {
   const scene = await Fixture.start(t);
   const one = await scene.member(isEncrypted ? { packKeys: parseKeys("ef".repeat(32)) } : {});

@@ -23,7 +23,7 @@ for (const [name, load] of Object.entries(LOADS))
     const { one, writtenBytes, sentBytes, keptBytes, packsMax } = await traffic(t, load);
     assert(sentBytes <= 3 * writtenBytes);
     assert(packsMax <= 100);
-    // Thrift costs at most as much room as is needed, and a prune gives that back.
+    // The rewrite policy wastes at most as much space as the needed data takes, and a prune reclaims that.
     await one.history.applyRetention({ path: "", dryRun: false });
     assert(keptBytes <= 2.5 * sizeOfAll(one.history.manifests.known.manifest.packs));
   });

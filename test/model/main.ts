@@ -1,5 +1,6 @@
 /**
- * `make model`: searches the commit protocol and cold paths in every scenario. With a PLANT it shows what that mistake breaks.
+ * `make model`: searches the commit protocol and cold paths in every scenario. With a PLANT it shows what that mistake
+ * breaks.
  *
  *   make model SCENARIO="two writers" PLANT="no fence" SECONDS=60
  */

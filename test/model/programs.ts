@@ -244,7 +244,9 @@ export class Replica {
     }
   }
 
-  /** The upkeep of any replica, once the obstacle is gone: publishes a path that waits, and finishes its baton. */
+  /**
+   * The background work of any replica, once the obstacle is gone: publishes a path that waits, and finishes its baton.
+   */
   *retry(path: Path): Program {
     const seen = yield* call.look(path);
     if (!seen || !isWaiting(seen)) return;
@@ -268,7 +270,9 @@ export class Replica {
     if (yield* call.isKnown(request)) throw new GivenUp();
   }
 
-  /** The survivor `by` ends the incarnation `dead`, which may only be slow. It cannot publish the `obstructed` paths. */
+  /**
+   * The survivor `by` ends the incarnation `dead`, which may only be slow. It cannot publish the `obstructed` paths.
+   */
   *end(by: string, dead: string, obstructed: readonly Path[] = []): Program {
     const staging = call.stagingOf(dead);
     if (this.has("renamed directory")) yield* call.rename(staging, `fenced/${dead}`);
@@ -281,7 +285,7 @@ export class Replica {
     const { records, length } = yield* call.readJournal(dead);
     const deciderOf = ({ record, leader }: RecordEntry) => leader ?? record;
     for (const [decider, entries] of Map.groupBy(records, deciderOf)) {
-      // The carrier gets an abort even if it has no record yet.
+      // The leader of the group commit gets an abort even if it has no record yet.
       const group = [...new Set([...entries.map(({ record }) => record), decider])];
       const isStopped = (yield* this.fence(decider)) === "STOPPED";
       if (isStopped) yield* this.abort(by, group);

@@ -1,6 +1,6 @@
 /**
- * A power cut, and the replay after it. The product's own `commitHistoryOf` decides which records are committed. This file
- * gives it what the journals, checkpoints and batons of the model hold.
+ * A power cut, and the replay after it. The product's own `commitHistoryOf` decides which records are committed. This
+ * file gives it what the journals, checkpoints and batons of the model hold.
  */
 
 import type { OperationId } from "../../services/model/operation.js";

@@ -19,7 +19,7 @@ export interface Change {
   readonly kind: Kind;
   readonly epoch: number;
   readonly base: Operation;
-  /** Its place in its group, which stands for the number of its revision. */
+  /** Its position in its group, which stands for the number of its revision. */
   readonly place?: number;
   /** For a delete: its file moves to this path, where it takes the place of its copy. */
   readonly to?: Path;

@@ -60,8 +60,9 @@ export class Running {
 }
 
 /**
- * Where an ordinary user mounts: a mount namespace with a /dev/fuse that all may open, as on a usual host. Many containers
- * keep theirs for root. No mount outlives the namespace. The working directory has an empty directory `past`.
+ * Where an ordinary user mounts: a mount namespace with a /dev/fuse that all may open, as on a usual host. Many
+ * containers keep theirs for root. No mount outlives the namespace. The working directory has an empty directory
+ * `past`.
  */
 export class Host {
   private constructor(

@@ -22,7 +22,10 @@ export interface Pair {
   readonly roots: readonly [string, string];
   /** Replaces calls of `one`. */
   readonly tamper: Tamper;
-  /** Starts a replica beside `other` with a lock server of its own. It overtakes `one` as if that one's lease had run out. */
+  /**
+   * Starts a replica beside `other` with a lock server of its own. It overtakes `one` as if that one's lease had run
+   * out.
+   */
   rival(): Promise<Core>;
 }
 
@@ -55,7 +58,9 @@ async function holdOpen(file: string): Promise<AsyncDisposable> {
   };
 }
 
-/** Lets `other` fence a write of `one` right before its rename, while `hold` keeps the file open on the host of `one`. */
+/**
+ * Lets `other` fence a write of `one` right before its rename, while `hold` keeps the file open on the host of `one`.
+ */
 async function fencedWhileOpen(
   { one, rival, roots, tamper }: Pair,
   hold: () => Promise<AsyncDisposable>,

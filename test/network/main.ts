@@ -1,7 +1,7 @@
 /**
- * `make test-nfs`: network.root.release.test.ts on a real NFS client of the kernel. MINUTES (2) is the length of the stress. Where
- * this kernel has no NFS, scripts/test-nfs.sh runs it in an emulated machine, which is up to ten times slower: SLOWNESS.
- * ONLY is a pattern for the titles of the cases to run. TOUR=1 runs the tour in their place.
+ * `make test-nfs`: network.root.release.test.ts on a real NFS client of the kernel. MINUTES (2) is the length of the
+ * stress. Where this kernel has no NFS, scripts/test-nfs.sh runs it in an emulated machine, which is up to ten times
+ * slower: SLOWNESS. ONLY is a pattern for the titles of the cases to run. TOUR=1 runs the tour in their place.
  */
 
 import { inspect } from "node:util";

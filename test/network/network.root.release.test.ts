@@ -9,7 +9,7 @@ import { mountOnTwoHosts } from "./shared-volume.js";
 import { stress } from "./stress.js";
 
 const SECONDS = Number(process.env.SAFEFILE_TEST_NETWORK_SECONDS || 45);
-/** A killed replica holds retirement back for 20 s. A long run leaves time for many rounds between two mishaps. */
+/** A killed replica holds retirement back for 20 s. A long run leaves time for many rounds between two faults. */
 const KILL_SECONDS = Math.min(30, SECONDS / 9);
 const GLUSTER = ["glusterd", "glusterfs", "gluster"];
 const FILE_SYSTEMS = [

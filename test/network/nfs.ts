@@ -39,7 +39,8 @@ export class Nfs implements SharedVolume {
     const untilMs = performance.now() + START_MS_MAX;
     for (const [at, mount] of mounts.entries()) {
       cleanup.defer(() => command("umount", "--force", "--lazy", mount));
-      // The server tells clients apart by their host names. Two with one name end each other's lease, and their calls stand.
+      // The server tells clients apart by their host names. Two with one name end each other's lease, and their calls
+      // stand.
       const script = `hostname host-${at} && mount -t nfs4 -o vers=4.2,hard ${SERVER}:/ "$0"`;
       const mounted = () => hosts.run(hosts.host(at), "unshare", "--uts", "sh", "-c", script, mount);
       while (!(await mounted().then(() => true, late(untilMs)))) await sleep(200);

@@ -30,9 +30,9 @@ async function cutOff(hosts: Hosts, at: number): Promise<void> {
 }
 
 /**
- * Callers change and read a few files through a replica on each of two hosts, while a replica is killed, the file server
- * is restarted, and a host is cut off. Throws if the answers are not linearizable, or if a mount shows other bytes in the
- * end. `say` gets lines that tell what happens.
+ * Callers change and read a few files through a replica on each of two hosts, while a replica is killed, the file
+ * server is restarted, and a host is cut off. Throws if the answers are not linearizable, or if a mount shows other
+ * bytes in the end. `say` gets lines that tell what happens.
  */
 export async function stress(
   cleanup: Cleanup,

@@ -57,7 +57,9 @@ export class Copy {
     return path.join(this.root, "dist", file);
   }
 
-  /** Plants a bug, and returns the function that removes it. Replicas run the bundle, so for them that is made again. */
+  /**
+   * Plants a bug, and returns the function that removes it. Replicas run the bundle, so for them that is made again.
+   */
   async plant(edit: Edit, isForReplicas = true): Promise<() => Promise<void>> {
     const { file } = edit;
     const source = await readFile(this.of(file), "utf8");

@@ -216,7 +216,7 @@ test("an eviction policy that may evict any key is refused at the start, and als
   const { client } = connect(cleanup, replica);
   await client.write("a", Buffer.from("1"));
   await admin.config("SET", "maxmemory-policy", "allkeys-lfu");
-  // The replica notices it at its next look.
+  // The replica notices it at its next poll.
   while (await client.write("probe", Buffer.from("1")).catch(() => false)) await sleep(50);
   await assert.rejects(client.write("a", Buffer.from("2")), /set its maxmemory-policy to noeviction/);
   assert.equal(Buffer.from((await client.read("a")).bytes).toString(), "1");

@@ -4,7 +4,10 @@ import { type FilePath, pathHash } from "../../services/model/path.js";
 import { bornName } from "../../services/old-formats/format-2-batons.js";
 import { type Tamper, World } from "../support/core.js";
 
-/** The survivor's calls during which the paused maker may wake up. One that it never makes wakes the maker after the end. */
+/**
+ * The survivor's calls during which the paused maker may wake up. One that it never makes wakes the maker after the
+ * end.
+ */
 const WAKE_UPS = ["link", "rename", "unlink", "removeDirectory", "makeLink"] as const;
 
 test("I7: a baton can still be created when its maker was paused while a survivor cleaned up", async (t) => {

@@ -23,7 +23,7 @@ test("I7: the next survivor completes what a killed one had begun", async (t) =>
   await assert.rejects(first.survivor.end(dead.incarnation.id));
   assert(killed);
   const next = await world.core({ deadMs: 0 });
-  await next.survivor.poll(); // The first look only notes the heartbeats.
+  await next.survivor.poll(); // The first poll only notes the heartbeats.
   const ended = await next.survivor.poll();
   assert(ended.includes(dead.incarnation.id), "no survivor cleans up after the dead incarnation");
   assert.deepEqual(await readdir(path.join(world.root, ".safefile/uploads")), []);

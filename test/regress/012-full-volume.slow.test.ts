@@ -99,7 +99,7 @@ test("I11: on a full volume, a change that fails after its record was written is
   full.add("journal").add("name");
   // More changes than the zeroed part of the journal can take. Each one whose record fits needs an abort.
   assert.deepEqual(await refusals(core, 8000, 60), new Set(["VOLUME_FULL NOT_COMMITTED"]));
-  // The first change that fits leaves less room than its abort needs.
+  // The first change that fits leaves less free space than its abort needs.
   for (let sizeBytes = 8000; sizeBytes > 0; sizeBytes -= 40)
     assert.deepEqual(await refusals(core, sizeBytes, 1), new Set(["VOLUME_FULL NOT_COMMITTED"]), `${sizeBytes}`);
   let aborts = 0;

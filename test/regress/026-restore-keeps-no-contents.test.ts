@@ -33,7 +33,7 @@ test("I14: files that wait to be restored keep no contents in memory", async (t)
     selected.map(({ source }) => source?.revision),
     Array.from({ length: COUNT }, () => 2),
   );
-  // The look at the live file is dropped as soon as its batch is compared.
+  // The probe of the live file is dropped as soon as its batch is compared.
   const kept = selected.map(({ found: _, ...rest }) => rest);
   assert.ok(heldBytes(kept) < COUNT * 256, `${heldBytes(kept)} bytes`);
 });

@@ -3,7 +3,7 @@ import { type TestContext, test } from "node:test";
 import { type Core, ioError, World } from "../support/core.js";
 
 const DEAD_MS = 9_000;
-/** Longer than the longest time that one look may count. */
+/** Longer than the longest time that one poll may count. */
 const PAUSE_MS = 4_000;
 const LOOKS = 12;
 

@@ -1,4 +1,4 @@
-/** The planner looks at many paths at once. When such a look fails, only the path that is at fault may fail. */
+/** The planner probes many paths in one batch. When a batch fails, only the path that is at fault may fail. */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";

@@ -26,8 +26,8 @@ async function storeOf(cleanup: Cleanup): Promise<RestoreStore> {
 }
 
 /**
- * A log whose entries each take `turns` of the event loop, in each of which the runner does PARALLEL steps. A disk would
- * set a pace of its own, and a slow one fills every entry whatever the recorder does.
+ * A log whose entries each take `turns` of the event loop, in each of which the runner does PARALLEL steps. A disk
+ * would set a pace of its own, and a slow one fills every entry whatever the recorder does.
  */
 function pacedLog(turns: number) {
   const entries: RestoreLogEntry[] = [];

@@ -25,7 +25,10 @@ const JOB = {
 const refused: Submit = () =>
   Promise.reject(new AccessDeniedError({ identity: "", action: "restore", path: "top", isTree: false, rules: [] }));
 
-/** The steps that bring a lost tree back. The submissions go through `ways`, one each, and then straight to the pipeline. */
+/**
+ * The steps that bring a lost tree back. The submissions go through `ways`, one each, and then straight to the
+ * pipeline.
+ */
 async function lostTree(t: TestContext, waysOf: (real: Submit) => Submit[], tamper: Tamper = {}, lockWaitMs = 400_000) {
   const world = await World.start(t);
   const core = await world.core({ tamper });

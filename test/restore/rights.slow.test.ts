@@ -1,4 +1,4 @@
-/** A job tells nothing of paths that its caller may not read, and has only the rights that its caller still has. */
+/** A job reveals nothing of paths that its caller may not read, and has only the rights that its caller still has. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";

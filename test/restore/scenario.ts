@@ -1,4 +1,4 @@
-/** A bulk restore of lost and spoiled files, for tests that stop it at each step. */
+/** A bulk restore of lost and damaged files, for tests that stop it at each step. */
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { pino } from "pino";
@@ -16,7 +16,9 @@ import { contentOf, submit, writing } from "../trees/scenario.js";
 import type { Stop } from "../trees/stops.js";
 import { now } from "./jobs.js";
 
-/** More than a transaction of the usual size has. From 8,000 on, the stops meet the first of several bulk transactions. */
+/**
+ * More than a transaction of the usual size has. From 8,000 on, the stops meet the first of several bulk transactions.
+ */
 const FILES = Number(process.env.SAFEFILE_TEST_RESTORE_FILES ?? 1_050);
 const SPOILED = 30;
 /** The history of so many paths is checked, and every live file. */
@@ -107,7 +109,10 @@ export async function startLife(root: string, redisUrl: string, options: CoreOpt
       await itemsOf(await restores.start({ request, asked: {}, requestId: "", traceId: "", groups: [] }, OWN_WORK));
     },
 
-    /** Takes the last job to its end, which must restore and report each file once. `losses` is the number of jobs so far. */
+    /**
+     * Takes the last job to its end, which must restore and report each file once. `losses` is the number of jobs so
+     * far.
+     */
     async finish(losses: number): Promise<number> {
       const backCount = PATHS.filter(isBack).length;
       for (const path of PATHS)

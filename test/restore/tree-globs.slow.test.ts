@@ -99,7 +99,8 @@ test("globs match what they matched in released versions, which used picomatch",
     fc.array(names, { minLength: 1, maxLength: 3 }).map((each) => each.join("/"));
   const path = joined(fc.constantFrom("a", "b", "aa", "ab", "bb", "ba", ".c", "b.", "cab", "a.c"));
   const property = fc.property(joined(fc.oneof(name, fc.constantFrom("*", "**"))), fc.array(path), (glob, all) => {
-    // There picomatch is at odds with itself: `a/**` matches `a`, and `*/**` does not; a `?` after a group makes it optional.
+    // There picomatch is at odds with itself: `a/**` matches `a`, and `*/**` does not; a `?` after a group makes it
+    // optional.
     fc.pre(!/\*(\/\*\*)+$|\)\?/.test(glob.replace(/^\*\*/, "")));
     const ours = Glob.parse(glob);
     const theirs = picomatch(glob, { dot: true });

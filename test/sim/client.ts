@@ -64,7 +64,10 @@ export class Client {
     return this.world.chance(0.7) ? this.stampedId() : `${this.name}-${name}`;
   }
 
-  /** Gets a fencing token as a client lock does. It has no lease, so it meets writers as a lock does after theirs ran out. */
+  /**
+   * Gets a fencing token as a client lock does. It has no lease, so it meets writers as a lock does after theirs ran
+   * out.
+   */
   private async lock(path: string): Promise<void> {
     const { ledger } = this.world;
     const before = ledger.tokens.get(path) ?? 0;

@@ -64,7 +64,7 @@ export class Simulation {
   readonly slots: (Replica | undefined)[] = [];
   disk: FakeDisk;
   readonly historyDisk: HistoryDisk | undefined;
-  /** No more mishaps happen. */
+  /** No more faults happen. */
   isCalm = false;
   isQuick = false;
   failure: unknown;
@@ -146,7 +146,10 @@ export class Simulation {
     this.failure ??= error;
   }
 
-  /** No mishap makes a mount stale. So a file that lost its name while it was open must fail no call and no background work. */
+  /**
+   * No fault makes a mount stale. So a file that lost its name while it was open must fail no call and no background
+   * work.
+   */
   judgeStale(error: unknown): void {
     for (let cause = error; cause instanceof Error; cause = cause.cause)
       if (cause instanceof DroppedError) this.fail(new Violation("a stale name has failed a reader", { cause: error }));
@@ -239,7 +242,7 @@ export class Simulation {
       // Nothing removes a baton here but retirement and a power cut, after which the replay makes it again.
       batonsRepaired: (paths) => this.fail(new Violation(`the batons of ${paths.join(", ")} count as lost`)),
       warn: (what, error) => {
-        // No mishap here damages what was durable, so a report of damage is a false alarm. But after a failed flush a
+        // No fault here damages what was durable, so a report of damage is a false alarm. But after a failed flush a
         // survivor may count a record that only the cache has, and that a power cut then takes.
         const isTrue = error instanceof JournalCorruptError && this.unflushed.has(error.at.incarnation);
         if (error instanceof assert.AssertionError || error instanceof TypeError || (isDamage(error) && !isTrue))
@@ -363,7 +366,7 @@ export class Simulation {
     for (const replica of this.slots) if (replica) this.kill(replica);
   }
 
-  /** Ends all mishaps, and wakes up paused replicas. */
+  /** Ends all faults, and wakes up paused replicas. */
   calm(): void {
     this.isCalm = true;
     this.isRedisAway = false;

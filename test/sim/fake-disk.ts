@@ -38,7 +38,7 @@ export class FakeDisk {
   readonly device = DEVICE;
   readonly root: DirectoryInode;
   readonly control: DirectoryInode;
-  /** Whether the disk has no more room. */
+  /** Whether the disk is full. */
   isFull = false;
   onLiveChange: (change: LiveChange) => void = () => undefined;
   /** Called for each name below `.safefile/` that a call has made or removed. */

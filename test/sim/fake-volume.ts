@@ -80,7 +80,9 @@ export class FakeVolume implements Volume {
     });
   }
 
-  /** Makes one system call on an open file. A file server keeps a file without a name only for the host that removed it. */
+  /**
+   * Makes one system call on an open file. A file server keeps a file without a name only for the host that removed it.
+   */
   onOpen<T>(call: string, name: string, file: FileInode, work: () => T): Promise<T> {
     return this.step(call, name, () => {
       const isDropped = this.kind === "network" && file.links === 0 && file.lastUnlinker !== this.bootId;

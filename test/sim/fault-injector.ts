@@ -3,7 +3,7 @@ import type { Simulation } from "./cluster.js";
 import { FileInode } from "./inode.js";
 import { LINK, PATHS } from "./paths.js";
 
-/** The mishaps. Each must happen in a run of many seeds, or the run proves little. */
+/** The faults. Each must happen in a run of many seeds, or the run proves little. */
 export const HAPPENINGS = [
   "kill",
   "kill during start",
@@ -29,13 +29,16 @@ export const HAPPENINGS = [
 ] as const;
 export type Happening = (typeof HAPPENINGS)[number];
 
-/** After this many steps no new mishap happens, so that a run ends. */
+/** After this many steps no new fault happens, so that a run ends. */
 const FAULT_STEPS_MAX = 1000;
-/** A run with compaction, or with several Redis servers, has this many times as many steps, over which its mishaps are spread. */
+/**
+ * A run with compaction, or with several Redis servers, has this many times as many steps, over which its faults are
+ * spread.
+ */
 const COMPACTING_STRETCH = 6;
 const CUTS_MAX = 3;
 
-/** The probability of each kind of mishap, for each step or call. The seed decides which kinds a run has. */
+/** The probability of each kind of fault, for each step or call. The seed decides which kinds a run has. */
 interface Chances {
   readonly kill: number;
   readonly pause: number;
@@ -52,7 +55,7 @@ interface Chances {
   readonly jump: number;
 }
 
-/** Causes the mishaps of a simulation, as its seed decides. */
+/** Causes the faults of a simulation, as its seed decides. */
 export class FaultInjector {
   private readonly chances: Chances;
   private readonly stretch: number;
@@ -82,7 +85,7 @@ export class FaultInjector {
     return !this.world.isCalm && this.world.scheduler.steps < FAULT_STEPS_MAX * this.stretch;
   }
 
-  /** Decides whether a mishap of this kind happens now. `share` makes it rarer. */
+  /** Decides whether a fault of this kind happens now. `share` makes it rarer. */
   strikes(kind: keyof Chances, what: Happening, share = 1): boolean {
     const chance = this.chances[kind] * share;
     if (!this.isStormy || chance === 0 || !this.world.chance(chance)) return false;
@@ -90,7 +93,7 @@ export class FaultInjector {
     return true;
   }
 
-  /** Causes the mishaps of this step. */
+  /** Causes the faults of this step. */
   disturb(): void {
     if (!this.isStormy) return;
     const { chances } = this;

@@ -44,7 +44,7 @@ export class HistoryDisk {
     return victim;
   }
 
-  /** No mishap may leave the two disks out of step, and no rename may cross them. */
+  /** No fault may leave the two disks out of step, and no rename may cross them. */
   judge(error: unknown): void {
     if (error instanceof OutdatedTreeError || error instanceof ManifestLostError || codeOf(error) === "EXDEV")
       this.world.fail(error);

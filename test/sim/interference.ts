@@ -10,9 +10,15 @@ export interface Interference {
   losesReply(call: string): boolean;
   /** Whether the kernel refuses this second name for a live file that moves. */
   refusesLink?(): boolean;
-  /** Whether this listing takes two steps. Then it may miss a name that changes meanwhile, or show both ends of a rename. */
+  /**
+   * Whether this listing takes two steps. Then it may miss a name that changes meanwhile, or show both ends of a
+   * rename.
+   */
   splitsListing?(name: string): boolean;
-  /** The errno for a call on an open file that another host has replaced or removed. Without this, the file stays usable. */
+  /**
+   * The errno for a call on an open file that another host has replaced or removed. Without this, the file stays
+   * usable.
+   */
   dropsOpenFile?(): string;
   /** Called after a failed flush, when nothing more may be acknowledged. */
   onDurabilityError(error: DurabilityError): void;

@@ -185,7 +185,7 @@ export class Ledger {
         before?.operation ?? NONE,
         `I3: a revision of ${path} was lost under another`,
       );
-      // A capture under an offer takes no baton, and a group takes one.
+      // A capture under an optimistic reservation takes no baton, and a group takes one.
       const mayShare = reported.isCaptured || (reported.leader !== undefined && reported.leader === before?.leader);
       assert(reported.epoch + Number(mayShare) > (before?.epoch ?? 0), `the epoch of ${path} did not grow`);
     });

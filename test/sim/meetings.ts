@@ -1,6 +1,6 @@
 /**
- * Long calls meet each other and the background work, at real engines on a simulated volume, in virtual time. Nothing goes
- * wrong around them, so each call must succeed, and some call must always get on.
+ * Long calls meet each other and the background work, at real engines on a simulated volume, in virtual time. Nothing
+ * goes wrong around them, so each call must succeed, and some call must always make progress.
  *
  *  SEEDS=500 make sim-meetings
  */

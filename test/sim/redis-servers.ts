@@ -6,7 +6,7 @@ import { FakeRedis } from "./fake-redis.js";
 const SEVERAL_EVERY = process.env.FAILOVER === "1" ? 1 : 10;
 const OUTAGE_CHANCE = 0.004;
 const OUTAGE_MS_MAX = 9_000;
-/** How long replicas get to agree on the index once all mishaps have ended. */
+/** How long replicas get to agree on the index once all faults have ended. */
 const AGREEMENT_MS = 8_000;
 
 /** The Redis servers of a simulation, and the failures of single ones. */
@@ -58,7 +58,7 @@ export class RedisServers {
     });
   }
 
-  /** After the mishaps, all replicas must end up at one index. With two, an id could be used again for other paths. */
+  /** After the faults, all replicas must end up at one index. With two, an id could be used again for other paths. */
   async checkAgreement(): Promise<void> {
     const { world } = this;
     const endMs = world.scheduler.nowMs + AGREEMENT_MS;

@@ -175,7 +175,7 @@ export class Replica {
     });
   }
 
-  /** For the judgement: the index keeps what a rebuild puts there, and no capture adds a revision. */
+  /** For the final check: the index keeps what a rebuild puts there, and no capture adds a revision. */
   async holdStill(): Promise<void> {
     this.isStill = true;
     await Promise.allSettled([this.trimming, this.capturing]);

@@ -26,7 +26,7 @@ export interface Result {
   readonly violation: string | undefined;
 }
 
-/** Runs one seed: replicas, callers and mishaps, and at the end a check of everything. */
+/** Runs one seed: replicas, callers and faults, and at the end a check of everything. */
 export async function runSeed(seed: number, flavour?: Flavour, compacts = false): Promise<Result> {
   const world = new Simulation(seed, flavour, compacts);
   const restore = world.scheduler.install();
@@ -53,7 +53,7 @@ export async function runSeed(seed: number, flavour?: Flavour, compacts = false)
 const cause = (error: Error): string =>
   error.cause instanceof Error ? `caused by ${error.cause.stack}\n${cause(error.cause)}` : "";
 
-/** Lets callers work while mishaps happen. */
+/** Lets callers work while faults happen. */
 async function live(world: Simulation): Promise<void> {
   const replicas = 2 + Math.floor(world.random() * 3);
   for (let slot = 0; slot < replicas; slot++) world.start(slot);
@@ -167,7 +167,9 @@ function checkNames(world: Simulation, path: string, history: readonly Reported[
   assert(epoch >= (history.at(-1)?.epoch ?? 0), `the baton of ${path} is older than a record`);
 }
 
-/** Whatever has happened, a replica that is alone can upgrade the volume and make every path cold. That changes no head. */
+/**
+ * Whatever has happened, a replica that is alone can upgrade the volume and make every path cold. That changes no head.
+ */
 async function checkRetirement(world: Simulation, { history, revisions }: Engine): Promise<void> {
   const heads = () =>
     Promise.all(PATHS.map(async (path) => (await revisions.head(path as FilePath))?.record.operation));

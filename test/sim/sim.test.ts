@@ -11,11 +11,11 @@ import { runSeed } from "./run.js";
 const SEEDS = Number(process.env.SAFEFILE_TEST_SEEDS ?? 40);
 const FIRST_SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 const ONE = process.env.SAFEFILE_SIM_SEED;
-/** With fewer seeds, some kinds of mishap may be missing by chance. */
+/** With fewer seeds, some kinds of fault may be missing by chance. */
 const SEEDS_FOR_ALL = 500;
 const TWICE = 12;
 const MAIN = path.join(import.meta.dirname, "main.js");
-/** Consequences of mishaps that must happen, too. */
+/** Consequences of faults that must happen, too. */
 const FOLLOWING = [
   "replayed after a cut",
   "EXTERNAL found",
@@ -58,7 +58,7 @@ test(`I1 to I10, I17: ${seeds} simulated runs of several replicas from seed ${fr
   assert.equal(code, 0, `SAFEFILE_SIM_SEED=<the seed> shows it again:\n${output}`);
   t.diagnostic(output.trimEnd().split("\n").at(-1) ?? "");
   const happened = new Set(output.split("\n").flatMap((line) => /^ *[1-9]\d* {2}(.+)$/.exec(line)?.[1] ?? []));
-  // A kind of mishap that never happened proves nothing.
+  // A kind of fault that never happened proves nothing.
   if (process.env.DISKS === "2" && seeds > 1) for (const what of CUTS_OF_TWO) assert(happened.has(what), what);
   if (seeds >= SEEDS_FOR_ALL)
     for (const what of [...HAPPENINGS, ...FOLLOWING]) assert(happened.has(what), `no seed had this: ${what}`);

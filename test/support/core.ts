@@ -49,7 +49,7 @@ export const ioError = (code: string): Error => Object.assign(new Error(code), {
 
 export interface CoreOptions {
   readonly tamper?: Tamper;
-  /** Leaves the volume as a replica has it, with the lane on its thread. No call can be replaced then. */
+  /** Leaves the volume as a replica has it, with the fast path on its thread. No call can be replaced then. */
   readonly isUnwrapped?: true;
   /** Lets jobs run on the volume's threads, as in a replica. `tamper` does not see their calls. */
   readonly hasThread?: true;

@@ -5,7 +5,8 @@ const MARKER_WAIT_MS = 100;
 
 /**
  * Lets `changes` of `file` queue behind a client's lock, and releases it after `meanwhile`. A change that times out
- * behind them shows that they have arrived. The replica may take them in another order, or leave one out of their group.
+ * behind them shows that they have arrived. The replica may take them in another order, or leave one out of their
+ * group.
  */
 export async function behindLock<T>(
   client: SafefileClient,

@@ -8,7 +8,7 @@ const incidents = (pageToken: string, unresolvedOnly = false) =>
   ask(recovery.listIncidents, { pageToken, unresolvedOnly });
 const page = `0 ${"1".padStart(16, "0")}.01JZZZZZZZZZZZZZZZZZZZZZZZ`;
 const events = (resumeToken: string) => ask(admin.watchEvents, { resumeToken });
-/** A drain for a test to spoil: a valid one would stop the replica that all tests share. */
+/** A drain for a test to make invalid: a valid one would stop the replica that all tests share. */
 const drain = (request: MessageInitShape<typeof DrainReplicaRequestSchema>) =>
   ask(admin.drainReplica, { reason: "a test", ...request });
 

@@ -67,7 +67,7 @@ export const now = (offsetSeconds = 0) => ({
 export type Step = MessageInitShape<typeof TransactionOperationSchema>;
 type Action = NonNullable<Step["action"]>;
 
-/** A valid transaction with one operation on an existing path, for a test to spoil. */
+/** A valid transaction with one operation on an existing path, for a test to make invalid. */
 export const step = (action: Action, path = "a.txt", more: Partial<Step> = {}): Call =>
   ask(file.executeTransaction, { operations: [{ path, action, ...more } as Step] });
 

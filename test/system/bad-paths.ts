@@ -3,7 +3,7 @@ import { ACTIONS, type BadCase, file, PATHS } from "./bad-case.js";
 
 const nfd = "cafe\u0301.txt";
 
-/** Names that no file on any volume can have, so the server must refuse them without a look at the volume. */
+/** Names that no file on any volume can have, so the server must refuse them without accessing the volume. */
 const NAMES: readonly (readonly [what: string, path: string])[] = [
   ["empty", ""],
   ["absolute", "/a.txt"],
@@ -112,7 +112,10 @@ const LIVE = [
 ];
 /** The RPCs that accept a directory. */
 const FOR_DIRECTORIES = ["StatFile", "ListFiles", "DeleteFile", "DeleteFile of a tree", "MakeDirectory", "MoveFile"];
-/** The paths that are links themselves, and the RPCs that work on a link. test/system/links.slow.test.ts has those cases. */
+/**
+ * The paths that are links themselves, and the RPCs that work on a link. test/system/links.slow.test.ts has those
+ * cases.
+ */
 const LINK = /^(link-[a-z]+|was-file\.txt)$/;
 const FOR_LINKS =
   /^(StatFile|ListRevisions|MakeLink|RollbackFile|(Delete|Move|Copy)File.*|.*, (delete|move|copy|rollback).*)$/;

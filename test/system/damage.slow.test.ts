@@ -13,7 +13,7 @@ import { connect, startWorld, stateOf, type World } from "../support/world.js";
 const cleanup = new Cleanup();
 let world: World;
 const startHere = (cleanup: Cleanup) =>
-  // Keeps no records in memory, so that every look at the history reads the disk.
+  // Keeps no records in memory, so that every query of the history reads the disk.
   startWorld(cleanup, { SAFEFILE_RECORDS_CACHED_BYTES_MAX: "1" });
 
 before(async () => {

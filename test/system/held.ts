@@ -4,7 +4,9 @@ import { until } from "../../services/model/waiting.js";
 import type { Cleanup } from "../support/cleanup.js";
 import { Guarded } from "./guarded.js";
 
-/** The promise is 50 ms. The rest is for the garbage collector and for slow machines; the faults took 300 ms to minutes. */
+/**
+ * The promise is 50 ms. The rest is for the garbage collector and for slow machines; the faults took 300 ms to minutes.
+ */
 const HELD_MS_MAX = 150;
 export const RULES = `permit (principal == Safefile::Identity::"token:a", action, resource);`;
 

@@ -155,7 +155,7 @@ test("a replica that is not root", { skip: !IS_ROOT && "files of other users nee
     assert.match(await sf("cp -r owners copied"), /11 entries did not keep their owner/);
     assert.match(await sf("cp -r owners jobbed --in-batches"), /11 entries did not keep their owner/);
     assert.equal((await client.write("owners/d/1", Buffer.from("new"))).ownersNotKept, 1n);
-    // The directory and the link are made anew. The files move themselves.
+    // The directory and the link are recreated. The files move themselves.
     assert.equal((await client.move("owners/d", "owners/e")).result.ownersNotKept, 2n);
     for (const restored of [11, 0])
       assert.match(

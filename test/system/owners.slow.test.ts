@@ -131,7 +131,8 @@ test("nobody resumes somebody else's upload", async () => {
     ["bob", 0],
     ["alice", bytes.length],
   ] as const) {
-    // Without a size, the stream that was cut could count as complete. The refusal of a chunk that leaves a gap says how many bytes are held.
+    // Without a size, the stream that was cut could count as complete. The refusal of a chunk that leaves a gap says
+    // how many bytes are held.
     const { info } = await (await stream(name).send(Buffer.from("x"), 2 ** 50)).answer;
     assert.equal(Number(info?.metadata.upload_offset), heldBytes, name);
   }

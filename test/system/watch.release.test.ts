@@ -312,7 +312,7 @@ test("I14: a reader that stops reading gets a gap once the log has gone on, uses
   timeout: 120_000,
 }, async (t) => {
   const cleanup = Cleanup.of(t);
-  // Room for one batch of changes, which a reader that keeps up takes out one by one.
+  // Capacity for one batch of changes, which a reader that keeps up takes out one by one.
   const cluster = await Cluster.start(cleanup, 1, {
     ...QUIET,
     watchBufferMax: 60,

@@ -50,7 +50,7 @@ export const CELLS = {
     }),
   "ext4-history": async (cleanup) => ({
     ...(await localCell(cleanup, 2)),
-    // With the history elsewhere, a cure needs no --make-room.
+    // With the history elsewhere, an alarm's restore command needs no --make-room.
     isTight: false,
     historyMounts: Array<string>(2).fill(await removableDirectory(cleanup)),
   }),

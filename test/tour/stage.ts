@@ -29,7 +29,9 @@ permit (principal in Safefile::Group::"guests", action == Safefile::Action::"rea
 const STEP_MS_MAX = 300_000;
 const WARNINGS_MAX = 10;
 
-/** The installation that the tour visits: Redis, a mirror, tokens, policies, and a replica on each mount of the cell. */
+/**
+ * The installation that the tour visits: Redis, a mirror, tokens, policies, and a replica on each mount of the cell.
+ */
 export class Stage {
   /** The present replica of each host. */
   readonly replicas: Replica[] = [];

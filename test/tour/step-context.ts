@@ -96,8 +96,8 @@ export class StepContext {
 
   /**
    * Lets another program change the directory `top` of the volume directly, and returns what that holds then. The
-   * script runs in `top`; $SAMPLES has the samples. No replica can know of a change that its mount does not show yet, so
-   * this waits for all mounts.
+   * script runs in `top`; $SAMPLES has the samples. No replica can know of a change that its mount does not show yet,
+   * so this waits for all mounts.
    */
   readonly outside = async (top: string, script: string, ignored: readonly string[] = []): Promise<Tree> => {
     const host = this.hostOf(undefined);

@@ -4,7 +4,10 @@ import { lstat, readFile, readlink } from "node:fs/promises";
 import { spelled } from "../../services/model/spelling.js";
 import { onDisk, spelledNames } from "../../services/volume/on-disk.js";
 
-/** What a user sees of each entry, by the spelling of its path below the top. "." is the top itself, which may be a file or a link. */
+/**
+ * What a user sees of each entry, by the spelling of its path below the top. "." is the top itself, which may be a file
+ * or a link.
+ */
 export type Tree = Readonly<Record<string, string>>;
 
 export const NOTHING: Tree = {};

@@ -1,4 +1,6 @@
-/** A large transaction stages in bulk: on the filler's thread, or by single calls side by side. Both give the same tree. */
+/**
+ * A large transaction stages in bulk: on the filler's thread, or by single calls side by side. Both give the same tree.
+ */
 import assert from "node:assert/strict";
 import { hash, randomBytes } from "node:crypto";
 import fs from "node:fs";

@@ -21,8 +21,8 @@ channel.unref();
 let listener: (line: string) => unknown = () => undefined;
 
 /**
- * Calls `onCall` before each write, read and close of a staged file, with a line such as "filler write PATH". The thread
- * stands still meanwhile. If `onCall` returns "fail", the call is made and then reports EIO.
+ * Calls `onCall` before each write, read and close of a staged file, with a line such as "filler write PATH". The
+ * thread stands still meanwhile. If `onCall` returns "fail", the call is made and then reports EIO.
  */
 export function beforeFillerCalls(onCall: typeof listener): void {
   listener = onCall;

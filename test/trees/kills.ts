@@ -33,7 +33,10 @@ export interface Location {
   /** Where each host has the volume. The processes take them in turn. */
   readonly roots: readonly string[];
   readonly volumeKind: Order["volumeKind"];
-  /** Recovers a copy of the volume, and tells which tree it has. Without it, the kills of the publication share the check at the end. */
+  /**
+   * Recovers a copy of the volume, and tells which tree it has. Without it, the kills of the publication share the
+   * check at the end.
+   */
   checkCopy?(): Promise<string>;
 }
 

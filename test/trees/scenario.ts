@@ -165,7 +165,9 @@ async function assertState(engine: Checked, state: State, samplePaths = Infinity
   }
 }
 
-/** Checks a volume that has recovered: all or nothing, and all once it was answered. Returns whether it has committed. */
+/**
+ * Checks a volume that has recovered: all or nothing, and all once it was answered. Returns whether it has committed.
+ */
 export async function checkWhole(engine: Checked, isAnswered: boolean): Promise<boolean> {
   await engine.large.resolveAbandoned(() => undefined);
   const top = await engine.volume.listLive("www" as FilePath);

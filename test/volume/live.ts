@@ -143,7 +143,7 @@ export const LIVE: Rules = {
     for (const [file, content] of Object.entries({ "a/plain": "plain", top: "top level" })) {
       for (const bytesMax of [0, 3, 5, 100]) {
         const found = await volume.statAndRead(path(file), bytesMax);
-        // On a network volume the single calls are as fast, so a glance gives nothing.
+        // On a network volume the single calls are as fast, so `statAndRead` returns nothing.
         if (volume.kind === "network") assert.equal(found, undefined);
         else {
           await using live = await volume.locate(path(file));

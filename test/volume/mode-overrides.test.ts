@@ -1,4 +1,6 @@
-/** Two volumes on one directory stand for two replicas. The kernel refuses root nothing, so this needs an ordinary user. */
+/**
+ * Two volumes on one directory stand for two replicas. The kernel refuses root nothing, so this needs an ordinary user.
+ */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, readdirSync, statSync } from "node:fs";
@@ -34,7 +36,10 @@ async function publish(volume: Volume, name: string): Promise<void> {
   await volume.rename(volume.control(name), live);
 }
 
-/** Stops the first call that lifts a mode right after it, or for `isLowering` right before it lowers the mode. */
+/**
+ * Stops the first call that overrides a directory's mode right after it does, or with `isLowering` right before it
+ * restores the mode.
+ */
 function freeze(t: TestContext, isLowering = false) {
   const reached = Promise.withResolvers<void>();
   const released = Promise.withResolvers<void>();

@@ -27,7 +27,7 @@ export async function adopt(
   await output.result(resultDocument(result), `${shown} is now ${result.file?.path ?? path}, ${revisionLine(result)}`);
 }
 
-/** The bytes of the names in a directory that need a spelling, or that the service leaves out. */
+/** The raw names in a directory whose paths need escapes (such as names not in NFC), or that a listing omits. */
 async function oddNamesIn({ client, signal }: CommandContext, directory: string): Promise<Uint8Array[]> {
   const names: Uint8Array[] = [];
   for await (const { path } of client.list(directory, { signal, onLeftOut: ({ name }) => void names.push(name) }))

@@ -45,7 +45,7 @@ export async function audit(
 async function list(context: CommandContext, flags: AuditFlags, volume: string): Promise<void> {
   const { client, output, signal } = context;
   const { identity, method, since, until } = flags;
-  // An empty list would say that the caller did nothing.
+  // A malformed identity would match no event, which would wrongly suggest that the caller did nothing.
   if (identity !== undefined && !identity.includes(":"))
     throw new CliError(`${shellWord(identity)} is no identity: one is written as cn:alice or token:backup`, EXIT.usage);
   const path = await literalPath(context, flags.path ?? "");

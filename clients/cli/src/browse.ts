@@ -42,7 +42,7 @@ export async function ls(context: CommandContext, typed: string, options: LsOpti
     if (file.unsteady) output.note(unsteadyLines([file.path]).join());
     return shortLine(file, name);
   };
-  // A listing of the past has the path itself if that was no directory.
+  // A listing of the past needs no stat first: for a path that was not a directory, it returns that one entry.
   if (path !== "" && !view.isPast) {
     const file = await view.stat(path);
     if (file.releasePath) return await ls(context, noteRelease(context, path, file.releasePath), options);
@@ -61,7 +61,7 @@ export async function ls(context: CommandContext, typed: string, options: LsOpti
       else output.note(`safefile: ${leftOutLine(shown)}`);
     }
   };
-  // They come last, where people see them, unless there are too many to keep.
+  // Omitted entries are reported after the listing, where the user sees them, unless a whole page accumulates.
   const onLeftOut = (entry: LeftOutEntry): void => {
     leftOutCount += 1;
     if (leftOut.push(entry) !== PAGE_SIZE) return;

@@ -1,4 +1,4 @@
-/** What people must hear of a result, whichever command prints it. Programs find the same in its document. */
+/** The fields of a result's JSON document that cause a warning in text output, whichever command prints the result. */
 
 import { type Uncopied, uncopiedNotes } from "@safefile/client/internal/sync/uncopied";
 import { shownName } from "./names.js";

@@ -43,7 +43,7 @@ async function removeAll(context: CommandContext, paths: readonly string[], opti
       { ...change, keepFormat: !recursive },
     )
     .catch((error: unknown) => {
-      // Some files are no reason to upgrade a volume.
+      // Deleting a few files does not justify a format upgrade of the volume: fall back to an ordinary transaction.
       if (!recursive && error instanceof SafefileError && error.status === "UNIMPLEMENTED")
         return client.transaction(steps, change);
       throw error;

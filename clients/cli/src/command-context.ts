@@ -20,13 +20,16 @@ export interface CommandContext {
   readonly now: () => Date;
 }
 
-/** Normalizes a path that a person typed: `./a/`, `/a` and `a` are the same; `.` is the root. Text is meant in NFC; other bytes as they are. */
+/**
+ * Normalizes a typed path: `./a/`, `/a` and `a` are the same, and `.` is the root. Valid Unicode is converted to NFC. A
+ * path that is not UTF-8 keeps its bytes, in escaped form.
+ */
 export function volumePath(typed: string): string {
   const names = typed.split("/").filter((name) => name !== "" && name !== ".");
   return typed.isWellFormed() ? names.join("/").normalize("NFC") : spelled(names.join("/"));
 }
 
-/** The same for a command that cannot work on the root. */
+/** `volumePath` for a command that cannot work on the root. */
 export function filePath(typed: string): string {
   const path = volumePath(typed);
   if (path === "") throw new CliError(`"${typed}" names no file of the volume`, EXIT.usage);

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { Readable } from "node:stream";
 import { CliError, EXIT } from "./failure.js";
 
-/** Formats that the service does not read, by their first bytes. Their programs unpack them here, as they do for tar. */
+/** Compression formats that the service does not read, by magic number. As in tar, an external program unpacks them. */
 const PROGRAMS = [
   { program: "xz", start: /^fd377a585a00/ },
   // "BZh", the block size, and the mark of the first block.
@@ -12,7 +12,7 @@ const PROGRAMS = [
 ];
 const START_BYTES = 10;
 
-/** Passes an archive on, through its decompressor if it needs one. Throws when that fails, so no cut archive is sent. */
+/** Yields an archive, decompressed if necessary. Throws if that fails, so that no truncated archive is imported. */
 export async function* decompressedLocally(chunks: AsyncGenerator<Uint8Array>): AsyncGenerator<Uint8Array> {
   let first = Buffer.alloc(0);
   while (first.length < START_BYTES) {

@@ -1,4 +1,7 @@
-/** Prints what the service says of a deployed path: in which release it lies, or what a command misses there. */
+/**
+ * Handles deployed paths: symbolic links to `PATH.releases/N`, made by `deploy`. The service resolves the link. This
+ * module prints the release that it leads to, or warns that a command reaches only the link.
+ */
 import { FileOpsService, isReason, type PathResolution, SafefileError } from "@safefile/client";
 import { releaseOf } from "@safefile/client/internal/paths/release-link";
 import { pointMessage } from "@safefile/client/internal/point";
@@ -7,11 +10,11 @@ import { baseName, type CommandContext, volumePath } from "./command-context.js"
 import { asOfFrom, type PointFlags } from "./commands/point.js";
 import { CliError, EXIT } from "./failure.js";
 
-/** These print the paths of the release, so they get its path in place of the typed one. */
+/** Commands that print paths within the release. They receive the release's path instead of the typed one. */
 const OF_RELEASE = ["du", "status", "capture", "export", "snapshot create", "get -r"];
-/** These do the same when they have a point. */
+/** Commands that receive the release's path when they read at a point in the past. */
 const READS = ["cat", "get", "ls", "stat"];
-/** These keep the typed path. */
+/** Commands that keep the typed path. */
 const OF_LINK = ["retention", "prune", "purge", "watch", "cp -r"];
 
 interface Flags extends PointFlags {
@@ -21,14 +24,20 @@ interface Flags extends PointFlags {
 }
 
 interface Resolution extends Omit<PathResolution, "$typeName"> {
-  /** The replica is older than version 0.5, and follows no link. `releasePath` is that of now, whatever the point. */
+  /**
+   * The replica is older than version 0.5 and follows no link. `releasePath` is then in the current release, even if a
+   * point in the past was requested.
+   */
   readonly isOfOldReplica?: boolean;
 }
 
 export const hasMetLink = (error: unknown): boolean =>
   isReason(error, "PATH_INVALID") && error.metadata.what === "symlink";
 
-/** Undefined without a link, and after a refusal, which the command's own call meets and reports. */
+/**
+ * Resolves the symbolic link at or above `path`. Undefined if there is none, or if the service rejects the request: the
+ * command's own call then gets that error and reports it.
+ */
 export async function resolutionOf(
   context: CommandContext,
   path: string,
@@ -65,7 +74,7 @@ export async function resolutionOf(
   };
 }
 
-/** Says where a deployed path lies, and returns that. */
+/** Prints the release path that a deployed path resolves to, and returns it. */
 export function noteRelease({ output }: CommandContext, path: string, releasePath: string): string {
   output.note(`safefile: ${path} is deployed, and lies at ${releasePath}`);
   return releasePath;
@@ -83,7 +92,7 @@ export async function withRelease(
   action: (args: readonly unknown[]) => Promise<void>,
 ): Promise<void> {
   await action(await argumentsFor(context, args, false)).catch(async (error: unknown) => {
-    // An older replica refuses a read through the link. Asking only now spares all other reads a call.
+    // An older replica rejects a read through the link. Resolving only after that saves all other reads an RPC.
     const isRead = READS.includes((args.at(-1) as Command).name());
     const resolved = isRead && hasMetLink(error) ? await argumentsFor(context, args, true) : args;
     if (resolved === args) throw error;
@@ -99,7 +108,7 @@ async function argumentsFor(context: CommandContext, args: readonly unknown[], i
   const at = command.registeredArguments.findIndex((each) => ["path", "source"].includes(each.name()));
   const typed = args[at];
   const isAtPoint = [...READS, "restore"].includes(name) && asOfFrom(flags) !== undefined;
-  // A revision or a deleted file belongs to the current release. For the deployed path itself, the link is meant.
+  // Without a point, `restore` acts on a file of the current release, or on the link if that is the path given.
   const isOfHistory = name === "restore" && !isAtPoint;
   const takesLink = isOfHistory || OF_LINK.includes(name);
   const asksFirst = isAtPoint || takesLink || OF_RELEASE.includes(name);

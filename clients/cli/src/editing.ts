@@ -9,7 +9,7 @@ import { CliError, EXIT, type Failure, failureOf } from "./failure.js";
 import { shellWord } from "./names.js";
 import { resultDocument, sizeText } from "./shown.js";
 
-/** The file is held in memory, before and after. */
+/** The size limit for editing, because both the original and the edited content are held in memory. */
 const BYTES_MAX = 64 * 1024 * 1024;
 
 /** A file of the volume at one moment. Without `file`, nothing was there. */
@@ -23,7 +23,7 @@ export async function editFile(context: CommandContext, typed: string, flags: Ch
   const path = filePath(typed);
   const editor = new Editor(env);
   const base = await versionOf(context, path);
-  // Only its owner may enter it.
+  // `mkdtemp` creates the directory with mode 0700, so the copies stay private.
   const directory = await mkdtemp(resolve(tmpdir(), "safefile-edit-"));
   await new Editing(context, path, base, directory).run(editor, flags);
 }
@@ -61,7 +61,7 @@ class Editing {
     else await output.result({ path, unchanged: true }, `${path} ${base.file ? "is unchanged" : "was not created"}`);
   }
 
-  /** The error, with where the work is and how to go on. */
+  /** Extends `error` with the location of the edited copy and the command that writes it. */
   async #kept(error: unknown): Promise<CliError> {
     const yours = shellWord(this.#fileOf("yours"));
     const isConflict =
@@ -69,7 +69,7 @@ class Editing {
       error.outcome === "NOT_COMMITTED" &&
       ["PRECONDITION_FAILED", "ALREADY_EXISTS"].includes(error.reason ?? "");
     const failure = failureOf(error, this.context.address);
-    // The condition makes this safe after an unknown outcome, too.
+    // The proposed command has a precondition, so it is safe even after an unknown outcome.
     const again = { advice: `Write it with ${this.#put(this.base)}.` };
     const reported = isConflict ? await this.#conflict().catch(() => again) : again;
     const details = [...(failure.details ?? []), `Your version is kept in ${yours}.`];
@@ -77,7 +77,7 @@ class Editing {
     return new CliError(kept.message, kept.exitCode, { cause: error, failure: kept });
   }
 
-  /** Lays the version that the editor began with, and the present one, beside the person's. */
+  /** Saves the base version and the volume's current version next to the user's, for a three-way merge. */
   async #conflict(): Promise<Pick<Failure, "message" | "advice">> {
     const { path, base } = this;
     const theirs = await versionOf(this.context, path);
@@ -96,7 +96,7 @@ class Editing {
     };
   }
 
-  /** From stdin, so that the file on the volume keeps its mode. */
+  /** The `put` command to propose. It reads from stdin, so that the file on the volume keeps its mode. */
   #put({ file }: Version): string {
     const { path } = this;
     const { output } = this.context;

@@ -22,11 +22,11 @@ interface Context {
   readonly output: Pick<Output, "doubt">;
 }
 
-/** A line of an exclude file, or an option. `origin` says where it stands. */
+/** A line of an exclude file, or the value of an option. `origin` is its location, for messages. */
 interface Line {
   readonly text: string;
   readonly origin: string;
-  /** Its file is named as git's own are. No line of such a file is refused. */
+  /** The line is from a file with one of git's names, such as `.gitignore`. Such lines are never rejected. */
   readonly isOfGit?: boolean;
 }
 
@@ -47,8 +47,9 @@ export function matcherOf(patterns: readonly string[]): IsExcluded {
 }
 
 /**
- * Reads files of git and of rsync, and the options, as one list in the syntax of .gitignore: in NFC, and without comments.
- * The patterns of files come first. It warns on stderr of each line that does something else than it seems.
+ * Merges exclude files (in the syntax of git or rsync) and `--exclude` options into one list of .gitignore patterns, in
+ * NFC and without comments. Patterns from files come first. Warns on stderr about each line that probably does not
+ * match what its author intended.
  */
 export async function patternsOf(
   { signal, output }: Context,
@@ -99,19 +100,21 @@ function whyUseless(pattern: string, root: PatternRoot): string | undefined {
 export const hostPathAdvice = (meant: string): string =>
   `does not match that path of this host, since patterns count from the root of the tree: write ${meant}`;
 
-/** Each of `lists` is written for git or for rsync. All rules of rsync are one list, as they are for rsync. */
+/** Converts `lists`, each in the syntax of git or of rsync. The rsync lists are concatenated first, as rsync does. */
 function patternsIn(lists: readonly (readonly Line[])[], warn: (sentence: string) => void): string[] {
   const forRsync = lists.filter(isForRsync);
   const forGit = lists.filter((lines) => !forRsync.includes(lines));
   return [...forGit.flat().map((line) => ofGit(line, warn)), ...ofRsync(forRsync.flat())];
 }
 
-/** A file with git's name needs more than a stray line to count as one of rsync. */
+/**
+ * Detects rsync syntax. One rsync rule suffices, except in a file such as `.gitignore`, where all lines must be rules.
+ */
 const isForRsync = (lines: readonly Line[]): boolean =>
   lines[0]?.isOfGit ? lines.every(({ text }) => /^[-+] \S/.test(text)) : lines.some(({ text }) => isOfRsync(text));
 
 function linesIn(bytes: Buffer, name: string): Line[] {
-  // Neither git nor rsync decodes a file. UTF-16 has zero bytes.
+  // Like git and rsync, take the bytes as they are, unless zero bytes indicate UTF-16.
   return (bytes.includes(0) ? textOf(bytes, name) : rawTextOf(bytes))
     .split(LINE_END)
     .map((text, at) => ({ text: text.replace(/^\ufeff/, ""), origin: `${name}, line ${at + 1}:` }))

@@ -22,7 +22,7 @@ export const EXIT = {
   unprotected: 8,
 } as const;
 
-/** What each code means, from 0 on. */
+/** The description of each exit code, indexed by the code. */
 export const EXIT_CODES: readonly string[] = [
   "done",
   "failed",
@@ -37,9 +37,9 @@ export const EXIT_CODES: readonly string[] = [
 
 /** An error of the command itself, with its exit code. */
 export class CliError extends Error {
-  /** Further lines. The message is one line: a line end in it is taken for a user's text, and escaped. */
+  /** Further lines. The message itself is a single line: a line break in it is treated as user input and escaped. */
   readonly details: readonly string[] | undefined;
-  /** An error of the service, with other advice than it has by itself. */
+  /** A complete failure to report instead, such as an error of the service with different advice. */
   readonly failure: Failure | undefined;
 
   constructor(
@@ -78,11 +78,14 @@ const USAGE_REASON = new Set(["PATH_INVALID", "ARGUMENT_INVALID", "REQUEST_ID_RE
 const REFUSED = /No connection established|ECONNREFUSED|Name resolution failed/;
 /** What gRPC says when a server took the connection and then did not speak gRPC in plain text. */
 const NOT_PLAIN = /Last error: Failed to connect/;
-/** The problem in the message of gRPC when a replica answered, but not with TLS as the client wants it. */
+/** Extracts the TLS problem from gRPC's message when a replica answered but the handshake failed. */
 const TLS_PROBLEM =
   /^No connection established\. Last error: (?:\w*Error(?: \[\w+\])?: )?(.*(?:certificate|cert's|SSL|TLS).*)$/m;
 
-/** The exit code where it is not `conflict`, and the advice where the library's names an option. */
+/**
+ * For each sync problem: its exit code (default: `conflict`), and advice in terms of command-line options to replace
+ * the library's.
+ */
 const SYNC_FAILURES: Readonly<Partial<Record<SyncProblem, readonly [exitCode: number, advice?: string]>>> = {
   "source-not-directory": [EXIT.usage, "write a file with `safefile put`"],
   "source-empty": [EXIT.usage, "add --allow-empty if you mean that"],

@@ -1,8 +1,8 @@
-/** The service names a wrong value by its field in the request. A person knows it by its option or argument. */
+/** Rewrites errors of the service that name a request field, so that they name the option or argument instead. */
 import type { SafefileError } from "@safefile/client";
 import type { Command } from "commander";
 
-/** The fields whose option or argument has another name. The first one that a command has counts. */
+/** Fields whose option or argument has a different name. The first candidate that the command has is used. */
 const WORDS: Readonly<Record<string, readonly string[]>> = {
   as_of_time: ["--as-of"],
   as_of_snapshot: ["--snapshot"],

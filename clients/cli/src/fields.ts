@@ -3,7 +3,7 @@ import { CliError, EXIT } from "./failure.js";
 const MODE = /^[0-7]{1,4}$/;
 const MODE_MAX = 0o777;
 
-/** The fields of a JSON object that a person wrote. A missing, wrong or unknown field is reported with its place. */
+/** The fields of a JSON object that a person wrote. A missing, wrong or unknown field is reported with its location. */
 export class Fields {
   readonly #values: Map<string, unknown>;
 
@@ -23,7 +23,7 @@ export class Fields {
     return this.#take(name, (value) => typeof value === "string", "must be a string") as string | undefined;
   }
 
-  /** A string that would mean nothing if it were empty, such as a condition. */
+  /** An optional string that must not be empty, such as a precondition. */
   filledIf(name: string): string | undefined {
     const text = this.textIf(name);
     if (text === "") throw wrong(`${this.location}.${name}`, "is empty: give it a value, or leave it out");

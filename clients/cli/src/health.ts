@@ -35,7 +35,7 @@ export async function health(context: CommandContext, { wait = false }: { readon
   const who = address.includes(", ") ? `One of ${address}` : address;
   const limit = facts.storeReads === false ? STORE_UNREAD : facts.takesChanges === false ? NO_CHANGES : "";
   if (!unpublished) return await output.result(facts, `${who} is serving${limit}`);
-  // The exit code stays 0: a probe must not take a replica away that serves all other paths.
+  // The exit code stays 0: a health probe must not remove a replica that still serves all other paths.
   if (unpublished instanceof SafefileError)
     return await output.result(
       { ...facts, unpublishedError: unpublished.message },
@@ -53,8 +53,8 @@ export async function health(context: CommandContext, { wait = false }: { readon
 }
 
 /**
- * The changes that cannot be published, as far as the caller may see their incidents. Undefined if there are none, and the
- * error if the replica does not tell.
+ * The committed changes that cannot be published to the live tree, as far as the caller may see their incidents.
+ * Undefined if there are none. Returns the error if the health check fails.
  */
 async function unpublishedAt({ client, signal }: CommandContext, deadlineMs: number) {
   const options = { signal, deadlineMs };
@@ -81,7 +81,7 @@ function refusalIn(error: unknown): SafefileError {
   return error;
 }
 
-/** Why the replica does not serve; undefined when it does. Throws errors that waiting does not cure. */
+/** Why the replica does not serve; undefined when it does. Throws errors that waiting does not resolve. */
 async function problemOf({ client, address, signal }: CommandContext, deadlineMs: number): Promise<Error | undefined> {
   try {
     if (await checkHealth(client, "serving", { signal, deadlineMs })) return undefined;

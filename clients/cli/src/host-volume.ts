@@ -7,19 +7,19 @@ import type { CommandContext } from "./command-context.js";
 import { onDisk } from "./names.js";
 import { msOf } from "./shown.js";
 
-/** A path of this host, as a place in a volume. */
+/** A path of this host, as a location in a volume. */
 export interface HostLocation {
   /** The volume's directory, without links. */
   readonly root: string;
-  /** The beginning of the host's path, which leads into the volume. */
+  /** The prefix of the host path that leads into the volume. */
   readonly entrance: string;
   /** The path in the volume. */
   readonly path: string;
-  /** The volume's `.safefile`. Only the replicas' user may look into it. */
+  /** The lstat result of the volume's `.safefile`, whose contents only the replicas' user may read. */
   readonly store: BigIntStats;
 }
 
-/** Undefined also for what this user may not look at. */
+/** lstat. Undefined if the path is missing or inaccessible. */
 export function hostEntry(...names: string[]): BigIntStats | undefined {
   try {
     return lstatSync(onDisk(posix.join(...names)), { bigint: true, throwIfNoEntry: false });
@@ -39,7 +39,10 @@ function realPathOf(path: string): string | undefined {
 /** `/`, `/a` and `/a/b` for `/a/b`. */
 const waysTo = (path: string): string[] => (path === "/" ? [path] : [...waysTo(posix.dirname(path)), path]);
 
-/** The volumes on the way to an absolute path, the innermost first. Links count only up to a volume: in it, a path names the link. */
+/**
+ * The volumes that contain an absolute path, innermost first. Symbolic links are resolved only until a volume is
+ * entered: inside it, a path names the link itself.
+ */
 export function locationsOf(absolute: string): HostLocation[] {
   const locations: HostLocation[] = [];
   const seen = new Set<string>();
@@ -59,19 +62,20 @@ export function locationsOf(absolute: string): HostLocation[] {
   return locations;
 }
 
-/** Holds the host's volumes against the replica's. It asks each question once, however many paths a command has. */
+/** Matches the host's volumes against the one that the replica serves. Caches each answer for the whole command. */
 export class ServedVolume {
   private reported: Promise<GetVersionResponse | undefined> | undefined;
   private readonly known = new Map<string, Promise<boolean>>();
 
   constructor(private readonly context: CommandContext) {}
 
-  /** The place that lies in this volume. "unknown" if the replica is too old to tell. */
+  /** The location that is in the served volume. "unknown" if the replica is too old to identify its volume. */
   async among(locations: readonly HostLocation[]): Promise<HostLocation | "unknown" | undefined> {
     const { storeInode, storeCreateTime } = (await this.version()) ?? {};
     if (!storeInode) return "unknown";
     return locations.find(({ store: { ino, birthtimeMs, birthtimeNs, ctimeNs } }) => {
-      // Two new file systems may give the same inode numbers. Without a time of birth, Node gives none or the change time.
+      // Two new file systems may assign the same inode number, so birth times are compared, too. Where they are
+      // unsupported, Node reports zero or the ctime.
       const hasBirths = storeCreateTime && birthtimeNs > 0n && birthtimeNs !== ctimeNs;
       return BigInt.asUintN(64, ino) === storeInode && (!hasBirths || Number(birthtimeMs) === msOf(storeCreateTime));
     });
@@ -86,7 +90,7 @@ export class ServedVolume {
   private async lookFor(path: string): Promise<boolean> {
     const { client, signal } = this.context;
     const reported = await this.version();
-    // A refused call would stand in the audit trail.
+    // Skip paths that the caller may not read, because the denied call would be recorded in the audit trail.
     const isNear = (tree: string) => tree === "" || `${path}/`.startsWith(`${tree}/`) || tree.startsWith(`${path}/`);
     if (reported?.storeInode && !reported.readablePaths.some(isNear)) return false;
     const answers = (call: Promise<unknown>): Promise<boolean> =>
@@ -110,5 +114,8 @@ export class ServedVolume {
   }
 }
 
-/** Without its index a replica cannot tell what was deleted. It can restore no tree either, and writes must go on. */
+/**
+ * Errors that mean "no" for `hasOrHad`. INDEX_UNAVAILABLE is among them so that writes keep working while a replica
+ * without its index cannot list deleted paths. It cannot restore a tree then either.
+ */
 const NO = ["PATH_NOT_FOUND", "PATH_INVALID", "PERMISSION_DENIED", "INDEX_UNAVAILABLE", "UNIMPLEMENTED"];

@@ -58,14 +58,14 @@ function eventLine({ event, eventTime, severity, message }: WatchEventsResponse)
   return `${timeText(eventTime)}  ${nameOf(EventSeverity, severity).padEnd(7)}  ${message}`;
 }
 
-/** The commands of an open alarm have lines of their own, and go to the same replica as this one. */
+/** The lines for one incident. An open alarm adds proposed commands, which address the same replica as this command. */
 function incidentLines(output: CommandContext["output"], incident: Incident): string[] {
   if (!incident.alarm) return [incidentLine(incident, incident.message)];
   const [finding = "", ...commands] = alarmLines(output, incident);
   return [incidentLine(incident, finding), ...(incident.resolveTime ? [] : commands)];
 }
 
-/** What an alarm has found, the way back, and how to close it. */
+/** Three lines: what an alarm has found, the restore command, and the command that closes the alarm. */
 export function alarmLines(output: CommandContext["output"], { alarm, path, incidentId, message }: Incident): string[] {
   if (!alarm) return [message];
   return [

@@ -22,14 +22,14 @@ export class Interruption {
   readonly signal: AbortSignal = this.#controller.signal;
 
   constructor() {
-    // Each call under way listens to it. Node 20 warns of more than ten listeners.
+    // Every call in flight listens to this signal, and Node 20 warns above ten listeners.
     setMaxListeners(0, this.signal);
     for (const name of SIGNALS) process.on(name, () => this.#receive(name));
   }
 
   /**
-   * Called when the command has ended. After Ctrl-C its exit code says how far it got. Any other signal then ends the
-   * process, so that the sender sees its effect.
+   * Called when the command has ended. After Ctrl-C the process exits with the command's own code. Any other signal is
+   * raised again, so that the sender sees the process die of it.
    */
   end(): void {
     if (!this.signal.aborted) return;
@@ -37,7 +37,7 @@ export class Interruption {
     // Node cannot exit while one of its threads waits for the other end of a named pipe.
     const isStuck = process.getActiveResourcesInfo().some((resource) => resource.startsWith("FSReq"));
     if (signalName !== "SIGINT" || isStuck) dieOf(signalName);
-    // Nor can it while stdout has not taken all.
+    // Node cannot exit with output pending on stdout either, so set a time limit.
     else dieLater(signalName);
   }
 
@@ -59,7 +59,10 @@ function dieOf(name: NodeJS.Signals): void {
   process.kill(process.pid, name);
 }
 
-/** Throws if a signal has come. Ctrl-C also ends other programs, and Node may see their end before the signal. */
+/**
+ * Lets pending signal handlers run, and throws if a signal has arrived. Ctrl-C also ends other programs, and Node may
+ * see their exit before its own signal.
+ */
 export async function signalsSeen(signal: AbortSignal): Promise<void> {
   await nextTurn();
   await nextTurn();

@@ -68,7 +68,7 @@ export class Invocation {
     const access = await accessFor(this.program, env);
     this.address = access.addresses?.join(", ") ?? ADDRESS_DEFAULT;
     const options = await clientOptionsOf(access, signal);
-    // The innermost lock is that of --lock-id.
+    // Skip the innermost lock: it is passed as --lock-id, which defaults to SAFEFILE_LOCK_ID.
     const fencingLockIds = lockScopeOf(env, this.address)?.lockIds.slice(1);
     const client = new SafefileClient({ ...options, volume, deadlineMs: timeoutMs, idleMs: timeoutMs, fencingLockIds });
     try {

@@ -10,7 +10,7 @@ import { watchRestore } from "./restore.js";
 import { cancelRestore, restoreDocument, restores } from "./restore-jobs.js";
 import { cancelTreeJob, treeJobDocument, treeJobs, watchTreeJob } from "./tree-jobs.js";
 
-/** A job in the list. Its document has the fields of its kind, too. */
+/** A job in the list. `document` also has the fields that are specific to its kind. */
 interface Listed {
   readonly document: { jobId: string; kind: string; state?: string; createTime: string | null; path?: string };
   readonly done: bigint | undefined;
@@ -108,7 +108,7 @@ function lineOf({ document, done = 0n, total = 0n, remark }: Listed): string {
   return `${jobId}  ${createTime}  ${state.padEnd(16)}${counts}  ${kind} ${shownName(path || ".")}${remark}`;
 }
 
-/** `jobs watch JOB_ID` and `jobs cancel JOB_ID`. An id does not tell its kind, so the service is asked for each. */
+/** `jobs watch JOB_ID` and `jobs cancel JOB_ID`. An id does not reveal the kind of job, so each kind is tried. */
 export const withJob =
   (action: "show" | "watch" | "cancel") =>
   async (context: CommandContext, jobId: string): Promise<void> => {

@@ -2,7 +2,7 @@ import { isReason } from "@safefile/client";
 import { type CommandContext, volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 
-/** Whether something is at the path or has been there. True as well when the service does not tell. */
+/** Whether the path exists or has existed. Also true after any error other than PATH_NOT_FOUND. */
 export async function isKnown({ client, signal }: CommandContext, path: string): Promise<boolean> {
   try {
     await client.revisions(path, { pageSize: 1, signal }).next();
@@ -13,8 +13,8 @@ export async function isKnown({ client, signal }: CommandContext, path: string):
 }
 
 /**
- * `volumePath` for a command that takes a path at which nothing is yet. A glob would pass for such a path, and the lock,
- * watch or policy would cover no file.
+ * `volumePath` for a command that accepts a path that does not exist yet. Rejects a glob, which would otherwise be
+ * taken literally, so that the lock, watch or policy would cover no file.
  */
 export async function literalPath(context: CommandContext, typed: string): Promise<string> {
   const path = volumePath(typed);

@@ -6,7 +6,7 @@ import { shownName, textOfName } from "./names.js";
 
 export { type LeftOut, leftOutOf, relativeOfLeftOut } from "@safefile/client/internal/sync/left-out";
 
-/** The entry for programs. `name` is a string, or base64 where the bytes are no text. */
+/** The JSON form of an entry that a listing omits. `name` is a string, or base64 if it is not UTF-8. */
 export function leftOutDocument(entry: LeftOutEntry) {
   const text = textOfName(entry.name);
   return {
@@ -59,8 +59,8 @@ export async function nameless(
 }
 
 /**
- * Whether a person means this name by what they typed: the name itself in any normal form, its spelling, or the
- * escaped form that this command shows, also from a shell that does not know `$'…'`.
+ * Whether `typed` denotes `name`: as its NFC form, as its escaped form in a volume path, or as the `$'…'` form that
+ * this command prints, even if the shell does not support that quoting.
  */
 export function isMeant(name: Uint8Array, typed: string): boolean {
   const shown = shownName(name);

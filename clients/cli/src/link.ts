@@ -13,7 +13,7 @@ export interface LnFlags extends ChangeFlags {
 /** `ln -s TARGET PATH` */
 export async function ln({ client, output, signal }: CommandContext, target: string, typed: string, flags: LnFlags) {
   if (!flags.symbolic) throw new CliError("Safefile makes no hard links: add -s for a symbolic one", EXIT.usage);
-  // The path of an entry, as `ls` shows it, leads to that entry.
+  // Decode escapes, so that a path copied from `ls` works as a target.
   const bytes = bytesOfSpelling(target);
   const path = filePath(typed.endsWith("/") ? `${typed}${baseName(target.replace(/\/+$/, ""))}` : typed);
   const result = await client.link(path, bytes, { ...changeOptions(flags), overwrite: flags.force ?? false, signal });

@@ -3,9 +3,9 @@ import { parseJson } from "./json-text.js";
 import { sourceName, withSource } from "./local-source.js";
 import { textOf } from "./text.js";
 
-/** The service takes this much content in one append, patch or transaction. */
+/** The service's limit on the content of one append, patch or transaction. */
 const CONTENT_BYTES_MAX = 1024 * 1024;
-/** Room for that content in base64, with paths. */
+/** Enough for that content in base64, plus paths. */
 const DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Reads a local file, or stdin for "-", into memory. */

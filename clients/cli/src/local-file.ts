@@ -17,7 +17,10 @@ const ZEROS = Buffer.alloc(HOLE_BYTES);
 const STAGED = `.safefile-${randomBytes(9).toString("hex")}`;
 let stagedCount = 0;
 
-/** A temporary name in the directory of `file`. It is not made from that name, which may already have the maximum length. */
+/**
+ * A temporary name in the directory of `file`. It is not made from that name, which may already have the maximum
+ * length.
+ */
 export const stagedBeside = (file: string): string => `${path.dirname(file)}${path.sep}${STAGED}${++stagedCount}.part`;
 
 /**
@@ -54,7 +57,7 @@ export async function replaceLocal(
   }
 }
 
-/** The pieces between the holes of `data`, which begins at `start`, each with its place in the file. */
+/** Splits `data`, which begins at file offset `start`, at its holes. Yields each piece with its file offset. */
 export function* withoutHoles(data: Uint8Array, start: number): Generator<[piece: Uint8Array, start: number]> {
   let from = 0;
   for (let at = (HOLE_BYTES - (start % HOLE_BYTES)) % HOLE_BYTES; at + HOLE_BYTES <= data.length; at += HOLE_BYTES) {

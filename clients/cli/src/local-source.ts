@@ -6,7 +6,10 @@ import { CliError, EXIT } from "./failure.js";
 import { signalsSeen, unlessInterrupted } from "./interruption.js";
 import { onDisk, shownName } from "./names.js";
 
-/** Far below the service's `uploadIdleMs` and the idle times of proxies. An empty chunk costs a few bytes. */
+/**
+ * The interval of keepalive chunks, far below the service's `uploadIdleMs` and the idle timeouts of proxies. An empty
+ * chunk costs a few bytes.
+ */
 const PULSE_MS = 250;
 const EMPTY = new Uint8Array();
 const STDIN = 0;
@@ -15,8 +18,8 @@ const STDIN_NAMES = new Set(["-", "/dev/stdin"]);
 export const sourceName = (local: string): string => (local === "-" ? "stdin" : shownName(local));
 
 /**
- * Opens a local file, a named pipe, a device, or stdin for "-", and closes it after `work`, even if it is silent then.
- * Its pieces end without an error only when all have come.
+ * Opens a local file, a named pipe, a device, or stdin for "-", and closes it after `work`, even if a read is still
+ * blocked. The iteration ends without an error only if the whole input was read.
  */
 export async function withSource<T>(
   local: string,
@@ -26,7 +29,7 @@ export async function withSource<T>(
   const fd = STDIN_NAMES.has(local) ? STDIN : await unlessInterrupted(promisify(open)(onDisk(local), "r"), signal);
   // Node takes a directory on stdin for an empty stream.
   if (fstatSync(fd).isDirectory()) throw new CliError(`${sourceName(local)} is a directory`, EXIT.usage);
-  // The iteration throws the error, also one from before it began.
+  // The listener can ignore errors: the iteration throws them, even one from before it began.
   const source = addAbortSignal(signal, streamOf(fd)).on("error", () => undefined);
   try {
     return await work(piecesOf(source, signal));
@@ -44,7 +47,7 @@ function streamOf(fd: number): Readable {
   const stats = fstatSync(fd);
   // Node takes a block device on stdin for an empty stream, too.
   if (fd === STDIN && !stats.isBlockDevice()) return process.stdin;
-  // A socket waits for a silent pipe without a thread, so it can be closed at any time.
+  // `Socket` polls an idle pipe without blocking a thread, so it can be closed at any time.
   return stats.isFIFO() ? new Socket({ fd, readable: true, writable: false }) : createReadStream("", { fd });
 }
 
@@ -74,7 +77,7 @@ export async function* withPulse(source: AsyncIterable<Uint8Array>): AsyncGenera
     }
   } finally {
     clearInterval(pulse);
-    // A silent source ends only when it is closed, so this does not wait.
+    // Not awaited: a blocked source returns only once it is closed.
     pieces.return?.().catch(() => undefined);
   }
 }

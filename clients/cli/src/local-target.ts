@@ -6,7 +6,7 @@ import { unlessInterrupted } from "./interruption.js";
 import { type LocalOptions, replaceLocal } from "./local-file.js";
 import { onDisk } from "./names.js";
 
-/** Where the bytes for a name go that a person gave. */
+/** The destination that a local name from the command line resolves to. */
 export interface LocalTarget {
   /** A file is replaced atomically. A stream (a named pipe, a device, an open descriptor) is written to. */
   readonly kind: "file" | "stream" | "stdout" | "directory";
@@ -14,7 +14,7 @@ export interface LocalTarget {
   readonly path: string;
 }
 
-/** As many as Linux follows. */
+/** Linux's limit on symbolic links in one lookup. */
 const LINKS_MAX = 40;
 /** Where /dev/stdout and /dev/fd/3 lead, on Linux and on macOS. */
 const DESCRIPTORS = /^\/(proc\/\d+(\/task\/\d+)?|dev)\/fd$/;
@@ -29,7 +29,7 @@ export async function targetOf(local: string): Promise<LocalTarget> {
   for (let links = 0; links < LINKS_MAX; links++) {
     const directory = await realpath(onDisk(path.dirname(name)), "buffer").then(rawTextOf, () => undefined);
     if (directory === undefined) break;
-    // To replace the file behind a descriptor would cut off the program that holds it.
+    // Never replace the file behind a descriptor: the program that holds it open would not see the data.
     if (DESCRIPTORS.test(directory)) return { kind: path.basename(name) === "1" ? "stdout" : "stream", path: name };
     const link = await readlink(onDisk(name), "buffer").then(rawTextOf, () => undefined);
     if (link === undefined) break;

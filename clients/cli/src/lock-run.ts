@@ -37,7 +37,7 @@ export async function runUnder(
     const { reason } = signal;
     if (reason instanceof Interrupted) reason.isPatient = true;
     received = reason instanceof Interrupted ? reason.signalName : "SIGINT";
-    // What a shell starts with & ignores these two.
+    // A shell's background jobs (&) ignore SIGINT and SIGQUIT, so send SIGTERM instead.
     group.signal(received === "SIGINT" || received === "SIGQUIT" ? "SIGTERM" : received);
     output.note("safefile: the lock is held until the command has ended");
   };
@@ -45,7 +45,7 @@ export async function runUnder(
   signal.addEventListener("abort", onInterrupt, { once: true });
   try {
     const code = await group.ended();
-    // The shell may have ended well before the signal cut short what it had started.
+    // The shell may have exited with 0 before the signal killed its children, which is not a success.
     return code === 0 && received ? 128 + constants.signals[received] : code;
   } finally {
     clearInterval(killing);

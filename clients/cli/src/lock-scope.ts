@@ -1,4 +1,4 @@
-/** The locks of the `lock --run` commands around this one. They pass it on in SAFEFILE_LOCK_SCOPE. */
+/** The locks of the enclosing `lock --run` commands, inherited through SAFEFILE_LOCK_SCOPE. */
 export interface LockScope {
   readonly session: string;
   /** The innermost first. */
@@ -8,7 +8,9 @@ export interface LockScope {
 export const scopeText = (address: string, { session, lockIds }: LockScope): string =>
   [session, lockIds.join(), address].join(" ");
 
-/** Undefined outside of `lock --run`, for another service, and where a script has unset or replaced SAFEFILE_LOCK_ID. */
+/**
+ * Undefined outside of `lock --run`, for another service, and where a script has unset or replaced SAFEFILE_LOCK_ID.
+ */
 export function lockScopeOf(env: Readonly<Record<string, string | undefined>>, address: string): LockScope | undefined {
   const [session = "", ids = "", ...rest] = (env.SAFEFILE_LOCK_SCOPE ?? "").split(" ");
   const lockIds = ids.split(",");

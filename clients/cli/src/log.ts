@@ -8,7 +8,10 @@ const PAGE_SIZE = 1_000;
 
 export interface LogOptions {
   readonly limit?: number;
-  /** Undefined follows for people only: a program takes each number that it reads for one of this path. */
+  /**
+   * Whether to follow moves. Default: only in text output, because a script would assume that every revision number
+   * belongs to this path.
+   */
   readonly follow?: boolean;
 }
 
@@ -37,7 +40,7 @@ export async function log(
   if (isShort) output.note(lack);
 }
 
-/** A revision of another path than `own` is named as `diff` and `rollback` take it. */
+/** Formats one revision. If its path is not `own`, it is shown as PATH@NUMBER, which `diff` and `rollback` accept. */
 function logLine(revision: Revision, own: string): string {
   const kind = nameOf(RevisionKind, revision.kind);
   const source = revision.sourceRevision > 0n ? ` of r${revision.sourceRevision}` : "";

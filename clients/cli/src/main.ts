@@ -6,10 +6,10 @@ import { processStdout } from "./stdout.js";
 import { typedWords } from "./typed-words.js";
 
 const interruption = new Interruption();
-// Work goes on when no program reads the remarks about it.
+// Keep working if stderr is closed.
 process.stderr.on("error", () => undefined);
 
-// A command that never comes to its end must not look like a success.
+// If the event loop drains before the command finishes, the process must not exit with 0.
 process.exitCode = EXIT.failed;
 void runCommand(typedWords(), {
   stdout: processStdout(),

@@ -6,7 +6,7 @@ import { agrees } from "./question.js";
 import { msOf, sizeText, timeText } from "./shown.js";
 import { uncapturedIn, uncapturedText } from "./uncaptured.js";
 
-/** How long a wait that has run out asks what the mirror waits for. */
+/** After `mirror wait` has timed out, the deadline of the status call that finds the reason. */
 const STATUS_MS = 5_000;
 
 const secondsText = (ms: number): string => `${Math.ceil(ms / 1_000)} s`;
@@ -80,7 +80,7 @@ export async function verifyMirror(context: CommandContext, flags: { all?: boole
         await progress.update({ bytesDone, bytesTotal, filesDone: 0, filesTotal: 0 });
       }
       if (event.case === "finding") {
-        // The bar begins anew below the line.
+        // Stop the progress bar, so that a new one starts below the printed line.
         progress?.stop();
         progress = undefined;
         const { key, missing, repaired, message } = event.value;

@@ -2,7 +2,9 @@ import { shownName } from "@safefile/client/internal/paths/shown-name";
 
 export * from "@safefile/client/internal/paths/shown-name";
 
-/** The characters that a terminal acts on, or that reorder what it shows. Joiners belong to ordinary words. */
+/**
+ * Characters that control a terminal or reorder its text. Zero-width joiners are allowed, as ordinary words have them.
+ */
 const ACTIVE = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\p{Bidi_Control}\ufeff]/u;
 const EACH_ACTIVE = new RegExp(ACTIVE, "gu");
 
@@ -11,13 +13,13 @@ export function shownLine(text: string): string {
   return ACTIVE.test(text) ? text.replace(/[^ ]+/g, (word) => (ACTIVE.test(word) ? shownName(word) : word)) : text;
 }
 
-/** JSON with the same values in which no character acts on a terminal. JSON.stringify escapes only those of ASCII. */
+/** JSON with all terminal control characters escaped. JSON.stringify escapes only those of ASCII. */
 export function shownJson(document: object | string, indent?: number): string {
   const escapeOf = (character: string) => (character === "\n" ? character : `\\u${codeOf(character)}`);
   return JSON.stringify(document, null, indent).replace(EACH_ACTIVE, escapeOf);
 }
 
-/** The content of a file for a terminal, with its lines and tabs. */
+/** Makes file content safe for a terminal. Line feeds and tabs are kept. */
 export function shownContent(text: string): string {
   return text.replace(EACH_ACTIVE, (character) => {
     const code = character.charCodeAt(0);

@@ -1,15 +1,15 @@
-/** What a person types is sent in NFC. A name that a Mac has written looks the same, and is another name. */
+/** Typed paths are sent in NFC. A name that macOS wrote in NFD looks the same, but is a different path. */
 import { SafefileError } from "@safefile/client";
 import { spelled } from "#services/model/spelling.js";
 import type { CommandContext } from "./command-context.js";
 import { CliError, failureOf } from "./failure.js";
 import { shellWord } from "./names.js";
 
-/** The looks must not hold up the error for long. */
+/** The time limit of the probes, which delay the error message. */
 const PROBE_MS_MAX = 2_000;
 const READS_MAX = 4;
 
-/** For a path that was not found: the same error with the spelling of one that looks the same. Undefined if there is none. */
+/** If a path was not found but its NFD variant is known, returns the error with that variant as advice. */
 export async function withOtherSpelling(error: unknown, context: CommandContext): Promise<CliError | undefined> {
   if (!(error instanceof SafefileError) || !["PATH_NOT_FOUND", "BACKUP_VERSION"].includes(error.reason ?? ""))
     return undefined;
@@ -26,7 +26,7 @@ export async function withOtherSpelling(error: unknown, context: CommandContext)
   return undefined;
 }
 
-/** `path` with its names in NFD from one of them on. */
+/** The variants of `path` in which one component and all later ones are in NFD. */
 function decomposed(path: string): string[] {
   const names = path.split("/");
   const inNfd = names.map((name) => (name === name.normalize("NFD") ? name : spelled(name.normalize("NFD"))));

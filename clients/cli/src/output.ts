@@ -42,7 +42,7 @@ export class Output {
     if (lines.some((line) => line !== undefined)) this.#noteCaveats(document);
   }
 
-  /** Tells people what a change could not do as asked. */
+  /** Prints warnings about what a change could not do as requested. */
   warn(warnings: readonly string[] = []): void {
     for (const warning of warnings) this.note(`safefile: ${warning}`);
   }
@@ -73,13 +73,13 @@ export class Output {
     if (!this.json) this.streams.stderr.write(`${shownLine(line)}\n`);
   }
 
-  /** Prints a doubt about an answer on stderr. Programs get it, too. */
+  /** Prints a warning about a path on stderr. Unlike `note`, it is also printed with --json. */
   doubt(path: string, note: string): void {
     if (this.json) this.streams.stderr.write(`${shownJson({ doubt: { path, note } })}\n`);
     else this.note(`safefile: ${path || "."}: ${note}`);
   }
 
-  /** Prints the line that a reader of the past has got about its whole answer, once. Programs get it, too. */
+  /** Prints, once, the service's remark on a read of the past as a whole. It is also printed with --json. */
   pointNote(note: string): void {
     if (note === "" || this.#pointNotes.has(note)) return;
     this.#pointNotes.add(note);
@@ -104,8 +104,8 @@ export class Output {
   }
 
   /**
-   * Says that the command does nothing but print. It then ends when stdout fails, with exit code 0 if the reader has
-   * closed it. Other commands finish their work.
+   * Declares that the command has no effect but its output. It then stops when stdout fails, with exit code 0 if the
+   * reader closed it. Other commands finish their work.
    */
   onlyPrints(): void {
     this.stdout.beOnlyWork();
@@ -117,8 +117,8 @@ export class Output {
   }
 
   /**
-   * A command line for people to paste, in backquotes: output.proposal`rollback ${path} ${revision}`. Each value becomes
-   * one word that is no option, and the command goes to the same replica and volume as this one.
+   * A command line for people to paste, in backquotes: output.proposal`rollback ${path} ${revision}`. Each value
+   * becomes one word that is no option, and the command goes to the same replica and volume as this one.
    */
   proposal(texts: TemplateStringsArray, ...values: readonly (string | number | bigint)[]): string {
     // Of all values only a path can be empty or begin with a dash.

@@ -15,7 +15,7 @@ export interface PolicyFlags {
   readonly path?: string;
 }
 
-/** The name of the volume in a replica that was given none. */
+/** A replica's default volume name. */
 const VOLUME = "main";
 
 interface Who {
@@ -23,7 +23,7 @@ interface Who {
   readonly caller: Caller;
 }
 
-/** One place in the volume: a path itself, or whatever lies below it and is not named itself. */
+/** A policy resource: a path itself, or (`isBelow`) everything below it that no rule names. */
 interface Where {
   readonly path: string;
   readonly isBelow: boolean;
@@ -31,7 +31,7 @@ interface Where {
 
 type Decided = readonly [action: Action, decision: Decision];
 
-/** `policy check`: each caller and each path that a rule names, since rights can change nowhere else. */
+/** `policy check`: evaluates each caller and path that a rule names, because permissions can differ only there. */
 export async function policy(file: string, volume = VOLUME, flags: PolicyFlags, output: Output): Promise<void> {
   const policies = await read(file, volume);
   const lines: [who: string, where: string, what: string][] = [];
@@ -43,7 +43,7 @@ export async function policy(file: string, volume = VOLUME, flags: PolicyFlags, 
       for (const [action, { isAllowed, rules }] of decided)
         await output.item({ caller: name, path: where.path, below: where.isBelow, action, allowed: isAllowed, rules });
       const what = describe(decided);
-      // A question about one caller or path gets its answer also where no rule applies.
+      // With `--path`, print a line even if no rule applies.
       if (what === "" && flags.path === undefined) continue;
       const last = lines.at(-1);
       const path = where.path === "" ? "/" : shownName(where.path);
@@ -74,7 +74,7 @@ async function read(file: string, volume: string): Promise<Policies> {
 function callersOf(policies: Policies, { identity, group = [] }: PolicyFlags): Who[] {
   if (identity === undefined && group.length === 0)
     return policies.callers.map((caller) => ({ name: nameOf(caller.identity, caller.groups), caller }));
-  // Nobody is called otherwise, so the answer would always be that nothing is permitted.
+  // A malformed identity matches no caller, so the answer would misleadingly be that nothing is permitted.
   if (identity !== undefined && identity !== ANONYMOUS && !isIdentity(identity))
     throw new CliError(
       `"${shownName(identity)}" is no identity: one is written as cn:alice or token:backup`,

@@ -6,12 +6,15 @@ import type { Readable, Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const POLL_MS = 250;
-/** The pause between looks once the shell has ended. */
+/** The initial polling interval once the shell has exited. */
 const END_POLL_MS = 25;
-/** Keeps the last line of its input, and ends those processes when the input ends, as it does when this process dies. */
+/**
+ * A shell script that remembers the last list of pids on its stdin. At EOF, which also comes when this process dies, it
+ * kills them.
+ */
 const WATCHDOG = `while read -r line; do last=$line; done
 [ -z "$last" ] || { kill -s TERM -- $last; sleep 0.5; kill -s KILL -- $last; }`;
-/** Holds the shell back until the watchdog knows it. If this process dies before that, the command never starts. */
+/** Blocks the shell until the watchdog has its pid. If this process dies before that, the command never starts. */
 const START_GATE = "(read -r line) <&3 || exit; exec 3<&-; ";
 
 export interface ShellCommand {
@@ -26,7 +29,7 @@ interface Process {
   readonly pid: number;
   readonly parent: number;
   readonly group: number;
-  /** It has ended, and its parent has not asked yet. In a container no process may ever ask. */
+  /** The process has exited but has not been reaped. In a container that may never happen. */
   readonly isZombie: boolean;
 }
 
@@ -35,15 +38,15 @@ interface Process {
  *
  * Without a terminal the command gets a process group of its own. Node can make one only together with a new session,
  * which has no terminal. So with a terminal the command stays in the group of this process, where it can ask for a
- * password and gets Ctrl-C and Ctrl-Z. Its part of that group is told from the rest of a pipeline by descent, or, once
- * a parent has ended, by `mark`.
+ * password and gets Ctrl-C and Ctrl-Z. Its processes are then distinguished from the rest of a pipeline by ancestry or,
+ * once a parent has exited, by `mark` in their environment.
  */
 export class ProcessGroup {
   readonly #watchdog = spawn("/bin/sh", ["-c", WATCHDOG], { stdio: ["pipe", "ignore", "ignore"], detached: true });
   readonly #shell: ChildProcess;
   readonly #exited: Promise<unknown>;
   #members = new Set<number>();
-  /** Processes that are no members and need no second look. */
+  /** Processes known not to be members, which later polls skip. */
   #strangers = new Set<number>();
   /** The group that the command shares with this process, if it does. */
   readonly #shared: number | undefined;
@@ -74,10 +77,10 @@ export class ProcessGroup {
 
   /** Waits until the shell and all other members have ended. Returns the exit code of the shell. */
   async ended(): Promise<number> {
-    // Descent can only be seen while the parents live.
+    // Poll while the command runs, because ancestry is visible only while the parents are alive.
     const poll = this.#shared === undefined ? undefined : setInterval(() => this.#poll(), POLL_MS);
     await this.#exited.finally(() => clearInterval(poll));
-    // One look misses a process whose parent starts it and ends meanwhile.
+    // Poll twice: one poll misses a process whose parent forks it and exits during that poll.
     for (let waitMs = END_POLL_MS; this.#poll() || this.#poll(); waitMs = Math.min(POLL_MS, waitMs * 2))
       await sleep(waitMs);
     this.#watchdog.stdin.end("\n");
@@ -93,7 +96,7 @@ export class ProcessGroup {
         process.kill(target, name);
         process.kill(target, "SIGCONT");
       } catch {
-        // It has ended by itself.
+        // The process has exited already.
       }
   }
 
@@ -118,7 +121,7 @@ export class ProcessGroup {
       before = members.size;
       for (const each of living) if (isMember(each)) members.add(each.pid);
     }
-    // The environment of a process cannot be read while it starts a program, so those in the group get another look.
+    // The environment of a process is unreadable during exec, so those in the shared group are checked again.
     const near = new Set(all.filter(({ group }) => group === this.#shared).map(({ pid }) => pid));
     this.#strangers = new Set(pids.filter((pid) => !members.has(pid) && !near.has(pid)));
     this.#keep(members);
@@ -144,7 +147,7 @@ function hasTerminal(): boolean {
   }
 }
 
-/** The ids of all processes, and the facts of the wanted ones. */
+/** The ids of all processes, and the details of those that `isWanted` selects. */
 function processesOf(isWanted: (pid: number) => boolean): { pids: number[]; all: Process[] } {
   if (!existsSync("/proc/self/stat")) {
     const table = execFileSync("ps", ["-A", "-o", "pid=", "-o", "stat=", "-o", "ppid=", "-o", "pgid="]).toString();

@@ -8,16 +8,16 @@ import { ProcessGroup } from "./process-group.js";
 /** Without --norc, bash may run a startup file, whose output would become content. */
 const SHELLS = [["/bin/sh"], ["bash", "--norc"]] as const;
 /**
- * Without pipefail, `dump | gzip` would succeed with half a dump. `cat` gives the command a real pipe: that of Node is a
- * socket, which cannot be opened as /dev/stdout.
+ * Without pipefail, `dump | gzip` would succeed with half a dump. `cat` gives the command a real pipe: that of Node is
+ * a socket, which cannot be opened as /dev/stdout.
  */
 const SCRIPT = 'set -o pipefail; (eval "set --; $1") | cat';
 /** How long a command may take to end once its output is no longer wanted. */
 const END_MS_MAX = 2_000;
 
 /**
- * Gives `work` the output of a shell command, which starts at the first read. The pieces end without an error only if
- * the command has succeeded. Nothing that it has started outlives `work`. `path` is for the error.
+ * Passes the output of a shell command to `work`. The command starts at the first read, and the iteration ends without
+ * an error only if it succeeded. None of its processes outlives `work`. `path` is for the error message.
  */
 export async function withProducer<T>(
   command: string,
@@ -35,7 +35,7 @@ export async function withProducer<T>(
     const group = new ProcessGroup(piped, { ...process.env, SAFEFILE_RUN_ID: id }, `SAFEFILE_RUN_ID=${id}`, "pipe");
     const ended = group.ended();
     running = { group, ended };
-    // It is awaited only after the output.
+    // Avoid an unhandled rejection: `ended` is awaited only after the output.
     ended.catch(() => undefined);
     yield* addAbortSignal(signal, group.stdout!);
     const code = await unlessInterrupted(ended, signal);

@@ -30,7 +30,7 @@ import { VERSION } from "./version.js";
 import { parseTimeout } from "./when.js";
 
 const HELP_ADVICE = "safefile --help lists the commands";
-/** An error of commander up to its own line ends. */
+/** Matches an error message of commander, without the "Did you mean" line and the final line break that it adds. */
 const USAGE_MESSAGE = /^.*?(?=(?:\n\(Did you mean [\w ,-]+\?\))?\n$)/s;
 
 /** Runs one command line and returns its exit code. */
@@ -63,7 +63,9 @@ function unlessHelp(error: unknown): void {
   if (!(error instanceof CommanderError && error.exitCode === 0)) throw error;
 }
 
-/** Builds the command line. `make docs` makes docs/cli.md from it. With `isUsageJson` it prints no usage errors itself. */
+/**
+ * Builds the command line. `make docs` makes docs/cli.md from it. With `isUsageJson` it prints no usage errors itself.
+ */
 export function programOf(around: Surroundings, isUsageJson = false) {
   const command = addAccessOptions(new Command("safefile").version(VERSION))
     .description("Changes the files of a shared volume safely, keeps their history, and brings them back.")
@@ -82,7 +84,7 @@ export function programOf(around: Surroundings, isUsageJson = false) {
       writeErr: (text) => {
         if (!isUsageJson) around.stderr.write(text);
       },
-      // The message quotes what was typed.
+      // Escape the message, because it quotes user input.
       outputError: (text, write) => write(text.replace(USAGE_MESSAGE, shownLine)),
     })
     .showHelpAfterError(`(${HELP_ADVICE})`);

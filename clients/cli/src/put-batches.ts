@@ -8,7 +8,7 @@ import { TargetTree } from "@safefile/client/internal/sync/target-tree";
 import type { CommandContext } from "./command-context.js";
 import type { PutOptions } from "./put-file.js";
 
-/** Single calls may still get the other files through. */
+/** Status codes of a rejected transaction after which per-file calls may still write the other files. */
 const REFUSALS =
   /^(INVALID_ARGUMENT|FAILED_PRECONDITION|ALREADY_EXISTS|PERMISSION_DENIED|ABORTED|RESOURCE_EXHAUSTED|UNIMPLEMENTED)$/;
 
@@ -30,7 +30,7 @@ export function pieceOf(path: string, entry: DigestedFile | LocalLink, options: 
   return { entry, step: stepOf(path, { type: "file", ...entry, mode: options.mode ?? entry.mode }, times) };
 }
 
-/** For --if-changed: tells whether the volume has a file or link already. */
+/** For --if-changed: returns a predicate for whether the volume already has an identical file or link. */
 export async function sameIn(
   context: CommandContext,
   root: string,
@@ -47,7 +47,10 @@ export async function sameIn(
   };
 }
 
-/** The files of a tree that are still as `operations` left them, or all if those are not known. None for a caller that may not list it. */
+/**
+ * The files of a tree whose last change is one of `operations`, or all files if that set is empty. Empty if the caller
+ * may not list the tree.
+ */
 export async function writtenIn(
   context: CommandContext,
   root: string,

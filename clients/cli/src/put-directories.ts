@@ -7,22 +7,25 @@ import { modeText } from "./shown.js";
 
 /** The mode of the missing parents that the service makes for a file. */
 const USUAL_MODE = 0o755;
-/** The owner keeps these rights, or the replica could put nothing into the directory. */
+/** The owner always gets these permissions, or the replica could not write into the directory. */
 const OWNER = 0o700;
 const PARALLEL = 16;
 
-/** What a directory of the volume means for the files in it. */
+/** Whether files may be written into a directory of the volume. */
 interface State {
-  /** The bits of group and others, where a local directory shuts them out and those on the volume let them in. */
+  /** The group and other permission bits that a local directory blocks, but the directories on the volume do not. */
   readonly exposed: number;
-  /** Why files that give them rights are left out. With `isMissing`, why all are. */
+  /** Why files with any of the `exposed` bits are omitted. With `isMissing`, why all files are. */
   readonly reason: string;
   readonly isMissing?: boolean;
 }
 
 const SHIELDED: State = { exposed: 0, reason: "" };
 
-/** Makes the directories of a tree with their local modes, before any file is in them. */
+/**
+ * Creates the directories of a tree with their local modes before any file is written, so that a file protected only by
+ * its directory's mode is never exposed.
+ */
 export class PutDirectories {
   /** With "plan": the steps for the directories that are missing, by path. */
   readonly steps = new Map<string, TreeStep>();
@@ -32,7 +35,7 @@ export class PutDirectories {
     private readonly context: CommandContext,
     private readonly options: PutOptions,
     private readonly pathOf: (relative: string) => string,
-    /** With "plan" it only looks, and leaves the rest to a transaction. */
+    /** "plan" creates nothing, and collects `steps` for a transaction instead. */
     private readonly way: "make" | "plan" = "make",
   ) {}
 
@@ -73,7 +76,7 @@ export class PutDirectories {
     const mode = localMode | OWNER;
     if (path === "" || above.isMissing || (mode === USUAL_MODE && !isEmpty)) return above;
     const there = await this.#modeAt(path, mode, isEmpty);
-    // A person who names a directory that exists has chosen its rights, as with `cp -r`.
+    // An existing top directory keeps its mode, as with `cp -r`, because the user chose it.
     if (relative === "") return above;
     const opened = shutOutBy(mode) & ~shutOutBy(there);
     const modes = `${path} has mode ${modeText(there)} on the volume, and ${modeText(localMode)} here`;
@@ -85,7 +88,7 @@ export class PutDirectories {
   async #modeAt(path: string, mode: number, isEmpty: boolean): Promise<number> {
     const { client, signal } = this.context;
     const { label: labels, lockId } = this.options;
-    // A look needs no lock, and no right to change the directory itself.
+    // Stat first: that needs no lock, and no permission to change the directory.
     const isInNew = this.steps.has(path.slice(0, path.lastIndexOf("/") + 1).slice(0, -1));
     const found = isInNew
       ? undefined
@@ -101,7 +104,8 @@ export class PutDirectories {
       const { file } = await client.makeDirectory(path, { mode, allowExisting: true, labels, lockId, signal });
       return file?.mode ?? mode;
     } catch (error) {
-      // A policy may allow only what lies below the directory. Its files then make it, which will do unless it is private.
+      // A policy may permit only paths below the directory. Writing its files then creates it with the default mode,
+      // which is acceptable unless it should be private.
       const isDenied = error instanceof SafefileError && error.status === "PERMISSION_DENIED";
       if (!isDenied || isEmpty || shutOutBy(mode) !== 0) throw error;
       return USUAL_MODE;
@@ -109,5 +113,5 @@ export class PutDirectories {
   }
 }
 
-/** All bits of the group, of others, or of both, if a directory of this mode does not let them pass. */
+/** All permission bits of each class (group, others) that may not traverse a directory of this mode. */
 const shutOutBy = (mode: number): number => (mode & 0o010 ? 0 : 0o070) | (mode & 0o001 ? 0 : 0o007);

@@ -41,7 +41,7 @@ export function changeOf(file: SentFile, options: PutOptions, requestId: string)
   return { ...changeOptions(options), requestId, mode: options.mode ?? file.mode, ...modifiedTime };
 }
 
-/** A mode that the caller has named needs no remark. */
+/** Reports that files got more permissive modes, unless the user asked for that with `--mode`. */
 export const widenedDocument = ({ modesWidened }: MutationResult, { mode }: PutOptions) =>
   modesWidened > 0n && mode === undefined ? { modesWidened: Number(modesWidened) } : undefined;
 
@@ -95,14 +95,14 @@ export async function send(
 
 /**
  * The upload id is the same for the same user, host and state of the file, so that a repeated command resumes an
- * interrupted upload. Uploads under one id end each other, so no other user's upload may share it.
+ * interrupted upload. Uploads under one id abort each other, so no other user's upload may share it.
  */
 function uploadIdOf({ local }: SentFile, { stamp }: SourceFile): string {
   const about = JSON.stringify([hostname(), userInfo().uid, resolve(local), stamp]);
   return `put.${createHash("sha256").update(about).digest("hex")}`;
 }
 
-/** False as well when a condition does not hold: the write then reports that. */
+/** Whether the volume has an identical file. Also false if a precondition fails, which the write then reports. */
 async function isThere(
   context: CommandContext,
   path: string,

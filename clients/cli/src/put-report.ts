@@ -82,7 +82,7 @@ export class PutReport {
     this.bytesDone += sizeOf(entry);
   }
 
-  /** Prints the summary, and throws unless all is there. `run` is the request id that goes on with this run. */
+  /** Prints the summary, and throws unless everything was written. `run` is the request id that resumes this run. */
   async end(run: string, hasGivenUp: boolean): Promise<void> {
     const { output, signal } = this.context;
     const { written, unchanged, failed, leftOut } = this.#counts;
@@ -99,9 +99,9 @@ export class PutReport {
       {
         ...{ event: "end", files: this.filesTotal, bytes: this.bytesTotal, written, unchanged },
         ...{ failed: failed + leftOut, leftOut, skipped, skippedSymlinks: symlinks, skippedOthers: others },
-        // Scripts may read this field. Empty directories are made.
+        // Kept for scripts. Always 0, because empty directories are created.
         skippedEmptyDirectories: 0,
-        // Names no longer collide, but programs may read the field.
+        // `collisions` is always empty, and is kept for scripts.
         ...{
           collisions: [],
           interrupted: signal.aborted || hasGivenUp,

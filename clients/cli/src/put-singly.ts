@@ -36,7 +36,7 @@ export async function putSingly(
   const { client, output, signal } = context;
   const parallel = options.parallel ?? PARALLEL;
   const progress = new Progress(output, `put ${tree.pathOf("") || "."}`, context.progress);
-  // When the service is gone, every further file would fail in the same way, each after its own repeats.
+  // When the service is gone, every further file would fail in the same way, each after its own retries.
   const gaveUp = () => report.unanswered >= parallel;
   const show = (more = 0) => {
     const { filesTotal, filesDone, bytesTotal, bytesDone } = report;
@@ -44,7 +44,7 @@ export async function putSingly(
   };
   const pathOf = (entry: LocalFile | LocalLink) => tree.pathOf(entry.relative);
   const idOf = (entry: LocalFile | LocalLink) => requestIdOf(run, pathOf(entry), entry);
-  /** Files whose outcome the stream left open. A later call that fails does not settle it. */
+  /** Files whose outcome on the stream is unknown. It stays unknown if a later call fails. */
   const unknown = new Map<LocalFile | LocalLink, unknown>();
   const succeeded = async (entry: LocalFile | LocalLink, { result, resumedAtBytes }: Sent): Promise<void> => {
     unknown.delete(entry);
@@ -100,7 +100,7 @@ export async function putSingly(
 function smallContentOf(file: LocalFile): Uint8Array | undefined {
   if (file.sizeBytes > WRITE_BYTES_MAX) return undefined;
   try {
-    // The four trips of `readFile` through the thread pool cost more than sending the file.
+    // The four round trips of `readFile` through the thread pool cost more than sending the file.
     const data = readFileSync(onDisk(file.local));
     return data.length > WRITE_BYTES_MAX ? undefined : data;
   } catch {

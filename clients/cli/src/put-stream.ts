@@ -3,7 +3,7 @@ import { type FileWrite, type MutationResult, SafefileError } from "@safefile/cl
 import type { LocalFile } from "@safefile/client/internal/sync/local-tree";
 import type { CommandContext } from "./command-context.js";
 
-/** The service has refused one file, and would do so again. Other errors may be about the stream. */
+/** Status codes that reject one file, and would recur on a retry. Other errors may concern the whole stream. */
 const REFUSALS: ReadonlySet<Code> = new Set([
   Code.INVALID_ARGUMENT,
   Code.FAILED_PRECONDITION,
@@ -56,7 +56,7 @@ export async function putStream(
       if (error.outcome !== "NOT_COMMITTED") on.unknown(file, error);
     }
   } catch (error) {
-    // Each open write has been answered with this error.
+    // Safe to ignore: each pending write has already been answered with this error.
     if (!(error instanceof SafefileError)) throw error;
   }
   return [...left];

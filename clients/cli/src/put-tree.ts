@@ -16,7 +16,9 @@ import { againWith, PutReport } from "./put-report.js";
 import { putSingly } from "./put-singly.js";
 import { isUnimplemented, observed, transfer } from "./sync/transfer.js";
 
-/** Ends the request id of a run that went file by file from some batch on. Its repetition has to do the same. */
+/**
+ * The request id suffix of a run that fell back to per-file writes at batch N. A rerun must switch at the same batch.
+ */
 const SINGLY = /\.singly-(\d+)$/;
 
 /** `put -r` */
@@ -38,7 +40,10 @@ export async function putTree(
   await new TreePut(context, tree, target, options, report).run(local);
 }
 
-/** Writes a tree in one transaction, or in several above their limit. What one of them cannot take goes file by file. */
+/**
+ * Writes a tree in one transaction, or in several if it exceeds their size limit. If one is rejected, the rest is
+ * written file by file.
+ */
 class TreePut {
   readonly #run: string;
   /** The first batch that goes file by file. */
@@ -127,7 +132,8 @@ class TreePut {
       this.report.operationIds.push(result.operationId);
       this.report.countCaveats(result, options);
     } catch (error) {
-      // The id stands for these very files. They are written, and that has made directories which now need no step.
+      // The id is derived from exactly these files, so an earlier run has written them. The request differs only
+      // because the directories that it created need no step now.
       if (!isReason(error, "REQUEST_ID_REUSED")) throw error;
     }
   }
@@ -144,7 +150,7 @@ class TreePut {
     for (const entry of [...unread, ...vanished.map(wentAway), ...unsteady]) await report.leaveOut(entry);
     const read = new Set(digested.map(({ relative }) => relative));
     for (const { relative } of files) if (!read.has(relative)) this.#open.delete(relative);
-    // Each directory has its place, also without a step, so that a repetition makes the same batches.
+    // Each directory keeps its position, even without a step, so that a rerun forms the same batches.
     const pieces: Piece[] = tree.directories.map(({ relative }) => ({
       step: directories.steps.get(this.#pathOf(relative)),
     }));

@@ -81,13 +81,13 @@ async function putPieces(
     mode: options.mode,
     signal,
   };
-  // A bar would get between the lines that a person types, and those of the program before the pipe.
+  // No progress bar by default: it would interleave with typed input, or with the messages of the piping program.
   const quiet = { output, progress: context.progress ?? false };
   const result = await client.upload(path, withPulse(counted(quiet, baseName(path), source, 0)), change);
   await output.result(resultDocument(result), changedLine(path, result));
 }
 
-/** Only its end tells whether a content is new, so it waits in a temporary file. */
+/** For --if-changed: spools the stream to a temporary file, because the comparison needs the whole content. */
 async function putSpooled(
   context: CommandContext,
   source: AsyncIterable<Uint8Array>,

@@ -1,6 +1,6 @@
 /**
- * The service refuses a call by what the call lacks, such as a revision. For a command about one file, a look at the path
- * often finds what a person needs to hear: that it is a directory, has no history, or is not there.
+ * Improves error messages. The service reports what a call lacks, such as a revision. For a command about one file, a
+ * stat often finds the underlying cause: the path is a directory, has no history, or does not exist.
  */
 import { type FileInfo, FileType, isReason, SafefileError } from "@safefile/client";
 import type { Command } from "commander";
@@ -13,7 +13,7 @@ import { shownName } from "./names.js";
 import { withOtherSpelling } from "./other-spelling.js";
 import type { Output } from "./output.js";
 
-/** The look must not hold up the error for long. */
+/** The time limit of the probe, which delays the error message. */
 const PROBE_MS_MAX = 2_000;
 
 type Advice = (output: Output, path: string, isTarget: boolean) => string;
@@ -56,7 +56,7 @@ interface Cause {
 export async function withRealCause(error: unknown, context: CommandContext, command: Command): Promise<unknown> {
   const other = await withOtherSpelling(error, context);
   if (other) return other;
-  // Under an unknown outcome nothing may say that nothing was changed.
+  // The rewritten messages say "Nothing was changed", so they must not be used if the change may have committed.
   if (!(error instanceof SafefileError) || error.outcome === "UNKNOWN" || error.outcome === "COMMITTED") return error;
   const probing = { ...context, signal: AbortSignal.any([context.signal, AbortSignal.timeout(PROBE_MS_MAX)]) };
   const isAboutOne = Object.hasOwn(FOR_DIRECTORY, command.name()) && !command.opts().recursive;

@@ -1,6 +1,6 @@
 /** Up to this many paths with one reason get a line each. */
 const NAMED_MAX = 3;
-/** Stands for the path within a reason. */
+/** A placeholder for the path within a reason. */
 const PATH = "\0";
 
 /** Collects why paths were left or have failed, and folds a reason that repeats into one line with a count. */
@@ -14,7 +14,7 @@ export class Reasons {
     private readonly end = "",
   ) {}
 
-  /** False once the reason has come too often for a line of each path. */
+  /** Records a path. Returns false once the reason has occurred too often for one line per path. */
   add(path: string, reason: string): boolean {
     const key = withoutPath(reason, path);
     const same = this.#found.get(key) ?? { count: 0, first: [] };
@@ -32,7 +32,7 @@ export class Reasons {
   }
 }
 
-/** Only where the path is a word of its own: a file may be called "a". */
+/** Replaces the path in `reason` by the placeholder, but only as a whole word: a file may be called "a". */
 function withoutPath(reason: string, path: string): string {
   const at = path === "" ? -1 : ` ${reason}`.indexOf(` ${path}`);
   const rest = reason.slice(at + path.length);

@@ -1,4 +1,4 @@
-/** What the command says about the space of a restore, and about `--make-room`. */
+/** Output about the disk space that a restore needs, and about `--make-room`. */
 import { type RestoreProgress, RestoreState, SafefileError } from "@safefile/client";
 import { type CommandContext, count } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
@@ -6,7 +6,7 @@ import { shownName } from "./names.js";
 import { agrees } from "./question.js";
 import { sizeText } from "./shown.js";
 
-/** The options that say what a restore does, as the parser names them. */
+/** The options that a proposed restore command repeats, by their names in commander. */
 const REPEATED =
   "snapshot asOf asOfOperation tree include exclude excludeFrom deleteExtra keepTimes allowWriters lockId dryRun";
 
@@ -33,10 +33,10 @@ export function spaceLines({ room, contentsDropped, bytesDropped }: RestoreProgr
   return lines;
 }
 
-/** Asks the person at the terminal if a plan drops anything. Throws unless they agree, and so in a script. */
+/** If a plan drops data, asks for confirmation. Throws if the user declines or there is no terminal. */
 export async function confirmDrops(context: CommandContext, planId: string): Promise<void> {
   const { request, progress } = await context.client.getRestore(planId, { signal: context.signal });
-  // It could end, with drops, between this look and the start of its job.
+  // A running dry run could find data to drop between this check and the start of the job.
   if (request?.makeRoom && request.dryRun && progress?.state === RestoreState.RUNNING)
     throw new CliError("The dry run has not listed all that it drops. Nothing was done; wait for its end.");
   if (!progress?.contentsDropped) return;

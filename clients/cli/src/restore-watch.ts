@@ -5,7 +5,7 @@ import { type Counts, Progress } from "./progress.js";
 import { showDropped } from "./restore-space.js";
 import { msOf } from "./shown.js";
 
-/** Shows the progress of a job until it ends, and returns the last one. */
+/** Shows the progress of a job until it ends, and returns the last progress message. */
 export async function followJob(
   context: CommandContext,
   restoreId: string,
@@ -45,14 +45,14 @@ export async function followJob(
   return last;
 }
 
-/** Throws, with the cause, unless the job has come to all of its files. */
+/** Throws, with the cause, unless the job has processed all its files. */
 export async function checkFinished(
   { client, signal }: CommandContext,
   restoreId: string,
   last: RestoreProgress,
 ): Promise<void> {
   if (last.state === RestoreState.SUCCEEDED || last.state === RestoreState.PARTIALLY_FAILED) return;
-  // A replica up to version 0.4.0 has the failure only in the job, and an even older one nowhere.
+  // A replica up to version 0.4.0 reports the failure only through GetRestore, and an even older one not at all.
   const found = last.incompleteError
     ? undefined
     : await client.getRestore(restoreId, { signal }).catch(() => undefined);
@@ -66,7 +66,7 @@ const EXITS: Readonly<Record<string, (typeof EXIT)[keyof typeof EXIT]>> = {
   nothing_selected: EXIT.notFound,
 };
 
-/** Throws what the service says of a job that has not done all, followed by the command's advice for that cause. */
+/** If the job is incomplete, throws the service's message, followed by the `advice` for its cause. */
 export function checkComplete(
   restoreId: string,
   last: RestoreProgress,

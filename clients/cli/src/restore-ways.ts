@@ -1,4 +1,4 @@
-/** `restore` is the one way back for a path. What it is given, and what is at the path, choose the call. */
+/** Dispatches `restore` to a rollback, an undelete or a restore job, depending on the options and the path's state. */
 import { type DeletedEntry, type DeletionSummary, FileType, isReason } from "@safefile/client";
 import { releaseOf } from "@safefile/client/internal/paths/release-link";
 import { rollback } from "./change.js";
@@ -48,7 +48,7 @@ async function restoreDirectory(
   output.note(`${shownName(path)} was a directory. It comes back as it was before its deletion.`);
   const failure = await restoreAt(context, path, { ...flags, asOf: new Date(pointMs), tree: true }).catch(
     (error: unknown) => {
-      // The last part of a deletion may have had no file.
+      // Defer these errors: if the directory was deleted in stages, the last stage may have had no file.
       if (error instanceof CliError && (error.exitCode === EXIT.notFound || error.exitCode === EXIT.partial))
         return error;
       throw error;

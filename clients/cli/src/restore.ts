@@ -42,10 +42,10 @@ const VERBS: Readonly<Partial<Record<RestoreAction, readonly [done: string, plan
   [RestoreAction.LEFT]: ["left alone", "would leave alone"],
 };
 
-/** A dry run only counts these, so that its lines are the changes. */
+/** Actions that a dry run counts but does not print, so that it lists only changes. */
 const QUIET: ReadonlySet<RestoreAction> = new Set([RestoreAction.UNCHANGED, RestoreAction.KEPT]);
 
-/** `restore PATH` with a point. The service tells whether the path is or was a directory. */
+/** `restore PATH` to a point in the past. Retries as a tree if the service reports that the path is a directory. */
 export async function restoreAt(context: CommandContext, typed: string, flags: RestoreFlags): Promise<void> {
   const { client, signal } = context;
   if (flags.deleteExtra && (flags.to !== undefined || flags.overwrite === "never"))
@@ -73,7 +73,7 @@ export async function restoreAt(context: CommandContext, typed: string, flags: R
   if (planId) return await applyPlan(context, planId, flags);
   let started: StartRestoreResponse | undefined;
   try {
-    // Nobody was asked, so nothing may be dropped.
+    // If the plan dropped nothing, the user confirmed nothing, so the real run must not drop anything either.
     started = await start(asks ? { makeRoom: false } : {});
     if (flags.makeRoom && !asks && !started.restore?.request?.makeRoom)
       context.output.doubt(path, "this replica is too old for --make-room, and drops nothing");
@@ -181,7 +181,7 @@ export async function watchRestore(
   });
 }
 
-/** False when the replica does not tell: an older one cannot, and the watch reports any other failure. */
+/** Whether the job is a dry run. False if the call fails, as on an older replica; the watch reports other failures. */
 async function isDryRun({ client, signal }: CommandContext, restoreId: string): Promise<boolean> {
   const found = await client.getRestore(restoreId, { signal }).catch(() => undefined);
   return found?.request?.dryRun ?? false;
@@ -206,7 +206,7 @@ function failureText(item: RestoreItem): string {
   return `${error?.message ?? "failed"}${error?.reason === undefined ? "" : ` [${error.reason}]`}`;
 }
 
-/** How the result differs from the tree as it was, beside the paths that are named. */
+/** Remarks on how the result differs from the original tree, apart from the paths reported individually. */
 export function remarksOn(
   { pointNote, filesExtra, extraPaths, timesNotKept }: RestoreProgress,
   dryRun: boolean,

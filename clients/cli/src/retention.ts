@@ -29,7 +29,7 @@ export async function retention(
   const isChange = wanted.length > 0 || options.remove;
   if (wanted.length > 0 && options.remove) throw new CliError("give rules or --remove, not both", EXIT.usage);
   if (isChange && !typed) throw new CliError("name the path of the policy; / is the whole volume", EXIT.usage);
-  // After a mistyped path, the policy that was meant would go on removing revisions.
+  // Fail on a mistyped path. Otherwise the intended policy would silently keep removing revisions.
   if (options.remove && !(await client.getRetention({ signal })).some((policy) => policy.path === path)) {
     const advice = `${output.proposal`retention`} lists the policies`;
     throw new CliError(`${path || "."} has no policy of its own, so none was removed; ${advice}`, EXIT.notFound);

@@ -25,7 +25,7 @@ export async function diff(
   const hasLink = [found.base, found.target].some((side) => side?.linkTarget.length);
   if (output.json) await output.result({ base: older, target: newer, identical, binary, diff: text, truncated, note });
   else if (text !== "") await output.bytes(Buffer.from(output.streams.stdout.isTTY ? shownContent(text) : text));
-  // On stdout, so that a script never takes a difference for none.
+  // Printed on stdout, so that a script never mistakes differing files for identical ones.
   else if (!identical)
     await output.result({}, `${binary && !hasLink ? "Binary files" : "Files"} a/${basePath} and b/${path} differ`);
   const unsteady = [found.base, found.target].flatMap((side) =>

@@ -6,7 +6,9 @@ const DOUBLE_STARS_MAX = 6;
 /** `- PATTERN` excludes and `+ PATTERN` includes. rsync also takes a pattern alone, as git does. */
 const RULE = /^([-+]) (.*)$/s;
 
-/** The other rules of rsync's filter files. In an exclude file rsync takes them for names, so they would match nothing. */
+/**
+ * The other rules of rsync's filter files. In an exclude file rsync takes them for names, so they would match nothing.
+ */
 const FILTER_RULE =
   /^(?:[-+][/!Csrpx,]+ |[PHSR] [/.*]|[.:][-+Cenw,]* |(?:exclude|include|protect|risk|hide|show|merge|dir-merge)(?:,\S*)? [/.*]|dir-merge )/;
 
@@ -33,7 +35,7 @@ export function translated(pattern: string): string[] | undefined {
   const [start, rest] = escaped.startsWith("/") ? ["/", escaped.slice(1)] : ["**/", escaped.replace(/^\*\*+\//, "")];
   const [first, ...others] = rest.split(/(?<!\\)\*\*+/);
   if (others.length > DOUBLE_STARS_MAX) return undefined;
-  // `**` matches slashes wherever it stands, and in git only as a whole name.
+  // In rsync `**` matches slashes anywhere. In git it does so only as a whole path component.
   return others.reduce(
     (heads, part) => heads.flatMap((head) => [`${head}*${part}`, `${head}*/**/*${part}`]),
     [`${start}${first}`],

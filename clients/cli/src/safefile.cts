@@ -13,7 +13,7 @@ import path = require("node:path");
 import url = require("node:url");
 import vm = require("node:vm");
 
-/** Each version of the command and of Node has a file. Older ones are removed. */
+/** There is one cache file for each version of the command and of Node. The oldest beyond this limit are removed. */
 const FILES_MAX = 8;
 const DIGEST_BYTES = 20;
 

@@ -50,7 +50,7 @@ export function fileDocument(file: FileInfo) {
   };
 }
 
-/** The field that only a symbolic link has. Its target has the form of an extended attribute's value. */
+/** The `linkTarget` field, present only for a symbolic link. It is encoded like an extended attribute's value. */
 export const linkDocument = (target: Uint8Array): { linkTarget?: ReturnType<typeof xattrDocument> } =>
   target.length > 0 ? { linkTarget: xattrDocument(target) } : {};
 
@@ -92,7 +92,7 @@ export function revisionDocument(revision: Revision) {
     baseRevision: Number(revision.baseRevision),
     sourceRevision: Number(revision.sourceRevision),
     operationId: revision.operationId,
-    // Version 0.3.0 has released this field with the caller of a capture, too.
+    // For compatibility with version 0.3.0, this field falls back to the caller of the capture.
     identity: revision.identity || revision.capturedBy,
     ...(revision.outside && { outside: true }),
     ...(revision.capturedBy && { capturedBy: revision.capturedBy }),
@@ -106,7 +106,7 @@ export function revisionDocument(revision: Revision) {
   };
 }
 
-/** Who made a change, to follow it in a line; empty for a caller without a name. */
+/** The " by …" suffix that names the author of a change. Empty for an anonymous caller. */
 export function authorText({
   outside,
   identity,
@@ -120,7 +120,10 @@ const moveEndDocument = ({ path, revision }: MoveEnd) => ({ path, revision: Numb
 
 type Counted = Pick<MutationResult, "ownersNotKept" | "attributesNotKept"> & { readonly warnings?: readonly string[] };
 
-/** The counts of entries that lack their owner or other attributes, and any warnings. `Output` tells of the counts. */
+/**
+ * The counts of entries that lack their owner or other attributes, and any warnings. `Output` prints a warning for each
+ * count.
+ */
 export function ownersDocument(...counted: readonly (Counted | undefined)[]) {
   const attributesNotKept = counted.reduce((sum, each) => sum + Number(each?.attributesNotKept ?? 0), 0);
   const ownersNotKept = counted.reduce((sum, each) => sum + Number(each?.ownersNotKept ?? 0), 0);
@@ -264,7 +267,7 @@ export function timeText(time: WireTime | undefined): string | null {
   return new Date(msOf(time)).toISOString();
 }
 
-/** The same to the second, for lists. */
+/** `timeText` to the second, for lists. */
 export const secondText = (time: WireTime | undefined): string | undefined => timeText(time)?.replace(/\.\d+Z$/, "Z");
 
 /** Whole milliseconds since 1970. */

@@ -82,7 +82,7 @@ export async function listSnapshots(context: CommandContext, typed: string | und
   const snapshots = await client.snapshots.list(volumePath(typed ?? ""), { signal });
   const hasAlarm = !output.json && snapshots.some(({ role }) => role === SnapshotRole.GOOD_STATE);
   const alarms = hasAlarm ? await openAlarms(context, "") : [];
-  // A replica before version 0.5 marks none.
+  // A replica before version 0.5 marks no snapshot as suspect, so warn based on the open alarms.
   if (!snapshots.some(({ suspect }) => suspect))
     for (const { path, alarm } of alarms)
       if (snapshots.slice(0, -1).some(({ name }) => name === alarm?.snapshot))
@@ -97,7 +97,7 @@ export async function listSnapshots(context: CommandContext, typed: string | und
 /** `snapshot delete NAME...` */
 export async function deleteSnapshots({ client, output, signal }: CommandContext, names: readonly string[]) {
   const distinct = new Set(names);
-  // A mistyped name deletes nothing.
+  // Check all names first, so that nothing is deleted if one is mistyped.
   for (const name of distinct) await client.snapshots.get(name, { signal });
   for (const name of distinct) {
     const snapshot = await client.snapshots.delete(name, { signal });
@@ -129,7 +129,10 @@ function documentOf(snapshot: Snapshot) {
   };
 }
 
-/** A good state is made when the damage is found and before it is stored, so its own time would mislead. */
+/**
+ * A snapshot's relation to an alarm. An alarm's snapshot is created when damage is detected, but holds the files of an
+ * earlier time, so that time is shown.
+ */
 function alarmNote(snapshot: Snapshot, alarms: readonly Incident[]): string | undefined {
   const own = alarms.find(({ alarm }) => alarm?.snapshot === snapshot.name)?.alarm;
   if (own) return `the good state, with the files of ${timeText(own.snapshotTime)}`;

@@ -5,13 +5,15 @@ import { CliError } from "./failure.js";
 import { onDisk, shownName } from "./names.js";
 
 const PIECE_BYTES = 1024 * 1024;
-/** While the file is compared, an empty piece after this many keeps the upload alive. */
+/** During the second read, an empty piece is yielded at this interval to keep the upload alive. */
 const PULSE_PIECES = 16;
 
 /**
- * A large local file as the source of an upload. It gives its last piece only when all pieces are of one state of the
- * file, so no replica ever holds the whole of a mix. A second reading shows that, by checksums that cost a fraction of a
- * digest. The file's times would not: a write through a memory mapping may leave them as they are.
+ * A large local file as the source of an upload.
+ *
+ * The last piece is yielded only once all pieces are known to come from one state of the file, so no replica ever holds
+ * a complete upload that mixes states. To verify that, the file is read twice and the CRC32C of each piece is compared,
+ * which is far cheaper than a digest. Timestamps would not suffice: a write through mmap may not update them.
  */
 export class SourceFile {
   /** The CRC32C of each piece, as it was first read. */
@@ -20,7 +22,7 @@ export class SourceFile {
   private constructor(
     private readonly local: string,
     private readonly sizeBytes: number,
-    /** Names the state of the file. It differs after nearly every change, so it is a hint and no proof. */
+    /** Device, inode, size and times. Nearly every change alters it, but not all, so it is only a hint. */
     readonly stamp: string,
   ) {}
 
@@ -29,7 +31,7 @@ export class SourceFile {
     return new SourceFile(local, sizeBytes, [dev, ino, size, mtimeNs, ctimeNs].join());
   }
 
-  /** The content. All pieces share one buffer. Throws in place of the last one when the file has changed. */
+  /** Yields the content. All pieces share one buffer. If the file has changed, throws before the last piece. */
   async *pieces(): AsyncGenerator<Uint8Array> {
     const last = Math.ceil(this.sizeBytes / PIECE_BYTES) - 1;
     const isSecondReading = this.#sums.length > last;

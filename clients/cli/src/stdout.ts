@@ -51,7 +51,7 @@ export class Stdout {
     throw isClosed(this.#failure) ? new ReaderGone() : new CliError(sentenceOf(this.#failure));
   }
 
-  /** Throws when output was lost that a reader still wanted. */
+  /** Throws if a write failed for any reason other than the reader closing the pipe. */
   async check(): Promise<void> {
     await this.#last;
     if (this.#failure === undefined || isClosed(this.#failure)) return;
@@ -65,8 +65,8 @@ const sentenceOf = (error: NodeJS.ErrnoException): string =>
   `The output is incomplete, because stdout failed: ${localReason(error) ?? error.message} (${error.code}).`;
 
 /**
- * The stdout of this process. Node's own drops all output to a block device, and the rest of a write that a file took
- * only in part, as on a disk that fills up. It reports neither.
+ * The stdout of this process. `process.stdout` is used only for pipes, sockets and terminals: it silently drops all
+ * output to a block device, and the rest of a short write to a file, as on a full disk.
  */
 export function processStdout(): Writable {
   const stats = fstatSync(1);

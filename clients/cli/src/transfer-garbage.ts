@@ -2,10 +2,13 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { spend } from "#services/model/spent-buffers.js";
 
-/** A shorter transfer ends before V8 collects the whole heap. */
+/** Below this size no collection is forced, because the transfer ends before V8 runs a full one. */
 const BYTES_MIN = 8 * 1024 * 1024;
 
-/** Collects the spent buffers of one transfer early, as a replica does. Left to V8, they take a third of its time. */
+/**
+ * Triggers garbage collection of a transfer's used buffers early, as a replica does. Left to V8, collection takes a
+ * third of the transfer's time.
+ */
 export class TransferGarbage {
   #bytesDone = 0;
 
@@ -17,7 +20,10 @@ export class TransferGarbage {
   }
 }
 
-/** The command cannot choose Node's arguments. The flag is reset, since V8 refuses code cached under other flags. */
+/**
+ * Obtains `gc` at run time, because the command cannot choose Node's arguments. The flag is then reset, because V8
+ * rejects code that was cached under other flags.
+ */
 function exposedGc(): typeof globalThis.gc {
   setFlagsFromString("--expose-gc");
   const gc = runInNewContext("globalThis.gc");

@@ -12,7 +12,7 @@ import { shellWord, shownName } from "./names.js";
 export const gitignoreOf = (patterns: readonly string[]): string[] =>
   patterns.length > 0 ? [GITIGNORE + patterns.join("\n")] : [];
 
-/** The `exclude` of a request for `path`. Warns on stderr of globs that do something else than it seems. */
+/** The `exclude` of a request for `path`. Warns on stderr of globs that probably do not match what was intended. */
 export async function treeExcludes(
   { client, output, signal }: CommandContext,
   path: string,
@@ -29,7 +29,7 @@ export async function treeExcludes(
     if (!(error instanceof SafefileError)) throw error;
     if (error.status === "UNIMPLEMENTED" && patterns.length > 0)
       throw new CliError("This replica is too old for --exclude-from. Nothing was done; upgrade it.", EXIT.usage);
-    // The command's own call says what is wrong with the path, the rights or a glob.
+    // Other errors are ignored here: the command's own call reports a bad path, permission or glob.
     if (error.status === "UNAVAILABLE" || error.status === "DEADLINE_EXCEEDED") throw error;
     return error.status === "RESOURCE_EXHAUSTED" ? ["The replica is too busy to try the excludes."] : [];
   });
@@ -37,18 +37,21 @@ export async function treeExcludes(
   return exclude;
 }
 
-/** Without the warnings on the text of excludes: `treeExcludes` names the same ones, with their files and lines. */
+/** Drops warnings about exclude patterns, which `treeExcludes` has already printed with file and line. */
 export const withoutRepeats = (warnings: readonly string[] = []): string[] =>
   warnings.filter((each) => !isExcludeWarning(each));
 
-/** The flags again, for a command that a person may paste. */
+/** The exclude options as shell words, for a proposed command. */
 export const excludeWords = ({ exclude = [], excludeFrom = [] }: ExcludeFlags): string =>
   [
     ...exclude.map((glob) => ` --exclude=${shellWord(glob)}`),
     ...excludeFrom.map((file) => ` --exclude-from=${shellWord(file)}`),
   ].join("");
 
-/** Nobody must take a path for stored that a schedule has left out. `used` are the excludes that the service has used. */
+/**
+ * Prints the excludes that a schedule has added, so that the user does not assume those paths were stored. `used` is
+ * the list that the service applied.
+ */
 export function noteStored({ output }: CommandContext, used: readonly string[], asked: readonly string[]): void {
   const stored = used.slice(asked.length);
   if (stored.length > 0) output.note(`It leaves out what a schedule excludes: ${stored.map(excludeText).join(", ")}.`);

@@ -117,7 +117,7 @@ function lineOf(job: TreeJob): string {
   return `${jobId}  ${createTime}  ${state.padEnd(10)}${`${entriesDone}/${entriesTotal}`.padStart(17)}  ${what}`;
 }
 
-/** What a job that has ended has done, and how to go on or back. */
+/** The result of a finished job, with the commands that continue or undo it. */
 function resultOf(output: Output, job: TreeJob): string {
   const { jobId, action, path = "", target, entriesDone, entriesTotal, batchesDone } = treeJobDocument(job);
   const label = `tree-job=${jobId}`;
@@ -139,7 +139,7 @@ function resultOf(output: Output, job: TreeJob): string {
   return `The job ${end} after ${entriesDone} of ${entries(entriesTotal)}, which stay done. Do the rest with ${rest}, or go back with ${undo}.`;
 }
 
-/** The deepest tree that has both paths. An undo by label reads the history of its whole tree. */
+/** The deepest common ancestor of two paths. It narrows an undo by label, which reads the history of its whole tree. */
 function treeAround(one: string, other: string): string {
   const names = one.split("/");
   const others = other.split("/");

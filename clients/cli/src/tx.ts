@@ -30,7 +30,7 @@ export async function tx(context: CommandContext, local: string, options: TxFlag
   output.warn(result.warnings);
 }
 
-/** `readSteps` reports what is wrong with the document. */
+/** Converts host paths in the steps to volume paths. Malformed steps are skipped; `readSteps` reports them. */
 async function replaceHostPaths(context: CommandContext, document: unknown): Promise<void> {
   const volume = new ServedVolume(context);
   for (const step of Array.isArray(document) ? document : [])

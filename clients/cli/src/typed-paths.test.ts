@@ -6,7 +6,7 @@ import type { CommandContext } from "./command-context.js";
 import { type HostLocation, ServedVolume } from "./host-volume.js";
 import { absoluteMeant } from "./typed-paths.js";
 
-/** The volume as a caller sees it that may read nothing. */
+/** The volume as seen by a caller without read permission. */
 class Unreadable extends ServedVolume {
   override among = async (locations: readonly HostLocation[]) => locations[0];
   override hasOrHad = async () => false;

@@ -1,7 +1,7 @@
 /**
- * Paths count from the root of the volume, and people also think in the paths of their host. So an absolute path that
- * lies in the volume means that file. A relative one cannot count from the working directory, since scripts rely on the
- * root; where its caller may think otherwise, the command asks or says so.
+ * Maps typed paths to volume paths. Paths are relative to the volume's root, but users also type host paths, so an
+ * absolute path inside the mounted volume means that file. A relative path is not resolved against the working
+ * directory, because scripts rely on the root. Where the user may expect that, the command asks or warns.
  */
 import { posix } from "node:path";
 import { SafefileError } from "@safefile/client";
@@ -18,7 +18,7 @@ export const PATH_NAMES: ReadonlySet<string> = new Set(["path", "paths", "source
 
 const always = (): boolean => true;
 
-/** The commands that change, remove or replace what is at a path, each with the options under which it does. */
+/** The commands that modify a path, each with a predicate for the options under which it does. */
 const CHANGES: Readonly<Record<string, (flags: OptionValues) => boolean>> = {
   ...Object.fromEntries(
     [
@@ -45,26 +45,28 @@ const CHANGES: Readonly<Record<string, (flags: OptionValues) => boolean>> = {
   retention: (flags) => Object.keys(flags).length > 0,
 };
 
-/** `capture` and `snapshot create`: nobody must take a directory of the host for protected. */
+/**
+ * `capture` and `snapshot create` also warn about host paths, so that nobody believes a host directory is protected.
+ */
 const STORES = ["capture", "create"];
 
 const FROM_ROOT = "Paths count from the root of the volume";
 
-/** A slash at the end says that something goes into the directory. */
+/** Keeps a trailing slash, which means "into this directory". */
 const inVolume = (path: string, typed: string): string => (path === "" || typed.endsWith("/") ? `${path}/` : path);
 
 /** The paths of one command line. */
 export class TypedPaths {
-  /** What to add if nothing is found at a path. */
+  /** A hint to append to a "not found" error. */
   private hint: string | undefined;
-  /** One question or warning stands for all relative paths of a command. */
+  /** Whether the command has asked or warned about a relative path already. Once is enough. */
   private hasSaid = false;
   private readonly volume: ServedVolume;
 
   constructor(
     private readonly context: CommandContext,
     private readonly command: Command,
-    /** The shell's name for the working directory, which outlives it. */
+    /** `$PWD`, the fallback if the working directory has been deleted. */
     private readonly shellDirectory: string | undefined,
   ) {
     this.volume = new ServedVolume(context);
@@ -81,7 +83,7 @@ export class TypedPaths {
       given[at] = argument.variadic ? meant : meant[0];
       command.args.splice(at, meant.length, ...meant);
     }
-    // Without a path, these take something away from the whole volume.
+    // Without a path, these commands remove something from the whole volume, so confirm as for ".".
     if (["prune", "unschedule"].includes(command.name()) && !given[0] && this.context.output.isAttended)
       await this.meantBy(".");
     for (const option of command.options.filter(({ flags }) => flags.endsWith("<path>"))) {
@@ -96,7 +98,7 @@ export class TypedPaths {
   private isPath(name: string): boolean {
     const { command } = this;
     if (command.name() === "put" && command.opts().run !== undefined) return name === "local";
-    // The target of a link is its text.
+    // The target of `ln` is stored literally, so it is not converted.
     return PATH_NAMES.has(name) && !(command.name() === "ln" && name === "target");
   }
 
@@ -116,7 +118,10 @@ export class TypedPaths {
     return typed;
   }
 
-  /** Whether a path such as `data/a`, typed beside the volume `data`, names a file that way, and none from the root. */
+  /**
+   * Whether a path such as `data/a`, typed in the parent of the volume `data`, is known when read as a host path, and
+   * unknown when read from the volume's root.
+   */
   private async leadsOnlyInto(location: HostLocation, typed: string, directory: string): Promise<boolean> {
     const { volume } = this;
     if (`${directory}/`.startsWith(`${location.entrance}/`) || (location.path === "" && this.changes)) return false;
@@ -160,7 +165,7 @@ export class TypedPaths {
     const what = path === "" ? "the whole volume" : shownName(posix.join(root, path));
     const meaning = `means ${what}, not ${shownName(posix.resolve(directory, typed))}`;
     const advice = `${FROM_ROOT}: write ${other} for the latter, or ${shellWord(`/${path}`)} for the former.`;
-    // For these, `./` is only the directory that gets one entry.
+    // For these commands, `./` only names the directory that receives one entry.
     const isInto =
       ["mv", "cp", "ln"].includes(command.name()) || (command.name() === "put" && !command.opts().recursive);
     if (!isAsked && !(changes && path === "" && !isInto)) return output.doubt(path, `this ${meaning}. ${advice}`);
@@ -185,7 +190,10 @@ export async function absoluteMeant(context: CommandContext, volume: ServedVolum
   return locations.length > 0 ? await hostPathMeant(context, volume, typed, locations) : typed;
 }
 
-/** For a path that leads into no volume of this host. It still counts from the root, since scripts rely on that. */
+/**
+ * Warns about a path that looks like a host path outside any volume. It is still resolved from the volume's root,
+ * because scripts rely on that.
+ */
 function warnOfHostPath({ output }: CommandContext, typed: string): void {
   const [, first] = /^\/+([^/.][^/]*)/.exec(typed) ?? [];
   // A shell leaves the tilde of `--to=~/old` as it is.
@@ -204,9 +212,9 @@ async function hostPathMeant(
   const served = await volume.among(locations);
   const isServed = typeof served === "object";
   const { root, entrance, path } = isServed ? served : locations[0]!;
-  // A volume at /data may have a directory data, and up to version 0.3.0 /data/a meant a file in that. Which of the two
-  // files exists must not decide: a second `rm /data/a` would delete the other one.
-  // The replica tells nothing of the directory to a caller that may only write there.
+  // A volume at /data may contain a directory data, and up to version 0.3.0 /data/a meant a file in it. The choice
+  // depends on that directory, not on which of the two files exists: otherwise a second `rm /data/a` would delete the
+  // other file. The host is checked, too, because the replica hides the directory from a write-only caller.
   const hasOwn = async () => (isServed && hostEntry(root, entrance)) || (await volume.hasOrHad(volumePath(entrance)));
   if (typed.startsWith("/") && entrance !== "/" && (await hasOwn())) {
     const other = `For the host's ${shownName(typed)}, write ${shellWord(path || "/")}`;

@@ -4,7 +4,9 @@ import { rawTextOf } from "#services/model/spelling.js";
 /** Linux has the bytes of a process's arguments here. */
 const TYPED = "/proc/self/cmdline";
 
-/** The arguments of this process, as raw texts. Node has put U+FFFD for each byte that is not UTF-8. */
+/**
+ * The arguments of this process, with non-UTF-8 bytes preserved. In `process.argv` Node has replaced them by U+FFFD.
+ */
 export function typedWords(): string[] {
   const words = process.argv.slice(2);
   if (!words.some((word) => word.includes("\ufffd")) || !existsSync(TYPED)) return words;

@@ -3,19 +3,19 @@ import type { CommandContext } from "./command-context.js";
 import { shownName } from "./names.js";
 import { excludeText } from "./tree-excludes.js";
 
-/** A comparison of a large volume takes minutes, and `safefile status` makes it. This look only has to be a warning. */
+/** Limits of the probe, which only produces a warning. A full comparison, as by `safefile status`, can take minutes. */
 const PROBE_MS_MAX = 2_000;
 const FILES_MAX = 1_000;
 
-/** The live files and links that a rebuild would not give as they are, because no revision has them so. */
+/** The live files and links whose current state has no revision, so that a rebuild from the mirror would lose it. */
 export interface Uncaptured {
   readonly files: number;
   readonly example: string | undefined;
-  /** False if the look has ended before it had seen the whole volume. */
+  /** False if the probe stopped before it had covered the whole volume. */
   readonly isCounted: boolean;
-  /** The globs that schedules exclude. The look has passed over those files, and the history lacks them. */
+  /** The globs that schedules exclude. The probe skips those files, and the history lacks them. */
   readonly storedExclude?: readonly string[];
-  /** Why the service has not compared, if it has refused or failed. */
+  /** The service's error reason, if the comparison was rejected or failed. */
   readonly problem: string | undefined;
 }
 
@@ -48,7 +48,7 @@ export async function uncapturedIn({ client, signal }: CommandContext): Promise<
 export function uncapturedText(found: Uncaptured, output: CommandContext["output"]): string {
   const { files, example = "", isCounted, problem, storedExclude = [] } = found;
   const status = output.proposal`status`;
-  // Only the end of a comparison names the globs.
+  // The excluded globs are known only if the comparison reached its summary.
   const excluded = isCounted
     ? `what a schedule excludes: ${storedExclude.map(excludeText).join(", ")}`
     : "any files that a schedule excludes";

@@ -1,13 +1,13 @@
-/** Words for revisions that a capture has read while another program changed the file. */
+/** Output for "unsteady" revisions: fuzzy reads, captured while another program was changing the file. */
 import { shownName } from "./names.js";
 
 export const UNSTEADY = "kept changing while it was read, so its content may mix several states";
 
-/** The field that only such a revision has. */
+/** The `unsteady` JSON field, which is omitted when false. */
 export const unsteadyDocument = ({ unsteady }: { readonly unsteady: boolean }): { unsteady?: true } =>
   unsteady ? { unsteady } : {};
 
-/** Names the first `paths` of `count` files. */
+/** One line for each of `paths`, and one for the rest of the `count` files. */
 export function unsteadyLines(paths: readonly string[], count: number | bigint = paths.length): string[] {
   const more = Number(count) - paths.length;
   return [

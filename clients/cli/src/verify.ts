@@ -33,7 +33,7 @@ export async function verify(context: CommandContext, typed: string | undefined,
         });
       }
       if (event.case === "finding") {
-        // The bar begins anew below the line.
+        // Stop the progress bar, so that a new one starts below the printed line.
         progress?.stop();
         progress = undefined;
         await showFinding(output, event.value);

@@ -9,7 +9,7 @@ const manifest = readFileSync(new URL("../package.json", import.meta.url), "utf8
 /** The version of this package. */
 export const VERSION = (JSON.parse(manifest) as { version: string }).version;
 
-/** `version`. It prints that of the command even when no replica answers. */
+/** `version`. Prints the command's own version even when no replica answers. */
 export async function version(invocation: Invocation, flags: { readonly client?: boolean }): Promise<void> {
   const lines = [`client ${VERSION}`];
   let server: string | undefined;
@@ -22,7 +22,7 @@ export async function version(invocation: Invocation, flags: { readonly client?:
   }
 }
 
-/** The version of the replica. Undefined for the first release, which cannot tell it. */
+/** The version of the replica. Undefined for the first release, which cannot report it. */
 export async function serverVersion({ client, signal }: CommandContext): Promise<string | undefined> {
   try {
     return (await client.call(AdminService.method.getVersion, {}, { signal })).version;

@@ -35,7 +35,10 @@ export const withUnit = (text: string): string => (/^[\d.]+$/.test(text) ? `${te
 export const parseTimeout = (text: string): number =>
   parseDuration(withUnit(text), 1, TIMEOUT_MS_MAX, "a duration from 1ms to 24d, as 500ms, 5s, 2min");
 
-/** restic and borg read `6m` as months; as minutes it would delete the history. Beside hours or seconds it is clear. */
+/**
+ * Rejects `6m`: restic and borg read it as months, and reading it as minutes would delete history. Next to hours or
+ * seconds, as in `1h30m`, it is unambiguous.
+ */
 function refuseMonths(text: string): void {
   if (/\d ?m(?![a-z])/i.test(text.replace(/h ?[\d.]+ ?m|m ?[\d.]+ ?s/, "")))
     throw new InvalidArgumentError("m could mean minutes or months: write 10min, or days as 180d.");
@@ -47,7 +50,7 @@ export function parseKeepWithin(text: string): number {
   return Math.ceil(parseDuration(text, 1, KEEP_MS_MAX, "a duration as 10min, 36h, 30d, 8w or 1y") / 1_000);
 }
 
-/** The same, or the time until which it is kept. */
+/** Parses a duration, or an expiry time, into whole seconds from now. */
 export function parseLifetime(text: string, now: Date): number {
   refuseMonths(text);
   return Math.ceil((parseEnd(text, now).getTime() - now.getTime()) / 1_000);

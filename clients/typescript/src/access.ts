@@ -5,11 +5,11 @@ import { TokenCommand } from "./token-command.js";
 
 /** Where a replica listens unless it is told otherwise. */
 export const ADDRESS_DEFAULT = "127.0.0.1:7420";
-/** These schemes of gRPC have commas of their own. */
+/** An address with one of these gRPC schemes may contain commas, so it is not split. */
 const SCHEME = /^(unix|unix-abstract|ipv4|ipv6|dns|xds):/;
 const VARIABLES = ["SAFEFILE_ADDRESS", "SAFEFILE_PROFILE", "SAFEFILE_TOKEN_FILE"];
 
-/** What a program or a command line says itself. */
+/** The settings given explicitly by a program or a command line. */
 export interface GivenAccess extends Access {
   /** One address, or several with commas between. */
   readonly address?: string | undefined;
@@ -26,9 +26,9 @@ export interface EnvironmentOptions extends ClientOptions, Pick<GivenAccess, "pr
 }
 
 /**
- * Puts together where the service is and who the caller is. What is given comes first, then the variables, then the
- * profile that the configuration names itself. A profile that is given or named in a variable belongs there. Nothing is
- * taken from behind the place that has the address, so no credentials go to an address for which they were not meant.
+ * Resolves address and credentials. The order of precedence is: explicit settings, environment variables, the default
+ * profile. A profile named explicitly or in a variable ranks with that source. Sources below the one that supplies the
+ * address are ignored, so credentials never go to an address that they were not meant for.
  */
 export async function accessOf(given: GivenAccess, env: Environment = process.env): Promise<Access> {
   const profiles = new Profiles(env);
@@ -37,7 +37,7 @@ export async function accessOf(given: GivenAccess, env: Environment = process.en
   const own = { ...given, addresses: given.address === undefined ? given.addresses : addressesIn(given.address) };
   const first = filled(own, given.profile === undefined ? {} : await profiles.named(given.profile));
   if (first.addresses !== undefined) return first;
-  // Taken for unset, an empty variable would send the calls to another replica, or as another caller.
+  // Treating an empty variable as unset would send the calls to another replica, or under another identity.
   const empty = VARIABLES.find((name) => env[name] === "");
   if (empty !== undefined) {
     throw new ProfileError(
@@ -50,7 +50,9 @@ export async function accessOf(given: GivenAccess, env: Environment = process.en
   return second.addresses === undefined ? filled(second, await profiles.usual()) : second;
 }
 
-/** The options of a client with this access. A token command runs once before, so that a login has all the time it needs. */
+/**
+ * The client options for `access`. A token command runs once up front, so that a login is not subject to a deadline.
+ */
 export async function clientOptionsOf(access: Access, signal?: AbortSignal): Promise<ClientOptions> {
   const { addresses = [ADDRESS_DEFAULT], serverName, ca, certificate, key, tokenFile, tokenCommand } = access;
   const options = { addresses, serverName, ca, certificate, key };
@@ -70,7 +72,7 @@ export async function completed({ env, signal, ...given }: EnvironmentOptions): 
   return { ...given, address: undefined, ...(await clientOptionsOf(needed, signal)) };
 }
 
-/** Adds what `upper` lacks. A certificate keeps its own key, and a token excludes another one. */
+/** Fills the gaps of `upper` from `lower`. Certificate and key come from the same source, as do the token settings. */
 function filled(upper: Access, lower: Access): Access {
   const hasIdentity = upper.certificate !== undefined || upper.key !== undefined;
   const hasToken = upper.tokenFile !== undefined || upper.tokenCommand !== undefined;

@@ -3,8 +3,8 @@ import { experimental } from "@grpc/grpc-js";
 const SCHEME = "safefile";
 
 /**
- * Makes several `host:port` one target for grpc-js, which uses the first that answers. Its own schemes take IP addresses
- * only. Names are looked up for each new connection.
+ * A grpc-js resolver for a list of `host:port`, of which the first that answers is used. The built-in list schemes
+ * accept only IP addresses. Names are looked up for each new connection.
  */
 class AddressList implements experimental.Resolver {
   #isTold = false;

@@ -25,7 +25,7 @@ export class Arrival {
   readonly #isDigested: boolean;
   readonly #hash = createHash("sha256");
   #at: number;
-  /** Where the present stream began. */
+  /** The offset at which the current stream began. It moves when the download resumes. */
   #streamStart: number;
   #ended = false;
 
@@ -59,7 +59,7 @@ export class Arrival {
   resume(): { offset: number; limit: number } {
     this.#streamStart = this.#at;
     const limit = this.#start + this.sizeBytes - this.#at;
-    // A limit of zero would mean all the rest, so an offset behind every file asks for the trailer alone.
+    // A limit of zero means "to the end". So if nothing is missing, an offset past any file requests only the trailer.
     return { offset: limit === 0 ? Number.MAX_SAFE_INTEGER : this.#at, limit };
   }
 

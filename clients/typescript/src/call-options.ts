@@ -14,7 +14,7 @@ export interface CallOptions {
   /** The volume. Default: the client's own. */
   readonly volume?: string;
   /**
-   * How long the call may take, repeats included. For an upload: how long the answer may take after the last byte.
+   * How long the call may take, retries included. For an upload: how long the answer may take after the last byte.
    * Downloads have no deadline, only `idleMs`.
    */
   readonly deadlineMs?: number;
@@ -36,9 +36,7 @@ export interface Condition {
 
 /** Options of every change. */
 export interface ChangeOptions extends CallOptions, Condition {
-  /**
-   * Makes it safe to repeat the whole call: the service carries out a change once for each id. Default: a new UUID.
-   */
+  /** The idempotency key: the service applies a change once for each id, so retries are safe. Default: a new UUID. */
   readonly requestId?: string;
   /** Check everything and change nothing. */
   readonly validateOnly?: boolean;

@@ -18,9 +18,11 @@ import { guard } from "./refusal.js";
 import { newRequestId } from "./request-id.js";
 
 export interface CaptureOptions extends CallOptions {
-  /** Globs, relative to the path, of what to leave out. `gitignore://` begins an entry with the lines of a .gitignore. */
+  /**
+   * Globs, relative to the path, of what to leave out. `gitignore://` begins an entry with the lines of a .gitignore.
+   */
   readonly exclude?: readonly string[];
-  /** Makes it safe to repeat the whole call. Default: a new UUID. */
+  /** The idempotency key, which makes it safe to retry the whole call. Default: a new UUID. */
   readonly requestId?: string;
   readonly labels?: Readonly<Record<string, string>>;
 }
@@ -45,11 +47,11 @@ export interface StatusOptions extends Pick<CaptureOptions, "signal" | "volume" 
 
 export type ScheduleOptions = CallOptions &
   Pick<CaptureOptions, "exclude"> & {
-    /** Keeps captures as snapshots: the last so many, and the newest of so many hours, days, weeks and months. */
+    /** Keeps captures as snapshots: the last N, and the newest of each of N hours, days, weeks and months. */
     readonly keep?: Readonly<Partial<Record<"last" | "hourly" | "daily" | "weekly" | "monthly", number>>>;
   };
 
-/** A function, so that the command builds this service only when it calls it. */
+/** Lazy, so that the CLI builds this service descriptor only when it calls the service. */
 const methods = () => CaptureService.method;
 
 /** Protection for files that other programs write; `client.captures`. The path "" is the whole volume. */
@@ -95,7 +97,7 @@ export class Captures {
       yield* page.captures;
   }
 
-  /** Yields each state of a capture until it ends. After a broken connection it goes on. */
+  /** Yields each state of a capture until it ends. After a broken connection it resumes. */
   async *watch(captureId: string, { signal }: Pick<CallOptions, "signal"> = {}): AsyncGenerator<Capture> {
     const followed = { method: methods().watchCapture, from: "", request: () => ({ captureId }), positionOf: () => "" };
     for await (const { capture } of follow(this.#channel, followed, signal)) yield present(capture);
@@ -110,7 +112,7 @@ export class Captures {
   status(path: string, options: StatusOptions = {}): AsyncGenerator<GetStatusResponse> {
     const { fold = false, entriesMax = 0, signal } = options;
     const request = () => ({ ...this.#tree(path, options), fold, entriesMax });
-    // It cannot resume, and a new start would repeat entries.
+    // The stream cannot resume, and restarting it would repeat entries.
     return follow(
       this.#channel,
       { method: methods().getStatus, from: "", request, positionOf: () => undefined },
@@ -118,7 +120,7 @@ export class Captures {
     );
   }
 
-  /** Has `path` captured every `intervalMs`, in place of any earlier schedule for it. */
+  /** Schedules a capture of `path` every `intervalMs`, replacing any earlier schedule for it. */
   async schedule(path: string, intervalMs: number, options: ScheduleOptions = {}): Promise<CaptureSchedule> {
     const request = { ...this.#tree(path, options), interval: durationFromMs(intervalMs), keep: options.keep };
     return present((await this.#call(methods().setCaptureSchedule, request, options)).schedule);
@@ -139,7 +141,7 @@ export class Captures {
     const volume = this.#volumeOf(options);
     const answer = await this.#call(methods().listCaptureSchedules, { volume, coveragePath: path }, options);
     if (answer.coverage) return answer.coverage.trees;
-    // A replica before version 0.5 only lists the facts.
+    // A replica before version 0.5 does not compute the coverage, so derive it from schedules and snapshots.
     const listed = await this.#call(SnapshotService.method.listSnapshots, { volume, path }, options);
     return coverageOf(path, answer.schedules, listed, Date.now()).map(toTreeCoverage);
   }

@@ -84,7 +84,7 @@ export class CertificateFileCredentials extends ChannelCredentials {
 }
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----(.+?)-----END CERTIFICATE-----/gs;
-/** OpenSSL's trust settings behind a certificate, in DER: it is trusted for serverAuth. */
+/** OpenSSL's auxiliary trust data in DER. Appended to a certificate, it marks it as trusted for serverAuth. */
 const TRUSTED = Buffer.from("300c300a06082b06010505070301", "hex");
 
 /**
@@ -104,7 +104,7 @@ function contentOf(option: string, file: string): Buffer {
   } catch (cause) {
     throw new CredentialError(`The file of \`${option}\` cannot be read: ${(cause as Error).message}`, { cause });
   }
-  // Node takes a file of authorities without any certificate, and would then trust no server.
+  // Node accepts a CA file without any certificate, and would then trust no server.
   if (!content.includes("-----BEGIN ")) throw new CredentialError(`The file of \`${option}\`, ${file}, is not PEM.`);
   return content;
 }

@@ -37,7 +37,7 @@ import { type WriteAnswer, WriteMany, type WriteManyOptions, type WriteSource } 
 
 /** The part of SafefileClient that changes files. */
 export abstract class ChangeCalls extends HistoryCalls {
-  /** Gives a change that may be about a whole directory the time that it needs. */
+  /** Extends the default deadline for a change that may affect a whole directory. */
   protected abstract forTree<Options extends ChangeOptions>(options: Options): Options;
 
   /** Creates or replaces a file, with bytes or with a text in UTF-8. More than 1 MiB is sent as an upload. */
@@ -134,7 +134,7 @@ export abstract class ChangeCalls extends HistoryCalls {
     return copy(this.calling(options).change, source, target, options);
   }
 
-  /** Gives an entry that `list` reported to `onLeftOut` a name that the service takes. */
+  /** Renames an entry that `list` reported to `onLeftOut` to a name that the service accepts. */
   adopt(entry: Pick<LeftOutEntry, "directory" | "name">, options: AdoptOptions = {}): Promise<MutationResult> {
     return adopt(this.calling(options).change, entry, options);
   }

@@ -96,7 +96,7 @@ async function send(
   settings: ImportSettings,
 ): Promise<TreeChanged> {
   const carried = mutationOptions(options);
-  // The server refuses too many by their number alone, so their contents need not be read.
+  // The server rejects too many steps by their count alone, so in that case no content is read.
   const steps: MeasuredStep[] = [];
   for (const step of given.length > TREE_PATHS_MAX ? [] : given) {
     if (options.signal?.aborted) throw cancelled(options.signal, carried.requestId, "NOT_COMMITTED");
@@ -109,7 +109,7 @@ async function send(
     try {
       return changedOf(await attempt.run());
     } catch (failure) {
-      // A content could not be read again. The earlier attempt may have committed, so its outcome stays open.
+      // A content could not be read again. The earlier attempt may have committed, so its outcome stays unknown.
       if (!(failure instanceof SafefileError) && retry.unsettled) throw retry.unsettled.with({ cause: failure });
       if (attempt.heldBytes > heldBytes) retry.reset();
       heldBytes = Math.max(heldBytes, attempt.heldBytes);
@@ -215,7 +215,7 @@ class TreeAttempt {
     await this.#patiently(taken);
   }
 
-  /** Only the time spent waiting for the server counts as its silence. */
+  /** Awaits `step` under the idle timeout, which measures only time spent waiting for the server. */
   async #patiently(step: Promise<unknown>): Promise<void> {
     if (this.#isOver) return;
     this.#timer = setTimeout(() => {
@@ -265,7 +265,7 @@ function* messagesOf(steps: readonly MeasuredStep[]): Generator<TreeOperation[]>
   if (operations.length > 0) yield operations;
 }
 
-/** The contents of all writes, one behind the other, without the first `skipBytes`. */
+/** The concatenated contents of all writes, without the first `skipBytes`. */
 async function* joined(writes: readonly MeasuredWrite[], skipBytes: number): AsyncGenerator<Uint8Array> {
   let skip = skipBytes;
   for (const { path, data, sizeBytes } of writes) {

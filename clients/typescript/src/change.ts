@@ -20,7 +20,7 @@ export type Change = <I extends DescMessage, O extends DescMessage>(
 interface Named {
   readonly path?: string;
   readonly targetPath?: string;
-  /** Of an entry that is adopted. */
+  /** For AdoptFile: the directory of the entry. */
   readonly directory?: string;
   readonly operations?: readonly Named[];
   readonly action?: { readonly value?: Named };

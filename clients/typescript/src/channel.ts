@@ -31,7 +31,7 @@ export interface ChannelOptions extends Endpoint, Pick<ClientOptions, "intercept
   readonly idleMsMax: number;
 }
 
-/** What belongs to one call. */
+/** The settings of one call. */
 export interface CallContext {
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
@@ -46,7 +46,7 @@ const KEEPALIVE_MS = 30_000;
 const KEEPALIVE_ANSWER_MS_MAX = 15_000;
 /** How grpc-js begins its message when the request was never sent. */
 const NEVER_SENT = /^(No connection established|Name resolution failed|Getting metadata from plugin failed)/;
-/** These reasons leave the outcome open. Every other one means an unchanged file, unless the error says otherwise. */
+/** Reasons that leave the outcome unknown. All others mean NOT_COMMITTED, unless the error states an outcome. */
 const OUTCOME_OPEN: ReadonlySet<string> = new Set<ReasonName>(["OUTCOME_UNKNOWN", "INTERNAL"]);
 
 /**
@@ -78,8 +78,8 @@ export class Channel {
       "grpc.max_reconnect_backoff_ms": Math.max(retry.backoffMsMin, retry.backoffMsMax),
       // channelz counts every call and message for a debugging service that this client does not offer.
       "grpc.enable_channelz": 0,
-      // Repeats are made in Retry, which knows request ids and outcomes. gRPC's own would keep a second copy of every
-      // byte of an upload.
+      // `Retry` does the retrying, because it knows request ids and outcomes. gRPC's own retries would buffer a second
+      // copy of every upload.
       "grpc.enable_retries": 0,
       // Otherwise grpc-js would connect through grpc_proxy, https_proxy or http_proxy, and reach the proxy's loopback.
       ...(isDirect ? { "grpc.enable_http_proxy": 0 } : {}),
@@ -99,7 +99,9 @@ export class Channel {
     return this.#isClosed;
   }
 
-  /** Begins one more call. A repeat may come after `close`; grpc-js would then throw an untyped error. */
+  /**
+   * Starts a call. A retry may come after `close`, where grpc-js would throw an untyped error, so that is checked here.
+   */
   #begin<O extends DescMessage, C extends AnyCall>(
     output: O,
     begin: (client: grpc.Client, decode: (bytes: Buffer) => MessageShape<O>) => C,
@@ -298,7 +300,10 @@ export function isServiceError(error: unknown): error is grpc.ServiceError {
   return error instanceof Error && "code" in error && typeof error.code === "number" && "metadata" in error;
 }
 
-/** grpc-js records a stack for every call, in case it fails. That is a tenth of a small call, and shows only this file. */
+/**
+ * Suppresses the stack trace that grpc-js records for every call. It costs a tenth of a small call's time, and shows
+ * only this file.
+ */
 function withoutStack<T>(call: () => T): T {
   const { stackTraceLimit } = Error;
   // `Reflect.set` does not throw where a program has frozen `Error`.

@@ -6,7 +6,10 @@ import type { RetryPolicy } from "./retry.js";
 import type { TokenSource } from "./token.js";
 
 export interface ClientOptions {
-  /** Locks that fence every change of this client, such as those that a parent process holds. */
+  /**
+   * Locks that fence every change of this client: a change fails once one of them is lost. An example is the locks of a
+   * parent process.
+   */
   readonly fencingLockIds?: readonly string[] | undefined;
   /**
    * `host:port`, or several addresses as `ipv4:10.0.0.1:7420,10.0.0.2:7420`: the client uses the first that answers.
@@ -20,12 +23,12 @@ export interface ClientOptions {
    */
   readonly addresses?: readonly string[];
   /**
-   * The PEM file of the authorities that may vouch for the server. It turns on TLS, as `certificate`, `key` and
-   * `serverName` do. Default: the authorities that Node trusts. All PEM files are read for each new connection, so
-   * renewed ones are used without a restart.
+   * The PEM file of the trusted certificate authorities. It turns on TLS, as `certificate`, `key` and `serverName` do.
+   * Default: the authorities that Node trusts. All PEM files are read for each new connection, so renewed ones are used
+   * without a restart.
    */
   readonly ca?: string;
-  /** The PEM file of the client's certificate, with those between it and its authority. It names the caller. */
+  /** The PEM file of the client's certificate and any intermediate certificates. It identifies the caller. */
   readonly certificate?: string;
   /** The PEM file of the certificate's key. */
   readonly key?: string;
@@ -46,7 +49,10 @@ export interface ClientOptions {
   readonly interceptors?: readonly Interceptor[];
   /** Channel options of grpc-js. They override the client's own, except for its load balancing. */
   readonly channelOptions?: ChannelOptions;
-  /** How long a call may take, repeats included. The time given to wait for a lock is added. Default 30 s, with which a move and a recursive remove get an hour. */
+  /**
+   * The deadline of a call, including retries. The time allowed for a lock wait is added. Default: 30 s, or an hour for
+   * a move and a recursive remove.
+   */
   readonly deadlineMs?: number;
   /** How long a stream of content may make no progress, and a watch may be silent. Default 60 s. */
   readonly idleMs?: number;

@@ -98,7 +98,8 @@ export class SafefileClient extends ChangeCalls {
 
   /**
    * Makes a client with the address and credentials that the command `safefile` would use: from `SAFEFILE_ADDRESS`,
-   * `SAFEFILE_PROFILE`, `SAFEFILE_TOKEN_FILE` and `~/.config/safefile/config.yaml`. A mistake in them throws a ProfileError.
+   * `SAFEFILE_PROFILE`, `SAFEFILE_TOKEN_FILE` and `~/.config/safefile/config.yaml`. A mistake in them throws a
+   * ProfileError.
    */
   static async fromEnvironment(options: EnvironmentOptions = {}): Promise<SafefileClient> {
     return new SafefileClient(await completed(options));
@@ -137,8 +138,8 @@ export class SafefileClient extends ChangeCalls {
   }
 
   /**
-   * Replaces a small file by what `transform` makes of it, and loses no change of others: when one came between, the file
-   * is read and `transform` runs again. So it should do nothing but compute. If it throws, nothing is written.
+   * Read-modify-write of a small file, with optimistic concurrency: after a concurrent change, the file is read and
+   * `transform` runs again, so it should have no side effects. If it throws, nothing is written.
    */
   update(
     path: string,
@@ -231,9 +232,7 @@ export class SafefileClient extends ChangeCalls {
     return present((await this.call(RecoveryService.method.closeIncident, request, options)).incident);
   }
 
-  /**
-   * Yields incidents as they happen, from now or behind `resumeToken`, until `signal` is aborted. Resumes by itself.
-   */
+  /** Yields incidents as they happen, from now or after `resumeToken`, until `signal` is aborted. Resumes by itself. */
   watchEvents(options: EventsOptions = {}): AsyncGenerator<WatchEventsResponse> {
     return watchEvents(this.#channel, this.#volume(options), options);
   }
@@ -283,7 +282,7 @@ export class SafefileClient extends ChangeCalls {
     };
   }
 
-  /** Asks the present replica for its health. */
+  /** Asks the current replica for its health. */
   health(options: CallOptions = {}): Promise<Health> {
     return health(this, options);
   }
@@ -292,7 +291,8 @@ export class SafefileClient extends ChangeCalls {
     const carried = { volume: this.#volume(options), options: mutationOptions(options) };
     const message = request(carried);
     return this.#channel.locks.under({ volume: carried.volume, paths: pathsIn(message) }, options, (fencing) => {
-      // The message holds these very options. Its paths, and so its lock, are known only once it is built.
+      // `message` references `carried.options`, so this updates it. The lock depends on the paths, which are known only
+      // once the message is built.
       carried.options.lockId = fencing.lockId ?? "";
       carried.options.fencingLockIds = fencing.fencingLockIds;
       return this.#channel.unary(method, message, this.#context(options, carried.options.requestId));

@@ -27,7 +27,7 @@ test("each tree has its last capture, and those that are late, fail or lack entr
       { path: "a", confirmTime: ago(1.5) },
       { path: "full", confirmTime: ago(1.5) },
       { path: "once", confirmTime: ago(50), leftOutCount: 2n },
-      // A capture of a part tells nothing of the tree.
+      // A capture of a subtree does not cover its parent.
       { path: "ab/part", confirmTime: ago(0) },
     ],
   });

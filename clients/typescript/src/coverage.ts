@@ -1,6 +1,6 @@
 /**
- * How well captures and restore points cover a tree. The service runs this for ListCaptureSchedules, and a client only
- * at a replica before version 0.5. The console imports the file, so it needs no Node.
+ * Computes how well captures and restore points cover a tree. The service runs this for ListCaptureSchedules; a client
+ * does only against a replica before version 0.5. The web console imports this file, so it must not use Node APIs.
  */
 import { create } from "@bufbuild/protobuf";
 import { durationMs, type Timestamp, timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
@@ -12,7 +12,9 @@ import {
 } from "./gen/safefile/v1/capture_service_pb.js";
 import { type ListSnapshotsResponse, type Snapshot, SnapshotRole } from "./gen/safefile/v1/snapshot_service_pb.js";
 
-/** A capture takes time, so a schedule is late only after two intervals, and at least this long after one. */
+/**
+ * A capture takes time, so a schedule is late only when it is overdue by a whole interval, and by at least this long.
+ */
 const LATE_MS_MIN = 600_000;
 
 /** One tree that has a schedule, a capture or a snapshot. */
@@ -30,13 +32,13 @@ export interface Coverage {
 const isWithin = (path: string, tree: string): boolean => tree === "" || `${path}/`.startsWith(`${tree}/`);
 const msOf = (time: Timestamp | undefined): number => (time ? timestampMs(time) : 0);
 
-/** Whether one of two trees has the other. */
+/** Whether one of two trees contains the other. */
 export const overlaps = (one: string, other: string): boolean => isWithin(one, other) || isWithin(other, one);
 
 /**
- * The scheduled trees at, above and below `path`, the captured ones at and above it, and the topmost of the others; those
- * with a problem first. Each has only the captures and snapshots that cover all of it.
- * `listed` is the answer of ListSnapshots for `path`.
+ * The coverage of the trees related to `path`, those with a problem first. These are: scheduled trees at, above or
+ * below `path`, captured trees at or above it, and the topmost other captured trees. Only captures and snapshots that
+ * cover a whole tree apply to it. `listed` is the answer of ListSnapshots for `path`.
  */
 export function coverageOf(
   path: string,
@@ -58,7 +60,8 @@ export function coverageOf(
     const states = listed.captures.filter(has).sort((left, right) => msOf(left.confirmTime) - msOf(right.confirmTime));
     const job = schedule?.lastCapture;
     const restorePoints = snapshots.filter(has);
-    // Version 0.3.0 has recorded no states, and those of a tree above may be hidden from the caller.
+    // Also use the times of the last job and snapshot: version 0.3.0 recorded no capture states, and those of a parent
+    // tree may be hidden from the caller.
     const jobMs = job?.progress?.state === CaptureState.SUCCEEDED ? msOf(job.endTime) : 0;
     const snapshotMs = msOf(restorePoints.findLast(({ captured }) => captured)?.createTime);
     const captureMs = Math.max(msOf(states.at(-1)?.confirmTime), jobMs, snapshotMs) || undefined;

@@ -4,20 +4,20 @@ import { createRequire } from "node:module";
 const POLYNOMIAL = 0x82f63b78;
 const LANES = 8;
 
-// Both are made at their first use, so that a program that moves no content starts sooner.
+// The tables and the implementation are initialized lazily, so a program that transfers no content starts sooner.
 let lanes: Int32Array[] | undefined;
 let fastest: typeof crc32c | undefined;
 
 /** Computes the CRC32C of `bytes`, as ContentChunk.crc32c has it. */
 export const crc32c = (bytes: Uint8Array): number => fastestCrc32c()(bytes);
 
-/** The package uses the instruction of the processor, five times as fast. It has no build for some platforms. */
+/** Prefers the native package, which uses the CPU instruction and is five times as fast, but lacks some platforms. */
 export function fastestCrc32c(): (bytes: Uint8Array) => number {
   fastest ??= optional("@node-rs/crc32")?.crc32c ?? portableCrc32c;
   return fastest;
 }
 
-/** The same in plain JavaScript, for every platform. */
+/** CRC32C in plain JavaScript, for every platform. */
 export function portableCrc32c(bytes: Uint8Array): number {
   lanes ??= tables();
   const [t0, t1, t2, t3, t4, t5, t6, t7] = lanes;

@@ -25,7 +25,7 @@ export interface Resumption {
 /**
  * The content of one revision as a stream. It can be read once. Only when the iteration has ended without an error is
  * the content complete: every byte came, in order, and matches the server's SHA-256 (for a part of a file: its
- * CRC32Cs). After a broken connection it goes on with the same content, at any replica.
+ * CRC32Cs). After a broken connection it resumes with the same content, at any replica.
  */
 export class Download implements AsyncIterable<Uint8Array> {
   readonly #arrival: Arrival;
@@ -73,22 +73,22 @@ export class Download implements AsyncIterable<Uint8Array> {
     return this.#arrival.header.warnings;
   }
 
-  /** For an export: the excludes that do not mean what they seem to. */
+  /** For an export: warnings about excludes that probably do not match what was intended. */
   get excludeWarnings(): readonly string[] {
     return this.#arrival.header.excludeWarnings;
   }
 
-  /** The owner and the label of `revision`. */
+  /** The owner and the SELinux label of `revision`. */
   get revisionOwnership(): Ownership | undefined {
     return this.#arrival.header.revisionOwnership;
   }
 
-  /** The owner and the label that new files of the service get. */
+  /** The owner and the SELinux label that new files of the service get. */
   get defaultOwnership(): Ownership | undefined {
     return this.#arrival.header.defaultOwnership;
   }
 
-  /** For the past: one line about the whole answer, such as that it has the state of an earlier capture. Often empty. */
+  /** For a read of the past: a remark on the whole answer, such as that it shows an earlier capture. Often empty. */
   get pointNote(): string {
     return this.#arrival.header.pointNote;
   }
@@ -170,7 +170,9 @@ export class Download implements AsyncIterable<Uint8Array> {
     }
   }
 
-  /** Opens what is missing. The live file comes first, because the server reads a revision from its first byte. */
+  /**
+   * Opens the missing range. Tries the live file first, because the server must read a stored revision from its start.
+   */
   async #rest({ open }: Resumption): Promise<Download> {
     const range = this.#arrival.resume();
     if (this.file) {
@@ -198,7 +200,7 @@ class Parts {
     private readonly call: ClientReadableStream<ContentPart>,
     readonly options: DownloadOptions,
   ) {
-    // After the last message asked for, nothing awaits an error, such as that of the cancellation itself.
+    // Nothing awaits errors after the last read, such as the one caused by cancelling. They must not go unhandled.
     call.on("error", () => undefined);
     this.#iterator = call[Symbol.asyncIterator]() as AsyncIterator<ContentPart>;
     this.#idle = new IdleTimer(options.idleMsMax, () => call.cancel());

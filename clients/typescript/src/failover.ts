@@ -5,15 +5,15 @@ import { balancerOptions, type ReplicaBalancer } from "./replica-balancer.js";
 import { isUnavailable } from "./safefile-error.js";
 import { SILENT_MS, SilenceDetector } from "./silence.js";
 
-/** What all four kinds of calls of grpc-js have. */
+/** The interface common to all four call types of grpc-js. */
 export type AnyCall = grpc.ClientUnaryCall;
 
 const HEALTH_CHECK = "/grpc.health.v1.Health/Check";
 const same = (bytes: Buffer): Buffer => bytes;
 
 /**
- * Keeps a client at one replica while that works, and moves it to the next one when a call is UNAVAILABLE or the replica
- * is silent.
+ * Keeps a client at one replica while that works, and moves it to the next one when a call is UNAVAILABLE or the
+ * replica is silent.
  */
 export class Failover {
   /** How many failovers there have been. */
@@ -22,7 +22,7 @@ export class Failover {
   #balancer: ReplicaBalancer | undefined;
   /** Where new calls go; undefined while there is no connection. */
   #address: string | undefined;
-  /** The same, but it outlasts a broken connection, until the failover. */
+  /** Like `#address`, but kept after the connection breaks, until the failover. */
   #lastAddress: string | undefined;
   /** The open calls, and the replica of each. `getPeer` of grpc-js knows that only once the replica has answered. */
   readonly #calls = new Map<AnyCall, string | undefined>();
@@ -49,7 +49,7 @@ export class Failover {
     return this.#balancer?.replicas.length ?? 0;
   }
 
-  /** Begins a call at the present replica. `begin` must call `heard` for each message that arrives. */
+  /** Begins a call at the current replica. `begin` must call `heard` for each message that arrives. */
   call<C extends AnyCall>(begin: (client: grpc.Client, heard: () => void) => C): C {
     const call: C = begin(this.#client, () => this.#heard(call));
     this.#calls.set(call, this.#address);
@@ -58,7 +58,7 @@ export class Failover {
     return call;
   }
 
-  /** Sends new calls elsewhere than this one, which goes on. */
+  /** Directs new calls away from the replica of `call`. That call continues. */
   leave(call: AnyCall): void {
     this.#failOver(call.getPeer());
   }
@@ -104,7 +104,7 @@ export class Failover {
       if (at === address) call.call?.cancelWithStatus(grpc.status.UNAVAILABLE, message);
   }
 
-  /** On a connection of its own, so that the check does not queue behind an upload on a slow link. */
+  /** Sends a health check on a separate connection, so that it does not queue behind an upload on a slow link. */
   #checkHealth(address: string, onAnswer: () => void): () => void {
     const client = new grpc.Client(targetOf([address]), this.endpoint.credentials, {
       "grpc.ssl_target_name_override": this.endpoint.host,
@@ -114,7 +114,7 @@ export class Failover {
     });
     let isEnded = false;
     const call = client.makeUnaryRequest(HEALTH_CHECK, same, same, Buffer.alloc(0), (error) => {
-      // A host without power gives these errors, once its neighbours have noticed.
+      // Any result counts as an answer, except "unreachable", which the network reports for a host that is down.
       if (!isEnded && !/E(HOST|NET)UNREACH/.test(error?.details ?? "")) onAnswer();
     });
     return () => {

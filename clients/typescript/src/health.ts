@@ -5,9 +5,11 @@ import type { CallOptions } from "./call-options.js";
 import type { Call } from "./locks.js";
 import { SafefileError } from "./safefile-error.js";
 
-/** What a replica says of itself. A fact is undefined when the replica is too old to know it. */
+/** A replica's health. A field is undefined if the replica is too old to report it. */
 export interface Health {
-  /** Callers should use it. It stays true, for the reads, while Redis is away for all replicas. */
+  /**
+   * Whether callers should use this replica. Stays true while Redis is down for all replicas, since reads still work.
+   */
   readonly serving: boolean;
   readonly takesChanges: boolean | undefined;
   /** The manifest of the history can be read. */
@@ -25,7 +27,7 @@ const NAMES = {
   published: "safefile.publication",
 };
 
-/** Asks for one fact. */
+/** Queries one field of `Health`. */
 export async function checkHealth(
   client: { call: Call },
   fact: keyof Health,

@@ -5,7 +5,7 @@ import { SafefileError } from "./safefile-error.js";
 
 /** The pause after a failed renewal. Renewals are repeated until the lock expires. */
 const RETRY_MS = 200;
-/** A silent replica behind a proxy must not use up the time of the lock. */
+/** The usual deadline of one renewal, so that an unresponsive replica behind a proxy cannot use up the lock's TTL. */
 const ATTEMPT_MS = 5_000;
 
 /** A client lock that is renewed until it is released. Disposing of it releases it. */

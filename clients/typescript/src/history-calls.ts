@@ -40,7 +40,7 @@ import {
 import { restoreError } from "./restore-error.js";
 import { SafefileError } from "./safefile-error.js";
 
-/** A function, so that the command builds this service only when it calls it. */
+/** Lazy, so that the CLI builds this service descriptor only when it calls the service. */
 const methods = () => v1.RecoveryService.method;
 /** Retention and a rebuild read the whole history before they answer. */
 const MAINTENANCE_DEADLINE_MS = 60 * 60_000;
@@ -103,7 +103,8 @@ export abstract class HistoryCalls {
   }
 
   async #pin(fields: { path: string; revision: bigint; pinned: boolean }, options: PinOptions): Promise<Revision> {
-    // Not by `change`: a pin needs no lock, and the service refuses one that names a lock.
+    // Bypasses `change`, which may attach a lock id: a pin needs no lock, and the service rejects one that names a
+    // lock.
     const { channel, volume, answerMsMax: deadlineMs } = this.calling(options);
     const request = {
       volume,
@@ -140,8 +141,8 @@ export abstract class HistoryCalls {
   }
 
   /**
-   * Removes the revisions of a path from every file of the store, for good. Check `complete` in the answer: pins, copies
-   * and the newest revision of a live file remain. The default deadline is an hour.
+   * Removes the revisions of a path from every file of the store, for good. Check `complete` in the answer: pins,
+   * copies and the newest revision of a live file remain. The default deadline is an hour.
    */
   async purge(path: string, options: PurgeOptions = {}): Promise<v1.PurgeRevisionsResponse> {
     checkDryRun(options, "dryRun");
@@ -162,7 +163,7 @@ export abstract class HistoryCalls {
     return follow(channel, { method: methods().verifyStore, from: "", request, positionOf: () => undefined }, signal);
   }
 
-  /** Tells how far the second copy of the history lags. */
+  /** Returns the status of the mirror, the second copy of the history, including its lag. */
   async getMirror(options: CallOptions = {}): Promise<v1.Mirror> {
     return present((await this.call(methods().getMirror, { volume: this.calling(options).volume }, options)).mirror);
   }
@@ -235,7 +236,7 @@ export abstract class HistoryCalls {
       }
       restore = await this.getRestore(restoreId, options);
     } catch (error) {
-      // The outcome of the failed read would say that the job has changed nothing.
+      // Override the outcome of the failed read, which would wrongly suggest that the job has changed nothing.
       throw error instanceof SafefileError
         ? error.with({ outcome: "UNKNOWN", metadata: { job_id: restoreId } })
         : error;
@@ -307,7 +308,7 @@ export abstract class HistoryCalls {
   async exportTree(path: string, options: ExportOptions = {}): Promise<Download> {
     const { asOf, include = [], exclude = [], allowIncomplete, skipDigests } = options;
     const { channel, volume, open } = this.calling(options);
-    // A replica that knows no snapshots would export the files as they are.
+    // Fail early on a replica that predates snapshots, which would ignore the field and export the live files.
     if (asOf && "snapshot" in asOf)
       await this.call(SnapshotService.method.getSnapshot, { volume, name: asOf.snapshot }, options);
     const point = asOf && pointOf(asOf);

@@ -41,7 +41,10 @@ export interface ApplyRetentionOptions extends CallOptions {
   readonly dryRun?: boolean;
   /** With `dryRun`, policies to try as if they were set. */
   readonly policies?: readonly PolicyFields[];
-  /** Agree that the clock is right after it has jumped ahead, so that what was held back may expire. Only without `path`. */
+  /**
+   * Confirms that the clock is right after a forward jump, so that retention expires revisions again. Only without
+   * `path`.
+   */
   readonly trustClock?: boolean;
 }
 
@@ -50,9 +53,9 @@ export interface PurgeOptions extends CallOptions {
   readonly revision?: number | bigint;
   /** Also all paths below it. */
   readonly recursive?: boolean;
-  /** Also forget the paths that are live. Their files stay, without a history. */
+  /** Also purge the newest revisions of existing files. The files stay, without a history. */
   readonly keepLive?: boolean;
-  /** Remove nothing, and list what would go and what would remain. */
+  /** Remove nothing, and list what would be removed and what would remain. */
   readonly dryRun?: boolean;
 }
 
@@ -90,6 +93,6 @@ export interface ExportOptions extends Pick<CallOptions, "volume" | "signal"> {
 export interface VerifyMirrorOptions extends Pick<CallOptions, "volume" | "signal"> {
   /** Also the earlier states that are kept. Default: the newest. */
   readonly allStates?: boolean;
-  /** Send nothing again. */
+  /** Only report damaged files, without uploading them again. */
   readonly dryRun?: boolean;
 }

@@ -15,7 +15,7 @@ import { type AsOf, pointMessage } from "./point.js";
 import { SafefileError } from "./safefile-error.js";
 
 export interface StatPastOptions extends CallOptions {
-  /** Called with a doubt about an entry. */
+  /** Called with a warning that an entry's past state is uncertain. */
   readonly onNote?: (note: Pick<v1.PathNote, "path" | "note">) => void;
   /** Called with a line about the whole answer, such as that it has the state of an earlier capture. */
   readonly onPointNote?: (note: string) => void;
@@ -27,7 +27,7 @@ export interface ListDeletedOptions extends CallOptions {
 }
 
 export interface ListPastOptions extends ListDeletedOptions, StatPastOptions {
-  /** Called for each path of which history cannot tell what it held. Without it, such a path fails the listing. */
+  /** Called for each path whose past state is unknown. Without this callback, such a path fails the listing. */
   readonly onUnknown?: (unknown: v1.PathNote) => void;
 }
 
@@ -63,12 +63,12 @@ export interface HistoryParts {
   open(path: string, options: ReadOptions, start: () => Parameters<typeof Download.open>[0]): Promise<Download>;
 }
 
-/** The service reads the history of the whole tree. */
+/** A long deadline, because the service reads the history of the whole tree for a deletion summary. */
 const SUMMARY_DEADLINE_MS = 3_600_000;
 const PAGE_SIZE = 1_000;
 const OPERATIONS_PAGE_SIZE = 100;
 
-/** A function, so that the command builds this service only when it calls it. */
+/** Lazy, so that the CLI builds this service descriptor only when it calls the service. */
 const methods = () => v1.HistoryService.method;
 
 /** Reads files and trees as they were; `client.history`. The path "" is the whole volume. */
@@ -80,8 +80,8 @@ export class History {
   }
 
   /**
-   * Tells how to bring back a path that is gone: a `file` by `undelete`, a directory by a restore to `restoreTime`.
-   * For a directory, a replica before version 0.5 gives UNIMPLEMENTED.
+   * Describes how to restore a deleted path: a `file` by `undelete`, a directory by a restore to `restoreTime`. For a
+   * directory, a replica before version 0.5 gives UNIMPLEMENTED.
    */
   async deletion(path: string, options: CallOptions = {}): Promise<v1.DeletionSummary> {
     const request = { volume: this.#parts.volume(options), path, summarize: true };
@@ -94,7 +94,9 @@ export class History {
     throw new SafefileError(Code.UNIMPLEMENTED, `${cause} Nothing was changed; upgrade it, or restore to a time.`);
   }
 
-  /** Describes what a path held. Fails with PATH_NOT_FOUND for nothing, and BACKUP_VERSION when that is not known. */
+  /**
+   * Describes a path in the past. Fails with PATH_NOT_FOUND if it did not exist, and BACKUP_VERSION if that is unknown.
+   */
   async stat(path: string, asOf: AsOf, options: StatPastOptions = {}): Promise<FileInfo> {
     const { file, note, pointNote } = await this.#parts.call(
       methods().statPast,
@@ -153,7 +155,7 @@ export class History {
     return follow(this.#parts.channel, { ...ONCE, method: methods().diffTree, request }, signal);
   }
 
-  /** What live files and history take at and below a path. The first row is the path itself. */
+  /** The space used by live files and history at and below a path. The first row is the path itself. */
   async usage(path = "", options: UsageOptions = {}): Promise<v1.GetUsageResponse> {
     const { depth, all, signal } = options;
     const request = () => ({ volume: this.#parts.volume(options), path, depth, all });

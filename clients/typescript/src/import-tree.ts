@@ -29,7 +29,7 @@ export interface ImportSettings {
   readonly channel: Channel;
   readonly volume: string;
   readonly chunkBytes: number;
-  /** How long the server may take no byte. */
+  /** How long the server may go without accepting data. */
   readonly idleMsMax: number;
   /** How long the answer may take after the last byte. */
   readonly answerMsMax: number;

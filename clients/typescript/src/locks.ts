@@ -38,7 +38,7 @@ export interface LockOptions extends CallOptions {
   readonly lockWaitMs?: number;
   /** The order among waiting operations: -100 to 100, higher first. */
   readonly priority?: number;
-  /** Makes it safe to repeat the whole call. Default: a random UUID. */
+  /** The idempotency key, which makes it safe to retry the whole call. Default: a random UUID. */
   readonly requestId?: string;
   /** A name of the caller, shown to people who list locks. Default: `PROGRAM@HOST:PID`. */
   readonly owner?: string;
@@ -142,8 +142,8 @@ export class Locks {
   async hold(wishes: LockWish | readonly LockWish[], options: LockOptions = {}): Promise<HeldLock> {
     const { lockId, remaining } = await this.acquire(wishes, options);
     const ttlMs = remaining ? durationMs(remaining) : 0;
-    // The answer does not say how long it was under way, so when the lock ends is not known. After a renewal it is: the
-    // lock lasts for `ttlMs` from the request on.
+    // The latency of the answer is unknown, and so is the lock's expiry. An immediate renewal gives a bound: the lock
+    // lasts for at least `ttlMs` from that request.
     const askedMs = performance.now();
     try {
       const lock = await this.renew(lockId, { ...options, ttlMs });
@@ -167,7 +167,7 @@ export class Locks {
    * time.
    *
    * The lock fences each change that `work` makes through this client, whatever its path: after its loss they fail with
-   * LOCK_LOST. Other tasks that share the client wait for the lock as strangers do.
+   * LOCK_LOST. Other tasks that share the client wait for the lock like any other caller.
    */
   async withLock<T>(
     wishes: LockWish | readonly LockWish[],

@@ -15,7 +15,7 @@ export interface Fencing {
   readonly fencingLockIds: string[];
 }
 
-/** A lock whose `withLock` a task is in. */
+/** A lock held by an enclosing `withLock` block. */
 export interface ScopedLock {
   readonly client: OwnLocks;
   readonly lock: Lock;
@@ -27,11 +27,17 @@ export interface ScopedLock {
 /** The scope of the running task, the innermost lock first. One storage serves all clients. */
 const entered = new AsyncLocalStorage<readonly ScopedLock[]>();
 
-/** The client locks that one client holds, and which of them a change acts under. */
+/**
+ * Tracks the locks that one client holds, and chooses those that a change carries.
+ *
+ * A change acts under at most one lock (`lockId`), which lets it write paths covered by that lock. All other locks of
+ * the enclosing `withLock` blocks fence it (`fencingLockIds`): the service rejects the change if one of them has ended.
+ * So a task that has lost its lock cannot overwrite the work of the next holder.
+ */
 export class OwnLocks {
   /** By id, the least recently renewed first. */
   readonly #held = new Map<string, { readonly lock: Lock; readonly endsMs: number }>();
-  /** Those whose `withLock` has not ended, by id. */
+  /** The locks whose `withLock` block is still running, by id. */
   readonly #scoped = new Map<string, ScopedLock>();
 
   /** The `inherited` locks fence all changes, in any scope. */
@@ -49,13 +55,13 @@ export class OwnLocks {
     return lock;
   }
 
-  /** Forgets a lock while `release` ends it. That returns whether the lock was held until then. */
+  /** Forgets a lock and calls `release`, which returns whether the lock was still held. */
   async remove(lockId: string, release: () => Promise<boolean>): Promise<boolean> {
     const isExpired = (this.#held.get(lockId)?.endsMs ?? 0) <= performance.now();
     const scoped = this.#scoped.get(lockId);
     this.#held.delete(lockId);
     this.#scoped.delete(lockId);
-    // Only the answer shows a lock that was broken, so the lock fences its scope until then.
+    // Only the answer reveals whether the lock had been broken, so it keeps fencing its scope until then.
     let wasHeld = true;
     try {
       wasHeld = await release();
@@ -65,7 +71,7 @@ export class OwnLocks {
     }
   }
 
-  /** Notes that a lock is lost, so that no release takes it out of its scope. */
+  /** Records that a lock is lost, so that it keeps fencing its scope even after a release. */
   lose(lockId: string): void {
     this.#held.delete(lockId);
   }
@@ -87,18 +93,18 @@ export class OwnLocks {
     return (entered.getStore() ?? []).filter(({ client, isReleased }) => client === this && !isReleased);
   }
 
-  /** The ids of all locks in the scope, for a call that passes none of them. */
+  /** The ids of all scoped and inherited locks, for a call that they only fence. */
   get fencingLockIds(): string[] {
     return this.scope.map(({ lock }) => lock.lockId).concat(this.inherited);
   }
 
-  /** The lock that a change passes, unless the caller has `named` one, and the others that fence it. */
+  /** Chooses the lock that a change acts under, unless the caller has `named` one, and the others that fence it. */
   fencing({ volume, paths }: Reach, named: string | undefined, scope = this.scope): Fencing {
     const locks = scope.filter(({ lock, isReleased }) => !isReleased && isOn(lock, volume)).map(({ lock }) => lock);
     const passed =
       locks.find((lock) => paths.some((path) => allowsChange(lock, path))) ??
       locks.find((lock) => paths.some((path) => isExclusiveBelow(lock, path))) ??
-      // A change that passed a shared lock could alter what that lock keeps unchanged.
+      // Never fall back to a shared lock: a change under it could modify the paths that it is meant to keep unchanged.
       locks.find((lock) => targetsOf(lock).every(({ mode }) => mode !== LockMode.SHARED));
     const lockId = named ?? passed?.lockId;
     return {
@@ -124,7 +130,7 @@ export class OwnLocks {
     }
   }
 
-  /** Adds to a LOCK_TIMEOUT that this client itself has a lock in the way, other than the one that the call used. */
+  /** Extends a LOCK_TIMEOUT with a hint if this client itself holds a conflicting lock other than `usedId`. */
   explained<E>(error: E, { volume, paths }: Reach, usedId?: string, advice = ADVICE_CHANGE): E | SafefileError {
     if (!isReason(error, "LOCK_TIMEOUT")) return error;
     const touches = (lock: Lock, path: string) =>

@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
 import { basename } from "node:path";
 
-/** Twice this and a pid fit into the 128 characters that the service takes. */
+/** Program name and host name are cut to this, so that both and a pid fit the service's limit of 128 characters. */
 const PART_LENGTH_MAX = 56;
 
 const shortened = (text: string): string => text.slice(0, PART_LENGTH_MAX).replace(/[\p{Cc}\p{Cs}]/gu, "?");

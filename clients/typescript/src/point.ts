@@ -4,7 +4,7 @@ import type { Point } from "./gen/safefile/v1/common_pb.js";
 /** A point in the past: a time, the moment right after the operation with this id, or the snapshot of this name. */
 export type AsOf = Date | { readonly operation: string } | { readonly snapshot: string };
 
-/** For callers without a type checker. */
+/** Validates `asOf` at run time, for plain JavaScript callers. */
 export function checkAsOf(asOf: unknown): void {
   if (asOf instanceof Date || (asOf && typeof asOf === "object" && ("snapshot" in asOf || "operation" in asOf))) return;
   throw new TypeError("asOf must be given as a Date, as { snapshot: NAME } or as { operation: ID }");

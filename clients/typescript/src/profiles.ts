@@ -63,7 +63,7 @@ export class Profiles {
     return this.#refuse(`has no profile ${JSON.stringify(name)}, only: ${Object.keys(profiles).join(", ") || "none"}`);
   }
 
-  /** The profile that the file itself names. Empty when it names none, or when there is no file. */
+  /** The default profile, named by the file's `profile` key. Empty if there is none, or no file. */
   async usual(): Promise<Access> {
     const name = (await this.#read())?.profile;
     return name === undefined ? {} : this.named(name);

@@ -12,8 +12,8 @@ export function refusal(field: string, problem: string, requestId?: string): Saf
 }
 
 /**
- * Returns an option that guards a change; undefined when it is not given. On the wire an empty text means no guard, so
- * it is refused: it usually comes from a variable that was not set.
+ * Validates an option that guards a change, such as an etag or lock id. An empty string is rejected: on the wire it
+ * means no guard, and it usually comes from an unset variable.
  */
 export function guard(field: string, value: string | undefined): string | undefined {
   if (value === undefined || value) return value;
@@ -21,8 +21,8 @@ export function guard(field: string, value: string | undefined): string | undefi
 }
 
 /**
- * Refuses a dry run under a name that the call does not have, which would be a real change. The types do not see it in
- * JavaScript, nor in options that are kept in a variable. `own` is the call's name for it, if it has one.
+ * Rejects `dryRun` or `validateOnly` on a call that lacks that option and would make a real change. Type checks miss
+ * this in JavaScript, and for options held in a variable. `own` is the option that the call supports, if any.
  */
 export function checkDryRun(options: object, own?: "dryRun" | "validateOnly"): void {
   const given: { readonly dryRun?: unknown; readonly validateOnly?: unknown } = options;

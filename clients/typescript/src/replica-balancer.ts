@@ -1,7 +1,10 @@
 import { type ChannelOptions, connectivityState, experimental, Metadata } from "@grpc/grpc-js";
 
 const POLICY = "safefile_failover";
-/** The channel option with the `BalancerListener`. Its prefix lets clients go on sharing connections. */
+/**
+ * The channel option that holds the `BalancerListener`. Its prefix excludes it from the subchannel key, so clients
+ * still share connections.
+ */
 const LISTENER = `${experimental.SUBCHANNEL_ARGS_EXCLUDE_KEY_PREFIX}.safefile_listener`;
 
 type Update = Parameters<experimental.LoadBalancer["updateAddressList"]>;
@@ -18,8 +21,8 @@ export const balancerOptions = (listener: BalancerListener): ChannelOptions => (
 let generations = 0;
 
 /**
- * A load-balancing policy of grpc-js: `pick_first`, which by itself never leaves a connection that is open. `leave`
- * starts it anew, with the replicas that have failed at the end of the list.
+ * A grpc-js load-balancing policy that wraps `pick_first`, which by itself never abandons an open connection. `leave`
+ * restarts it with the failed replicas at the end of the address list.
  */
 export class ReplicaBalancer implements experimental.LoadBalancer {
   #child: experimental.ChildLoadBalancerHandler;
@@ -38,7 +41,7 @@ export class ReplicaBalancer implements experimental.LoadBalancer {
     return this.#update?.[2]["grpc.http_connect_target"] ? [] : this.#known;
   }
 
-  /** Calls under way at `address` go on, and its connection closes after the last one. */
+  /** Fails over from `address`. Calls in flight there continue, and its connection closes after the last one. */
   leave(address: string): void {
     this.#failed = [...this.#failed.filter((each) => each !== address && this.#known.includes(each)), address];
     this.#generation = ++generations;
@@ -51,7 +54,7 @@ export class ReplicaBalancer implements experimental.LoadBalancer {
 
   updateAddressList(...update: Update): boolean {
     const [found, , options, note] = update;
-    // A failover must work while DNS does not.
+    // Keep the last successful lookup, so that failover works during a DNS outage.
     if (found.ok || !this.#update) this.#update = update;
     if (found.ok) this.#known = found.value.map(addressOf);
     const rank = (endpoint: experimental.Endpoint) => this.#failed.indexOf(addressOf(endpoint));

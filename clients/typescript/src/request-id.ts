@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 
-/** A UUID of version 7 (RFC 9562). It begins with the time, by which a replica can tell that it is new. */
+/** A UUID of version 7 (RFC 9562). Its leading timestamp lets a replica recognize the id as new. */
 export function newRequestId(): string {
   const time = Date.now().toString(16).padStart(12, "0");
   return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}`;

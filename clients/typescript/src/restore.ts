@@ -66,7 +66,7 @@ export interface WatchRestoreOptions extends WatchOptions {
 export interface RestoreWaitOptions extends CallOptions {
   /** Called with each progress of the job, also the last. For a bar, use `filesProcessed` or `bytesProcessed`. */
   readonly onProgress?: (progress: RestoreProgress) => void | Promise<void>;
-  /** Called for each path that has an error or a note, as all have that failed or were left alone. */
+  /** Called for each path with an error or a note, which includes all that failed or were left alone. */
   readonly onItem?: (item: RestoreItem) => void | Promise<void>;
 }
 
@@ -126,9 +126,7 @@ export function restoreRequest(
   });
 }
 
-/**
- * Yields the events of a restore until it ends. After a broken connection it resumes behind the last event seen.
- */
+/** Yields the events of a restore until it ends. After a broken connection it resumes after the last event seen. */
 export async function* watchRestore(
   channel: Channel,
   restoreId: string,

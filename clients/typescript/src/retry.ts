@@ -6,7 +6,7 @@ import type { Token } from "./token.js";
 
 /** How often, and for how long, an UNAVAILABLE call is repeated. All attempts carry the same request id. */
 export interface RetryPolicy {
-  /** How many attempts there are, the first one included. 1 means no repeats. */
+  /** How many attempts there are, the first one included. 1 means no retries. */
   readonly attemptsMax: number;
   /** No attempt begins later than this after the first failure. */
   readonly timeMsMax: number;
@@ -30,7 +30,13 @@ const BEFORE_REQUEST_ID: ReadonlySet<Code> = new Set([
   Code.RESOURCE_EXHAUSTED,
 ]);
 
-/** Counts the attempts of one call, and remembers whether one of them may have committed. */
+/**
+ * The retry state of one call.
+ *
+ * All attempts of a change carry the same request id, so retrying is idempotent. Once an attempt may have committed,
+ * the outcome stays UNKNOWN until the service answers for that id. Otherwise a later connection failure would report
+ * NOT_COMMITTED for a change that was made.
+ */
 export class Retry {
   #policy: RetryPolicy;
   #failedMs: number | undefined;
@@ -55,7 +61,8 @@ export class Retry {
     const error = this.#settle(failure);
     if (this.#renewsToken(error, signal)) return;
     if (!(error instanceof SafefileError) || error.code !== Code.UNAVAILABLE || signal?.aborted) throw error;
-    // Failed replicas come last, so the first attempts each go to another one.
+    // No backoff while untried replicas remain: failed ones go to the end of the list, so each failover reaches a new
+    // one.
     const isUntried = this.failover.count > this.#failovers && this.#attempts < this.failover.replicas;
     const pauseMs = isUntried ? 0 : Math.max(this.#backoffMs(), error.retryAfterMs ?? 0);
     const nowMs = performance.now();
@@ -73,8 +80,8 @@ export class Retry {
   }
 
   /**
-   * Takes in the failure of an attempt whose repeats are counted elsewhere. Returns the error to report: when an
-   * earlier attempt may have committed, its outcome is UNKNOWN.
+   * Records the failure of an attempt whose retries are counted elsewhere. Returns the error to report: when an earlier
+   * attempt may have committed, its outcome is UNKNOWN.
    */
   note(failure: SafefileError): SafefileError {
     return this.#settle(failure);
@@ -93,8 +100,8 @@ export class Retry {
   }
 
   /**
-   * For a watch that has begun, which must outlive a restart: attempts are no longer counted, and with `isEndless` their
-   * time is not either. A policy of one attempt still means no repeats.
+   * Removes the attempt limit, and with `isEndless` the time limit, so that an established watch survives a replica's
+   * restart. A policy of one attempt still means no retries.
    */
   persist(isEndless: boolean): void {
     const { attemptsMax, timeMsMax } = this.#policy;
@@ -116,8 +123,8 @@ export class Retry {
   }
 
   /**
-   * When one attempt may have committed, a later one does not change that if it never reached the service or was refused
-   * before its request id was looked up. Only an answer to the same request id settles the outcome.
+   * When one attempt may have committed, a later one does not change that if it never reached the service or was
+   * refused before its request id was looked up. Only an answer to the same request id settles the outcome.
    */
   #settle<F>(failure: F): F | SafefileError {
     if (!(failure instanceof SafefileError)) return failure;

@@ -82,7 +82,7 @@ export class SafefileError extends Error {
   readonly fieldViolations: readonly FieldViolation[];
   readonly preconditionViolations: readonly ConditionViolation[];
   readonly quotaViolations: readonly QuotaViolation[];
-  /** How long to wait before a repeat, when the server says so. */
+  /** How long to wait before a retry, when the server says so. */
   readonly retryAfterMs: number | undefined;
   /** What was not found, or was in the way. */
   readonly resource: ResourceName | undefined;
@@ -151,7 +151,7 @@ export function isReason(error: unknown, reason: ReasonName): error is SafefileE
   return error instanceof SafefileError && error.reason === reason;
 }
 
-/** Decodes the status. Undefined when the bytes are none, because they come from a proxy or another service. */
+/** Decodes a `google.rpc.Status`. Undefined if the bytes are invalid, as from a proxy or another service. */
 function decode(bytes: Uint8Array): Status | undefined {
   try {
     return fromBinary(StatusSchema, bytes);

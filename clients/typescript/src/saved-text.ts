@@ -83,7 +83,7 @@ const lineAt = (text: string, position: number): number => text.slice(0, positio
 /** Characters that look like spaces but are none for YAML. They come with text copied from web pages. */
 export const FALSE_BLANK = /[\u00a0\u2000-\u200b\u202f\u3000]/;
 
-/** What to add when a text in YAML is refused. Empty unless it has such a character outside of comments. */
+/** A hint to append to a YAML error. Empty unless the text has a `FALSE_BLANK` character outside comments. */
 export function falseBlankAdvice(text: string): string {
   const line = text.split("\n").findIndex((each) => FALSE_BLANK.test(each.replace(/(^|[ \t])#.*/, ""))) + 1;
   return line > 0 ? ` (line ${line} has a no-break space, or one like it: type an ordinary one)` : "";

@@ -12,7 +12,7 @@ export interface SilenceDependencies {
   onSilent(address: string): void;
 }
 
-/** Finds replicas that owe an answer and send nothing, not even to a health check. */
+/** Detects replicas that have an unanswered call and send nothing, not even in response to a health check. */
 export class SilenceDetector {
   readonly #quiet = new Map<string, { ticks: number; endCheck?: () => void }>();
   #timer: NodeJS.Timeout | undefined;
@@ -24,7 +24,10 @@ export class SilenceDetector {
     this.#timer ??= setInterval(() => this.#tick(), TICK_MS).unref();
   }
 
-  /** The replica owes an answer. That outlasts the call, so callers with short deadlines fail over, too. */
+  /**
+   * Starts timing a replica's silence. Timing continues after the call ends, so short deadlines also lead to a
+   * failover.
+   */
   expect(address: string): void {
     if (!this.#quiet.has(address)) this.#quiet.set(address, { ticks: 0 });
   }

@@ -13,7 +13,7 @@ import type { Call } from "./locks.js";
 import { checkDryRun, guard } from "./refusal.js";
 import { newRequestId } from "./request-id.js";
 
-/** There is no deadline, since a first capture takes as long as the tree is large. `signal` ends the call. */
+/** There is no deadline, because the time of a first capture grows with the tree. `signal` cancels the call. */
 export interface SnapshotOptions extends Pick<CallOptions, "signal" | "volume"> {
   /** The snapshot is deleted this long after it is made. Default: never. */
   readonly lifetimeMs?: number;
@@ -23,7 +23,7 @@ export interface SnapshotOptions extends Pick<CallOptions, "signal" | "volume"> 
   readonly skipCapture?: boolean;
   /** A lock of the caller on the tree, under which the capture acts. */
   readonly lockId?: string;
-  /** Makes it safe to repeat the whole call. Default: a new UUID. */
+  /** The idempotency key, which makes it safe to retry the whole call. Default: a new UUID. */
   readonly requestId?: string;
   /** Called every second while the call lasts. */
   readonly onProgress?: (progress: SnapshotProgress) => void | Promise<void>;
@@ -36,10 +36,12 @@ export type SnapshotMade = Pick<
   readonly snapshot: Snapshot;
 };
 
-/** How often a call that has begun goes on after a failure. Progress alone does not show that it can succeed. */
+/**
+ * The limit on resuming an interrupted call. Without it, a call that always fails after some progress would never end.
+ */
 const INTERRUPTIONS_MAX = 8;
 
-/** A function, so that the command builds this service only when it calls it. */
+/** Lazy, so that the CLI builds this service descriptor only when it calls the service. */
 const methods = () => SnapshotService.method;
 
 /** Named states of trees; `client.snapshots`. The path "" is the whole volume. */
@@ -55,7 +57,7 @@ export class Snapshots {
   }
 
   /**
-   * Captures a tree and gives its state a name. After a broken connection it goes on, at any replica. Check
+   * Captures a tree and gives its state a name. After a broken connection it resumes, at any replica. Check
    * `snapshot.leftOutCount` in the answer: the snapshot is made also if the capture has to leave entries out.
    */
   async create(path: string, name: string, options: SnapshotOptions = {}): Promise<SnapshotMade> {

@@ -14,7 +14,7 @@ export class TokenCommand {
   }
 
   token(isRefused: boolean): Promise<string> {
-    // The refusals of several calls at once are about the same old token.
+    // Concurrent calls are rejected for the same old token, so they share one run of the command.
     if (this.#token === undefined || (isRefused && !this.#isRunning)) this.#token = this.#run();
     return this.#token;
   }
@@ -23,7 +23,7 @@ export class TokenCommand {
     const [program, ...args] = this.#command;
     this.#isRunning = true;
     try {
-      // Standard input may hold the content of a file.
+      // The program must not inherit stdin, which may carry the content of a file.
       const child = spawn(program!, args, { stdio: ["ignore", "pipe", "inherit"], signal: this.#signal });
       const ended = new Promise<number | null>((resolve, reject) => child.once("error", reject).once("close", resolve));
       const [code, printed] = await Promise.all([ended, text(child.stdout)]);

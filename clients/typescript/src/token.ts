@@ -7,7 +7,7 @@ import { CredentialError } from "./certificate-files.js";
  */
 export type TokenSource = string | ((isRefused: boolean) => string | Promise<string>);
 
-/** What a header can carry. */
+/** The characters that are valid in a header value. */
 const TOKEN = /^[\x21-\x7e]+$/;
 
 /** Sends the caller's token with each call. */
@@ -30,7 +30,7 @@ export class Token {
     });
   }
 
-  /** Takes in that the service refused a token. Returns whether another one can be had. */
+  /** Records that the service rejected the token. Returns whether the source can supply another. */
   refuse(): boolean {
     this.#isRefused = typeof this.#source === "function";
     return this.#isRefused;
@@ -45,7 +45,7 @@ export class Token {
 }
 
 function headersOf(token: unknown): Metadata {
-  // The error of Metadata would show the token.
+  // Validate here, because the error that `Metadata` throws would contain the token.
   if (typeof token !== "string" || !TOKEN.test(token)) {
     throw new CredentialError("The token is empty, or has a character that is not visible ASCII.");
   }

@@ -20,7 +20,7 @@ export type TreeWork =
     };
 
 export interface TreeJobOptions extends CallOptions {
-  /** Makes it safe to repeat the whole call. Default: a new UUID. */
+  /** The idempotency key, which makes it safe to retry the whole call. Default: a new UUID. */
   readonly requestId?: string;
   /** A lock of the caller, under which the job acts. */
   readonly lockId?: string;
@@ -39,7 +39,7 @@ export interface TreeJobsOptions extends CallOptions {
   readonly pageSize?: number;
 }
 
-/** A function, so that the command builds this service only when it calls it. */
+/** Lazy, so that the CLI builds this service descriptor only when it calls the service. */
 const methods = () => TreeService.method;
 
 /** Jobs that move, delete or copy a tree of any size in batches; `client.treeJobs`. */
@@ -98,7 +98,7 @@ export class TreeJobs {
       yield* page.jobs;
   }
 
-  /** Yields each state of a job until it ends. After a broken connection it goes on. */
+  /** Yields each state of a job until it ends. After a broken connection it resumes. */
   async *watch(jobId: string, { signal }: Pick<CallOptions, "signal"> = {}): AsyncGenerator<TreeJob> {
     const followed = { method: methods().watchTreeJob, from: "", request: () => ({ jobId }), positionOf: () => "" };
     for await (const { job } of follow(this.#channel, followed, signal)) yield present(job);

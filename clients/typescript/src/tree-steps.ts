@@ -19,7 +19,9 @@ interface Replacing {
 interface Write<Data extends Content = Uint8Array> extends Replacing {
   readonly action: "write";
   readonly data: Data | TreeContent;
-  /** With both `sizeBytes` and `sha256`, the content is read only to send it. Otherwise it is read once more, before. */
+  /**
+   * With both `sizeBytes` and `sha256`, the content is read only to send it. Otherwise it is read once more, before.
+   */
   readonly sizeBytes?: number;
   readonly sha256?: Uint8Array;
   readonly mode?: number;
@@ -54,7 +56,7 @@ type Action<Data extends Content> =
 /** One step of a large transaction. Its condition is about `path` as it was before the transaction. */
 export type TreeStep<Data extends Content = Uint8Array> = { readonly path: string } & Condition & Action<Data>;
 
-/** A step whose content, if it has one, is measured. */
+/** A step whose content, if it has any, has a known size and SHA-256. */
 export type MeasuredStep = Exclude<TreeStep, Write> | MeasuredWrite;
 export type MeasuredWrite = Extract<TreeStep, Write> & { readonly sizeBytes: number; readonly sha256: Uint8Array };
 

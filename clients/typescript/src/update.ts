@@ -7,21 +7,24 @@ import type { FileInfo, MutationResult } from "./gen/safefile/v1/common_pb.js";
 import { refusal } from "./refusal.js";
 import { isReason, SafefileError } from "./safefile-error.js";
 
-/** Each round has its own condition and request id. `deadlineMs` is for all rounds; without it, each call has its own. */
+/**
+ * Each attempt sets its own precondition and request id. `deadlineMs` covers all attempts; without it, each RPC has the
+ * default deadline.
+ */
 export interface UpdateOptions
   extends Omit<WriteOptions, keyof Condition | "requestId">,
     Pick<WholeReadOptions, "bytesMax"> {
-  /** What the function gets when there is no file. Its result then creates one. Default: fail with PATH_NOT_FOUND. */
+  /** The input of `transform` if the file is missing, which is then created. Default: fail with PATH_NOT_FOUND. */
   readonly initial?: Content;
-  /** How often the function may run. After as many conflicts, the last one is thrown. Default 20. */
+  /** How often `transform` may run. After that many conflicts, the last one is thrown. Default 20. */
   readonly attempts?: number;
 }
 
 /** What an update did. */
 export interface Updated {
-  /** False when the function returned what the file held. Nothing was written then. */
+  /** False if `transform` returned the content unchanged, so that nothing was written. */
   readonly changed: boolean;
-  /** What the function returned last. */
+  /** The last result of `transform`. */
   readonly bytes: Uint8Array;
   /** The file with these bytes. Undefined for a write with `validateOnly`. */
   readonly file: FileInfo | undefined;
@@ -37,10 +40,10 @@ interface Files {
 type Transform = (bytes: Uint8Array) => Content | Promise<Content>;
 
 const ATTEMPTS = 20;
-/** The pause after a conflict is a random part of a time that doubles, so that rivals spread out. */
+/** Bounds of the exponential backoff after a conflict. Full jitter spreads out competing writers. */
 const BACKOFF_MS_MIN = 10;
 const BACKOFF_MS_MAX = 1_000;
-/** A longer timer of Node fires at once. */
+/** Node's maximum timer delay. A longer one fires immediately. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 const CONFLICTS: ReadonlySet<string | undefined> = new Set(["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND"]);
 
@@ -75,7 +78,7 @@ export async function update(
       const result = await files.write(path, bytes, { ...options, ...condition, signal });
       return { changed: true, bytes, file: result.file, result };
     } catch (error) {
-      // After any other outcome the file may hold this result, and another round would apply the function twice.
+      // Retry only after NOT_COMMITTED. Otherwise the write may have succeeded, and `transform` would apply twice.
       const isConflict =
         error instanceof SafefileError && error.outcome === "NOT_COMMITTED" && CONFLICTS.has(error.reason);
       if (!isConflict || attempt >= attempts) throw end.named(error);
@@ -107,7 +110,7 @@ class End implements Disposable {
     given?.addEventListener("abort", this.#cancel, { once: true });
   }
 
-  /** Waits for a step during which no write is under way. */
+  /** Runs a step that writes nothing. Rejects with the outcome NOT_COMMITTED at the signal or the deadline. */
   async unlessReached<T>(step: () => T | Promise<T>): Promise<T> {
     const { signal, path } = this;
     let leave = (): void => undefined;
@@ -126,7 +129,7 @@ class End implements Disposable {
     }
   }
 
-  /** A call that the deadline has cancelled is reported as late, with its outcome. */
+  /** Converts a cancellation caused by the deadline into DEADLINE_EXCEEDED, keeping its outcome. */
   named(error: unknown): unknown {
     if (!this.#isLate || !(error instanceof SafefileError) || error.code !== Code.CANCELLED) return error;
     return new SafefileError(Code.DEADLINE_EXCEEDED, `The update of ${this.path} passed its deadline.`, error);

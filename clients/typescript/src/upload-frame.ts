@@ -11,10 +11,13 @@ export interface UploadChunk {
   readonly crc32c: number | undefined;
 }
 
-/** Room for tags, lengths and numbers around the data: 1 + 10, 1 + 5, 1 + 10 and 1 + 4 bytes at most. */
+/** Space for tags, lengths and numbers around the data: 1 + 10, 1 + 5, 1 + 10 and 1 + 4 bytes at most. */
 const OVERHEAD_BYTES_MAX = 33;
 
-/** Encodes a frame as an UploadFileRequest. A chunk goes into a buffer from `allocate`, which may be longer than asked for. */
+/**
+ * Encodes a frame as an UploadFileRequest. A chunk goes into a buffer from `allocate`, which may be longer than asked
+ * for.
+ */
 export function encodeUploadFrame(
   frame: UploadFrame,
   allocate: (sizeBytes: number) => Buffer = Buffer.allocUnsafe,
@@ -39,7 +42,7 @@ export function encodeChunk(
     (offset > 0 ? 1 + varintBytes(offset) : 0) +
     (crc32c === undefined ? 0 : 5);
   const out = allocate(data.length + OVERHEAD_BYTES_MAX);
-  // The field of the request, below 16 and length-delimited.
+  // The tag of the request's length-delimited field. One byte suffices, because `field` is below 16.
   out[0] = (field << 3) | 2;
   let at = writeVarint(out, 1, innerBytes);
   if (data.length > 0) {

@@ -23,8 +23,9 @@ export interface UploadOptions extends ChangeOptions {
   /** SHA-256 of the whole content, when known. The server then refuses any other content. */
   readonly sha256?: Uint8Array;
   /**
-   * Computes `sha256` for a source that can be read again, only where the upload needs it: to resume an earlier process,
-   * to repeat a request that was committed, and for a content rule that requires it. Other uploads read the source once.
+   * Computes `sha256` for a source that can be read again, only where the upload needs it: to resume an earlier
+   * process, to repeat a request that was committed, and for a content rule that requires it. Other uploads read the
+   * source once.
    */
   readonly sha256OnDemand?: () => Promise<Uint8Array>;
   /** Send a CRC32C with each chunk, so that the server refuses a damaged one. Default true. */
@@ -32,7 +33,7 @@ export interface UploadOptions extends ChangeOptions {
   /**
    * The name under which the service keeps the bytes when the stream breaks. Default: a random one, or none for a
    * source that cannot be read again. Give a name to resume an upload of an earlier process: the client then first asks
-   * how much the service holds. A name stands for one content; uploads that use the same name at once end each other.
+   * how much the service holds. A name stands for one content; uploads that use the same name at once abort each other.
    */
   readonly uploadId?: string;
   /**
@@ -47,7 +48,7 @@ export interface UploadOptions extends ChangeOptions {
 export interface UploadSettings {
   readonly channel: Channel;
   readonly chunkBytes: number;
-  /** How long the server may take no byte. */
+  /** How long the server may go without accepting data. */
   readonly idleMsMax: number;
   /** How long the answer may take after the last byte. */
   readonly answerMsMax: number;
@@ -62,7 +63,7 @@ const CHUNKS_IN_FLIGHT_MAX = 4;
 /** How often the service may name another offset without holding more bytes than before. */
 const OFFSETS_WITHOUT_PROGRESS_MAX = 3;
 
-/** A first chunk at this offset makes the service say how much it holds, and never commits. */
+/** An offset past any file. A first chunk there makes the service report how much it holds, and never commits. */
 const BEHIND_ALL = Number.MAX_SAFE_INTEGER;
 
 /**
@@ -81,8 +82,7 @@ export async function upload(
   const digest = replayable && !content.isDeclared ? options.sha256OnDemand : undefined;
   const withDigest = (sha256: Uint8Array) =>
     upload(source, options, { ...settings, header: { ...settings.header, sha256 } });
-  // How much an earlier process has uploaded is not known. A first chunk behind it makes the service answer with its
-  // offset.
+  // How much an earlier process uploaded is unknown. A first chunk past that point makes the service report its offset.
   let offset = 0;
   if (digest) offset = BEHIND_ALL;
   else if (options.uploadId !== undefined && replayable) offset = settings.sizeBytes ?? BEHIND_ALL;
@@ -99,12 +99,12 @@ export async function upload(
     try {
       const result = await attempt.run(source, offset);
       if (!digest || offset !== BEHIND_ALL) return result;
-      // The request id was committed before. Only the digest tells whether that was this content.
+      // The request id was committed before. Repeat with the digest, so that the service can compare the content.
       return digest().then(withDigest);
     } catch (failure) {
       if (digest && offset === BEHIND_ALL && needsDigest(failure)) return digest().then(withDigest);
       if (!replayable && attempt.began) throw failure;
-      // The source could not be read again. The earlier attempt may have committed, so its outcome stays open.
+      // The source could not be read again. The earlier attempt may have committed, so its outcome stays unknown.
       if (!(failure instanceof SafefileError) && retry.unsettled !== undefined)
         throw retry.unsettled.with({ cause: failure });
       const named = offsetIn(failure);
@@ -125,7 +125,7 @@ export async function upload(
   }
 }
 
-/** Whether the answer to the first question names bytes of an earlier process, or a rule that requires a digest. */
+/** Whether the answer to the offset probe shows bytes from an earlier process, or a rule that requires a digest. */
 function needsDigest(failure: unknown): boolean {
   if (!(failure instanceof SafefileError)) return false;
   return (offsetIn(failure) ?? 0) > 0 || failure.metadata.check === "digestRequired";
@@ -235,7 +235,7 @@ class Attempt {
     if (this.#ended) await this.#write({ data: new Uint8Array(), offset: end, crc32c: undefined });
   }
 
-  /** Sends the chunks behind `start`. Returns where the last one ended, or `start` when there was none. */
+  /** Sends the chunks after `start`. Returns where the last one ended, or `start` when there was none. */
   async #chunks(source: UploadSource, start: number, withCrc: boolean): Promise<number> {
     let end = start;
     let offset = 0;
@@ -258,7 +258,7 @@ class Attempt {
     return end;
   }
 
-  /** Returns when the connection has room for another chunk, or the server has answered. */
+  /** Returns when the connection can take another chunk, or the server has answered. */
   async #write(frame: UploadFrame): Promise<void> {
     this.#inFlight++;
     let buffer = this.#spare.pop();

@@ -48,8 +48,8 @@ async function* confirmed(events: AsyncGenerator<WatchFilesResponse>): AsyncGene
 
 export interface ChangesOptions extends FileWatchOptions {
   /**
-   * Called, and awaited, once the watch has begun: every change committed from then on is reported. This is the moment to
-   * list the files.
+   * Called, and awaited, once the watch has begun: every change committed from then on is reported. This is the moment
+   * to list the files.
    */
   readonly onStarted?: () => unknown;
 }

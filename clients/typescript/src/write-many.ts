@@ -32,7 +32,9 @@ export interface WriteManyOptions extends CallOptions {
    * How many writes are taken from the source ahead of the answers that the caller has taken, 1 to 1,024. Default 64.
    */
   readonly inFlight?: number;
-  /** Results then need have no more than `file.revision`, `file.etag`, `replayed` and `validatedOnly`, which is faster. */
+  /**
+   * Lets the server reduce results to `file.revision`, `file.etag`, `replayed` and `validatedOnly`, which is faster.
+   */
   readonly shortAnswers?: boolean;
 }
 
@@ -70,7 +72,10 @@ const HELD_BYTES_MAX = 16 * 1024 * 1024;
 export class WriteMany {
   readonly #inFlightMax: number;
   readonly #source: AsyncIterator<FileWrite<Content>> | Iterator<FileWrite<Content>>;
-  /** The caller's locks. The source is also read from events of the connection, which belong to no task. */
+  /**
+   * The caller's `withLock` scope, saved because the source is also read in connection events, outside its async
+   * context.
+   */
   readonly #scope: readonly ScopedLock[];
   readonly #retry: Retry;
   readonly #left = new AbortController();
@@ -106,7 +111,7 @@ export class WriteMany {
     this.#retry = settings.channel.retry();
     this.#signal =
       options.signal === undefined ? this.#left.signal : AbortSignal.any([this.#left.signal, options.signal]);
-    // Each write under way listens to it. Node 20 warns of more than ten listeners.
+    // Every write in flight listens to this signal, and Node 20 warns above ten listeners.
     setMaxListeners(0, this.#signal);
   }
 
@@ -137,7 +142,7 @@ export class WriteMany {
     }
   }
 
-  /** Sends the waiting writes, and reads the source when there is room for another write. */
+  /** Sends the waiting writes, and reads the source when the limits allow another write. */
   #advance(): void {
     if (this.#failure !== undefined || this.#left.signal.aborted) return;
     if (this.#waiting.length > 0 && !this.#pausing) {
@@ -281,9 +286,7 @@ export class WriteMany {
     this.#answers.push({ requestId, path, ...how });
   }
 
-  /**
-   * Ends the whole because nothing more can be done. Each open write is answered with the error, which is then thrown.
-   */
+  /** Fails the whole call. Each pending write is answered with the error, which is then thrown. */
   #fail(failure: unknown): void {
     if (this.#failure !== undefined) return;
     const error =

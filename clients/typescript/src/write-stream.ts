@@ -23,7 +23,7 @@ export interface PendingWrite {
   readonly retry: Retry;
   /** The stream on which the answer will come. Undefined while the write waits to be sent. */
   stream: WriteStream | undefined;
-  /** A stream broke after it was sent, so the service may have carried it out. */
+  /** A stream broke after this write was sent, so the service may have applied it. */
   lost: boolean;
 }
 
@@ -42,7 +42,7 @@ export interface WriteStreamEvents {
 const GROUP_WRITES_MAX = 16;
 const GROUP_BYTES_MAX = 60 * 1024;
 
-/** At least the size of a write in a message: a character takes up to three bytes, and all other fields little. */
+/** An upper bound on a write's encoded size: up to three bytes for each character, plus 512 for the small fields. */
 const bytesOf = ({ volume, path, data, options }: WriteFileRequest): number =>
   data.length +
   3 *
@@ -142,7 +142,7 @@ export class WriteStream {
     clearTimeout(this.#timer);
     const left = [...this.#pending.values()];
     this.#pending.clear();
-    // The service looks at the caller before it reads the first write.
+    // The service authenticates the caller before it reads the first write, so no write was applied then.
     const isRefused = cause?.code === Code.UNAUTHENTICATED && !this.#isHeard;
     const isLost = cause === undefined || !(neverBegan(cause) || isRefused);
     for (const write of left) {

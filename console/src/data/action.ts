@@ -8,7 +8,9 @@ export interface Action {
   run(event?: Event): void;
 }
 
-/** What a button does. While the outcome is unknown, another press has the same request id, so nothing is done twice. */
+/**
+ * What a button does. While the outcome is unknown, another press has the same request id, so nothing is done twice.
+ */
 export function useAction(act: (requestId: string) => Promise<void>): Action {
   const [state, setState] = useState<{ isBusy: boolean; error: unknown }>({ isBusy: false, error: undefined });
   const requestId = useRef("");

@@ -2,7 +2,10 @@ import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import { admin } from "./api.js";
 
-/** Who uses the console. Its rights are those at the sign-in, and only choose what is offered: the replica decides each call. */
+/**
+ * Who uses the console. Its rights are those at the sign-in, and only choose what is offered: the replica decides each
+ * call.
+ */
 export interface Session {
   /** Empty for a caller without a name. */
   readonly identity: string;

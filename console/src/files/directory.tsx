@@ -9,7 +9,7 @@ import { Entries } from "./entries.js";
 import { TreeHead } from "./tree-head.js";
 
 export function Directory({ path }: { path: string }) {
-  // A watch tells nothing of other programs, nor of parents that a deeper change has made. So this also polls.
+  // A watch reports nothing of other programs, nor of parents that a deeper change has made. So this also polls.
   const query = usePages(path, (pageToken, signal) => files.listFiles({ path, pageToken, pageSize: 200 }, { signal }), {
     everyMs: 10_000,
   });

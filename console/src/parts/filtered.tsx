@@ -20,7 +20,7 @@ export interface Searchable {
 export interface Group<Row> {
   readonly text: string;
   readonly tone: Tone;
-  /** Also counts those that `rows` has no room for. */
+  /** The total, including items that do not fit into `rows`. */
   total: number;
   readonly rows: Row[];
 }

@@ -1,6 +1,8 @@
 import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 
-/** Characters that cannot be seen, or that reorder the text around them. Joiners are part of emoji and of some scripts. */
+/**
+ * Characters that cannot be seen, or that reorder the text around them. Joiners are part of emoji and of some scripts.
+ */
 const HIDDEN = /(?!\u200c|\u200d)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
 const codeOf = (character: string): string =>

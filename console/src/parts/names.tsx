@@ -5,7 +5,9 @@ const ESCAPE = /(\ufffd(?:[0-9A-F]{2})+\ufffd)/;
 
 export const isWithin = (path: string, tree: string): boolean => tree === "" || `${path}/`.startsWith(`${tree}/`);
 
-/** The text that a spelling stands for, as far as its bytes are UTF-8 that one can see: "Février" for a name from a Mac. */
+/**
+ * The text that a spelling stands for, as far as its bytes are UTF-8 that one can see: "Février" for a name from a Mac.
+ */
 export const readable = (path: string): string =>
   path.includes("\ufffd")
     ? path

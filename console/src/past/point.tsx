@@ -96,7 +96,10 @@ interface PointFieldsProps {
   onChange(point: PointArguments): void;
 }
 
-/** Chooses a snapshot, a capture or any time. A time from a link keeps its milliseconds until the user changes the field. */
+/**
+ * Chooses a snapshot, a capture or any time. A time from a link keeps its milliseconds until the user changes the
+ * field.
+ */
 export function PointFields({ point, offered, onChange }: PointFieldsProps) {
   const { at, snapshot, operation } = point;
   const known = offered.data ?? [];

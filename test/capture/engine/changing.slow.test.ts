@@ -11,7 +11,7 @@ import { policy, prune } from "../../history/kept.js";
 import { type Core, type Tamper, World } from "../../support/core.js";
 import { all, bytesOf, capture, headOf, plant, settle, statusOf } from "./fixture.js";
 
-/** Only single calls can be watched. Each look behind the caches comes before or after a read. */
+/** Only single calls can be watched. Each stat that bypasses the caches comes before or after a read. */
 const between = (act: () => void) => ({
   config: { volumeKind: "network" as const, baseSettleMs: 0, reserveBytes: 2 * 1024 * 1024 },
   tamper: {

@@ -96,7 +96,7 @@ for (const [what, change, last] of [
         ? Promise.reject(ioError("ENOSPC"))
         : real.rename(from, to);
     const writer = await world.core({ tamper: { rename } });
-    // The volume has room again between the read and the batons.
+    // The volume has free space again between the read and the batons.
     const syncAll: Tamper["syncAll"] = (real) => {
       isFailing = false;
       return real.syncAll();

@@ -29,7 +29,7 @@ const WORK: Work = {
   async prepare(engine) {
     const { volume } = engine;
     await write(engine, "d/cold", "own");
-    // The capture borrows from it for "d/other".
+    // The capture uses this file as the delta base of "d/other".
     await write(engine, "d/twin", LONG);
     await engine.history.compact();
     for (const path of KNOWN.slice(0, 2)) await write(engine, path, "own");

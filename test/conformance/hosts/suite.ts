@@ -99,7 +99,7 @@ test("authority, certificates, signing key and tokens are replaced without a fai
       for (const [at, replica] of replicas.entries())
         for (const setting of settings)
           await until(() => replica.logs().includes(`"what":"${setting}","msg":"changed files are in use"`, from[at]));
-      // By then every connection has been made anew.
+      // By then every connection has been re-established.
       await sleep(1.2 * CONNECTION_AGE_MS);
       await progress();
     };

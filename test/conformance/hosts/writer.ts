@@ -31,7 +31,7 @@ export class Writer {
     await this.running;
   }
 
-  /** Asserts that each append was made once, under the client's identity, and that the watch has told of each. */
+  /** Asserts that each append was made once, under the client's identity, and that the watch has reported each. */
   async check(volume: string): Promise<void> {
     assert.equal(await readFile(path.join(volume, this.path), "utf8"), "x".repeat(this.rounds), this.path);
     const reported = await this.call("watchNext", { handle: this.path, changes: this.rounds });

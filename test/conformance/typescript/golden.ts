@@ -22,7 +22,9 @@ export function golden(kind: string, bytes: Buffer): object {
   }
 }
 
-/** Decodes a frame as services/storage/journal/frame.ts describes it, but without that code, as the other languages do. */
+/**
+ * Decodes a frame as services/storage/journal/frame.ts describes it, but without that code, as the other languages do.
+ */
 function frame(bytes: Buffer): object {
   if (crc32c(bytes.subarray(4)) !== bytes.readUInt32LE(0)) return { valid: false };
   const type = bytes.readUInt8(40);

@@ -27,7 +27,7 @@ export async function retire(core: Core, ...others: Core[]): Promise<void> {
   if (others.length > 0) await core.history.compact();
 }
 
-/** A place at which a call waits until the test lets it go on. It holds the first call only. */
+/** A point at which a call waits until the test lets it go on. It holds the first call only. */
 export class Stop {
   private readonly reached = Promise.withResolvers<void>();
   private readonly released = Promise.withResolvers<void>();

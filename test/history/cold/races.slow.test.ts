@@ -1,4 +1,6 @@
-/** The orders of steps in which the model (test/model/cold) breaks when one rule is left out, played on the real code. */
+/**
+ * The orders of steps in which the model (test/model/cold) breaks when one rule is left out, played on the real code.
+ */
 import assert from "node:assert/strict";
 import { rm, writeFile } from "node:fs/promises";
 import { after, test } from "node:test";

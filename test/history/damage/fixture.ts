@@ -13,7 +13,7 @@ import { INLINE, read, textOf } from "../kept.js";
 
 export const CONFIG = { ...SMALL, ...INLINE };
 
-/** Call this once in a file. Its scenes share one Redis. */
+/** Call this once in a file. Its fixtures share one Redis. */
 export function fixtures() {
   const shared = new Cleanup();
   let redis: World["redis"];

@@ -1,4 +1,4 @@
-/** Damage to a lender costs only the revisions that need the damaged bytes. */
+/** Damage to a delta base costs only the revisions that need the damaged bytes. */
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { type TestContext, test } from "node:test";

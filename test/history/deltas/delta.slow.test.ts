@@ -9,10 +9,10 @@ import { spliced } from "./edits.js";
 const MIB = 1024 * 1024;
 const OLD = noise("old", 6 * MIB);
 
-/** How often a lender was asked for bytes. */
+/** How often a delta base was read. */
 let looks = 0;
 
-/** Checks that the loan makes `bytes`, and returns what it has cost. */
+/** Checks that the delta reproduces `bytes`, and returns its cost. */
 async function costOf(old: Buffer, bytes: Buffer, partBytes = 512 * 1024, pieceBytes = 500_000) {
   const deltaBase: DeltaBase = {
     id: {} as RevisionId,

@@ -32,7 +32,7 @@ async function site(t: TestContext, options: CoreOptions = {}) {
   return { world, root: world.root, core, edits, largePacks };
 }
 
-/** Writes the pack of a revision anew without it, and merges no other with it. */
+/** Rewrites a revision's pack without that revision, and merges no other pack into it. */
 async function leaveOut(core: Core, name: string, revision: number): Promise<void> {
   const { history, revisions } = core;
   const path = at(name);

@@ -1,4 +1,4 @@
-/** Changes that borrow, and a model of what each revision must hold. */
+/** Changes that are stored as deltas, and a model of what each revision must hold. */
 import assert from "node:assert/strict";
 import { globSync, statSync } from "node:fs";
 import { CopySources } from "../../../services/api/file-ops/copies.js";

@@ -40,7 +40,7 @@ const filesIn = (directory: string): string[] =>
 const bytesBelow = (...directories: string[]): number =>
   directories
     .flatMap(filesIn)
-    // The mirror keeps this room for a prune.
+    // The mirror reserves this space for a prune.
     .filter((file) => !file.endsWith("/spare"))
     .reduce((sum, file) => sum + (fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0), 0);
 

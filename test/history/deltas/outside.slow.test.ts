@@ -56,7 +56,7 @@ for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++)
         () => prune(core),
       ])();
     };
-    /** Captures what another program has made of these paths, often beside the upkeep of either replica. */
+    /** Captures what another program has made of these paths, often during the background work of either replica. */
     const captured = async (...paths: string[]): Promise<void> => {
       await Promise.all([capture(edits.core), below(2) && upkeep(paths[0]!)]);
       for (const path of paths) {

@@ -59,7 +59,7 @@ for (let seed = 1; seed <= SEEDS; seed++)
         const reading = any(cores).store.read(content);
         const parts = [(await reading.next()).value ?? Buffer.alloc(0)];
         const { history } = edits.core;
-        // Retention for one path merges no packs, so lenders hand their bytes to other packs.
+        // Retention for one path merges no packs, so deltas in other packs are rebased.
         const forPath = () => history.applyRetention({ path: at(path), dryRun: false });
         await any([() => history.compact(), () => history.runPeriodic(), forPath, forPath, () => prune(edits.core)])();
         for await (const part of reading) parts.push(part);

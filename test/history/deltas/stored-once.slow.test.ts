@@ -1,4 +1,7 @@
-/** What changes, renames and copies cost that come without a loan: those of other programs, and whole writes. */
+/**
+ * The storage cost of changes, renames and copies that do not arrive as deltas: those of other programs, and whole
+ * writes.
+ */
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import fs from "node:fs";
@@ -141,7 +144,7 @@ test("a read takes few hops after many captures without a merge, and none of the
     versions.push(spliced(versions.at(-1)!, 4000 * revision, 10, noise(revision, 20)));
   }
   assert(storedBytes() < 450_000);
-  // The first heir and the ends of the shortcuts borrow from the first revision.
+  // The first dependent and the ends of the shortcuts are deltas against the first revision.
   await purge(core, "a", { revision: 1 });
   assert(storedBytes() < 450_000, "the bytes of the first revision were handed over once");
   for (let revision = 2; revision <= 70; revision++) await assertHolds(core, "a", revision, versions[revision - 1]!);

@@ -98,7 +98,7 @@ test("I19: a heartbeat that the cache of a network volume hides at first does no
   const { core, id } = await serve(world.root, mountedAs(1n, 7n));
   const { incarnation, index } = core;
   await index.beat(incarnation.id, 0, 60_000);
-  // At each look the replica has beaten once more in Redis. Only after several of them the volume shows that, too.
+  // At each poll Redis has one more heartbeat of the replica. The volume shows that only after several polls.
   let looks = 0;
   const cached: Tamper = {
     stat: async (real, name) => {

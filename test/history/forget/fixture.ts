@@ -40,7 +40,10 @@ export async function numbersOf({ revisions }: Engine, file: string): Promise<nu
   return (await revisions.page(file as FilePath, 0, 100)).revisions.map(({ revision }) => revision).reverse();
 }
 
-/** The files below `.safefile/` that have `text`: in their bytes, or in any block of a pack or table once it is unpacked. */
+/**
+ * The files below `.safefile/` that have `text`: in their bytes, or in any block of a pack or table once it is
+ * unpacked.
+ */
 export async function filesWith({ volume, history }: Engine, root: string, text: string): Promise<string[]> {
   const control = path.join(root, ".safefile");
   const found: string[] = [];

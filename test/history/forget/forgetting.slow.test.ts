@@ -1,4 +1,4 @@
-/** The rule for deleted paths, and the offers under which they are forgotten. */
+/** The rule for deleted paths, and the optimistic reservations under which they are forgotten. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
@@ -116,7 +116,7 @@ for (const isUnwrapped of [undefined, true] as const)
       undefined,
     ).forget("");
     await Promise.race([stop.untilReached(), forgetting.then(() => assert.fail("no table was written"))]);
-    // This makes the manifest with the offer the one by which the lane guesses.
+    // This makes the fast path base its guess on the manifest that has the reservation.
     await put(writer, "another", 1);
     await put(writer, "gone", 4);
     stop.release();

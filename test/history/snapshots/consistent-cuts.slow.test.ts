@@ -1,4 +1,4 @@
-/** The instant of a snapshot, with replicas that act at chosen moments. */
+/** The consistent cut of a snapshot, with replicas that act at chosen moments. */
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
@@ -17,7 +17,10 @@ async function assertBoth(core: Core, snapshot: Snapshot, text: string): Promise
   assert.deepEqual([data, index], [text, text]);
 }
 
-/** Begins a snapshot, and returns when it is struck. `other` has noted only the announcement, and has not looked since. */
+/**
+ * Begins a snapshot, and returns when its cut is marked. `other` has seen only the announcement, and has not polled
+ * since.
+ */
 async function struck(t: TestContext, signal?: AbortSignal) {
   const world = await World.start(t);
   const core = await world.core(FAST);
@@ -85,7 +88,7 @@ test("H17: a compaction that passes the instant all the same spoils it", async (
   unheard(t, core, other);
   await core.write("data", "2");
   await other.write("index", "2");
-  // As on a full volume, where packing does not stop at the instant.
+  // As on a full volume, where packing does not stop at the consistent cut.
   const read = other.checkpoints.read.bind(other.checkpoints);
   t.mock.method(other.checkpoints, "read", async (id: Parameters<typeof read>[0]) => {
     const found = await read(id);

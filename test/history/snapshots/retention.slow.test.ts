@@ -62,7 +62,7 @@ test("H18: through random changes, merges and retention, each snapshot reads bac
       await core.remove(file);
       made(undefined);
     } else if (what < 40 && text !== undefined) {
-      // An append borrows from the revision before it.
+      // An append is stored as a delta against the revision before it.
       await core.changeAll([
         { ...toWrite(file, ""), kind: "APPEND", source: { from: "append", bytes: Buffer.from(`+${round}`) } },
       ]);

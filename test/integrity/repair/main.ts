@@ -1,4 +1,7 @@
-/** Runs the cases of the matrix that match the argument, or all. The test runner's hooks on promises would slow them down. */
+/**
+ * Runs the cases of the matrix that match the argument, or all. The test runner's hooks on promises would slow them
+ * down.
+ */
 import { Cleanup } from "../../support/cleanup.js";
 import { casesOf, runCase, titleOf } from "./matrix.js";
 import { Template } from "./template.js";

@@ -47,7 +47,9 @@ function* allCases(template: Template): Generator<Case> {
 
 export const titleOf = ({ name, hasRedis }: Case): string => `${name}, ${hasRedis ? "with" : "without"} Redis`;
 
-/** The cases whose titles match `wanted`, or the sample. Fails if the template has a kind of file that no case knows. */
+/**
+ * The cases whose titles match `wanted`, or the sample. Fails if the template has a kind of file that no case knows.
+ */
 export function casesOf(template: Template, wanted: string | undefined): Case[] {
   const unknown = [...template.store.keys()].filter((name) => !isKnown(name));
   assert.deepEqual(unknown, [], "add these kinds of file to KINDS");

@@ -146,7 +146,7 @@ export class Template {
     await until(async () => stored(this.site.root, "batons/*/*").length === 0, WAIT_MS);
   }
 
-  /** Its revision borrows from the one before. */
+  /** The new revision is stored as a delta against the previous one. */
   private async append(client: SafefileClient, name: string): Promise<void> {
     const deltaBase = this.revisions.findLast((each) => each.path === name) as Revision;
     const { result } = await client.append(name, Buffer.from("more"));

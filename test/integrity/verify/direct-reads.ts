@@ -17,7 +17,9 @@ const calls: FileCalls = {
 const open = async (_real: unknown, { at }: Name): Promise<Handle> =>
   new PosixHandle(calls, fs.openSync(at, "r"), assert.ifError, true);
 
-/** Reads the real files without the trips to a thread, which take most of the time of a test that reads little, often. */
+/**
+ * Reads the real files without the trips to a thread, which take most of the time of a test that reads little, often.
+ */
 export const DIRECT_READS: Tamper = {
   openRead: open,
   openFollowed: open,

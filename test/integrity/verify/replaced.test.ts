@@ -10,7 +10,7 @@ test("the verification of a tree follows its revisions when their pack is replac
     await core.write(path, path);
     await core.history.compact();
   }
-  // It lists the paths of the tree between its look at the manifest and the first pack.
+  // The verification lists the paths of the tree between reading the manifest and the first pack.
   const { packed } = core.journals;
   const headsIn = packed.headsIn.bind(packed);
   t.mock.method(packed, "headsIn").mock.mockImplementationOnce(async function* (...values) {

@@ -45,7 +45,7 @@ export interface Ran {
   readonly seed: number;
   readonly steps: number;
   readonly victims: number;
-  /** Cycles that ended by a timeout or a caller that left, while the look that found them was under way. */
+  /** Cycles that ended by a timeout or a caller that left, while the check that found them was under way. */
   readonly raced: number;
   /** The longest time since such a cycle had ended. */
   readonly agoMs: number;

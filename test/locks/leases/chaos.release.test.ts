@@ -15,8 +15,9 @@ import { Rng } from "./rng.js";
 import { LIMITS, Observer, Replicas, start, until } from "./servers.js";
 
 /**
- * The longest time for which no request gets a contended lease while its holder and a majority of the lock servers work.
- * A waiter died at the head of the queue, a server froze while it was asked, and a wake-up was lost, one after the other.
+ * The longest time for which no request gets a contended lease while its holder and a majority of the lock servers
+ * work. A waiter died at the head of the queue, a server froze while it was asked, and a wake-up was lost, one after
+ * the other.
  */
 const stallMsMax = (limits: LeaseLimits): number => queueMs(limits) + limits.commandTimeoutMs + limits.wakeUpMsMax;
 

@@ -5,8 +5,8 @@ import type { LeaseId } from "../../../services/model/operation.js";
 import { LockTable } from "./table.js";
 
 /**
- * The lock table of one server for simulations. It has the verbs of services/locks/leases/script.ts, and keeps its entries in
- * memory.
+ * The lock table of one server for simulations. It has the verbs of services/locks/leases/script.ts, and keeps its
+ * entries in memory.
  */
 export class FakeLockTable {
   private readonly table = new LockTable();

@@ -11,7 +11,8 @@ const leases = new Leases(urls, volume, { ...LIMITS, leaseMs: Number(leaseMs) },
 await leases.voting();
 const hold = await leases.acquire(leaseRequest(path));
 process.stdout.write("holds\n");
-// Looks all the time, so that the process is stopped between two looks, and no timer can notice the loss first.
+// The holder checks its lease in a busy loop, so that it is stopped between two checks, and no timer notices the loss
+// first.
 const BUSY_MS = 100;
 let atMs = performance.now();
 const look = (): void => {

@@ -12,7 +12,7 @@ const LIMITS = { leaseMs: 120_000, leaseKeepMs: 60_000, volumeLeaseMs: 60_000, v
 
 let made = 0;
 
-/** Changes a new path in `directory`. Returns the kept tree from which it was lent, if it was. */
+/** Changes a new path in `directory`. Returns the kept tree that was its parent lease, if any. */
 async function change(leases: Leases, directory: string): Promise<string | undefined> {
   const hold = await leases.acquire(leaseRequest(`${directory}/${made++}`, { isShortLived: true }));
   hold.release();

@@ -295,7 +295,7 @@ test("a kept lease goes at once to another replica that wants it, even if that i
     for (let at = 0; at < 30; at++) (await left.acquire(leaseRequest(`d/${at}`))).release();
     const hold = await right.acquire(leaseRequest(targets, { waitMs: 9000 }));
     hold.release();
-    // Kept leases also make room for a request of the same replica that wants more than the path.
+    // Kept leases are also released for a request of the same replica that wants more than the path.
     (await left.acquire(leaseRequest([subtree("d")], { waitMs: 9000 }))).release();
   }
 });

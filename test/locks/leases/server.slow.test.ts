@@ -75,7 +75,7 @@ test("a server may vote early only when no other one has granted a lease that is
   await servers[0]?.kill();
   servers[0] = await startRedis({ cleanup, port: servers[0]?.port as number });
   await until(() => server.isConnected);
-  await new Promise((resolve) => setTimeout(resolve, 300)); // six times the pause before the next look
+  await new Promise((resolve) => setTimeout(resolve, 300)); // six times the pause before the next poll
   const hasVoted = server.isVoting;
   for (const at of [1, 2]) servers[at]?.signal("SIGCONT");
   const hold = await acquired;

@@ -119,7 +119,7 @@ test("a long change gets its own lease, which outlasts that of the volume", asyn
   const [alone, other] = replicas.all as [Leases, Leases];
   await takeVolume(replicas, alone);
   const short = await alone.acquire(brief("a"));
-  // The request waits for its turn on the path, and must then not go on under the lent lease.
+  // The request waits for its turn on the path, and must then not go on under the sublease.
   const acquired = alone.acquire(leaseRequest("a"));
   short.release();
   const long = await acquired;

@@ -15,9 +15,9 @@ const isTransaction = (number: number): boolean => number % 2 === 0;
 const contentOf = (number: number): Buffer => Buffer.from(`${number} `.repeat(number % 10 === 4 ? LARGE_REPEATS : 1));
 
 /**
- * Makes numbered changes in a directory of its own, each after the answer to the one before, through the replicas in turn.
- * Odd ones write one file. Even ones are transactions, and the first of each life of the volume is a large one. So the
- * number of the last change tells what every file must hold.
+ * Makes numbered changes in a directory of its own, each after the answer to the one before, through the replicas in
+ * turn. Odd ones write one file. Even ones are transactions, and the first of each life of the volume is a large one.
+ * So the number of the last change tells what every file must hold.
  */
 export class Caller {
   /** The last change that the volume is known to have. */
@@ -58,14 +58,14 @@ export class Caller {
       ...[at("left"), at("deep/right"), at(number)].map((path) => ({ action: "write" as const, path, data })),
       ...(number > 2 * KEPT ? [{ action: "remove" as const, path: at(number - 2 * KEPT) }] : []),
     ];
-    // More of them could end every instant on a slow machine, so that the mirror gets no state.
+    // More of them could invalidate every consistent cut on a slow machine, so that the mirror gets no state.
     const isLarge = number <= Math.min(...this.times.keys()) + 1;
     return isLarge ? client.changeTree(steps, options) : client.transaction(steps, options);
   }
 
   /**
-   * Asserts that the rebuilt volume has the files of one change, and goes on from there. Returns when that change began,
-   * and when the first that is lost was acknowledged.
+   * Asserts that the rebuilt volume has the files of one change, and goes on from there. Returns when that change
+   * began, and when the first that is lost was acknowledged.
    */
   resumeFrom(root: string): { begunMs: number; lostMs: number } {
     const cwd = path.join(root, this.directory);

@@ -1,6 +1,7 @@
 /**
- * Loses a volume again and again (I22). Callers change it through two replicas, the shipper is killed or frozen at a step,
- * and the volume is deleted beneath the replicas. Each rebuild is compared with what the callers did, and served next.
+ * Loses a volume again and again (I22). Callers change it through two replicas, the shipper is killed or frozen at a
+ * step, and the volume is deleted beneath the replicas. Each rebuild is compared with what the callers did, and served
+ * next.
  *
  * SAFEFILE_TEST_DISASTERS sets how many losses each store sees, and SAFEFILE_TEST_DISASTER_MS the longest time from the
  * fault to the loss.
@@ -31,7 +32,9 @@ runReplicasAsRoot();
 const DISASTERS = Number(process.env.SAFEFILE_TEST_DISASTERS ?? 1);
 const AFTER_MS_MAX = Number(process.env.SAFEFILE_TEST_DISASTER_MS ?? 1_500);
 const MIRROR_MS = 10_000;
-/** Only a run that outlasts `mirrorMs` can show the lag. It needs a quiet machine, where a short timeout does no harm. */
+/**
+ * Only a run that outlasts `mirrorMs` can show the lag. It needs a quiet machine, where a short timeout does no harm.
+ */
 const JUDGES_LAG = AFTER_MS_MAX > MIRROR_MS;
 const DEAD_MS = JUDGES_LAG ? 3_000 : 30_000;
 /** For the retries that the proxy causes. */

@@ -31,7 +31,9 @@ export type Ends = { readonly at: "start" } | typeof DONE;
 export interface Context {
   readonly me: Operation;
   readonly plant: ColdPlant | undefined;
-  /** Whether each call of a birth is a step. Larger scenarios take a birth as one step, which the small ones justify. */
+  /**
+   * Whether each call of a birth is a step. Larger scenarios take a birth as one step, which the small ones justify.
+   */
   readonly isBirthInSteps: boolean;
   readonly reached: Set<Situation>;
 }

@@ -1,6 +1,7 @@
 /**
  * A large transaction changes a cold path without a baton. It swaps its claim in, and then looks for the path's
- * directory. A writer makes that directory, and then looks for a claim, which it stops or publishes. So one sees the other.
+ * directory. A writer makes that directory, and then looks for a claim, which it stops or publishes. So one sees the
+ * other.
  */
 import { NOTHING, type Operation } from "../state.js";
 import { type Actor, type Context, DONE, type Ends } from "./actor.js";
@@ -20,7 +21,7 @@ import {
 /** Any replica's steps for a committed claim. */
 export type Publishing = { readonly at: "publish" | "sync the names" | "release"; readonly owner: Operation };
 
-/** The next step of a publisher, and its place afterwards; undefined at the end. */
+/** The next step of a publisher, and its program position afterwards; undefined at the end. */
 export function publishing(
   state: State,
   { at, owner }: Publishing,

@@ -1,6 +1,7 @@
 /**
- * Offers change the head of a cold path without a baton. The offerer swaps its offer in and then looks for the path's
- * directory. A writer makes that directory and then looks for an offer, which it drops. So one sees the other.
+ * An optimistic reservation changes the head of a cold path without a baton. Its owner adds it by compare-and-swap, and
+ * then checks for the path's directory. A writer creates that directory, and then checks for a reservation, which it
+ * cancels. So at least one sees the other.
  */
 import { NOTHING } from "../state.js";
 import { type Actor, type Context, DONE, type Ends, type Moves, type ProgramState } from "./actor.js";
@@ -35,8 +36,8 @@ type Forgetting =
   | { readonly at: "offer" | "look" | "sync" | "decide" | "accept"; readonly head?: string | undefined };
 
 /**
- * Forgets a deleted path in one swap. Its offer outlives compactions and replaces any other. It reads the head only when it
- * has found the path cold, because from then on the head stays as long as the offer does.
+ * Forgets a deleted path in one swap. Its reservation outlives compactions and replaces any other. It reads the head
+ * only when it has found the path cold, because from then on the head stays as long as the reservation does.
  */
 export const forgetter: Actor<Forgetting> = function* (state, place, context) {
   const { me, plant, reached } = context;
@@ -74,7 +75,10 @@ type Capturing =
   | { readonly at: "offer" | "look" | "sync" | "accept"; readonly change: Change; readonly generation: number }
   | { readonly at: "answer" };
 
-/** Records what another program has left at the path. It decides before it offers, so it needs the same generation up to its last swap. */
+/**
+ * Records what another program has left at the path. It decides before it reserves the path, so it needs the same
+ * generation up to its last swap.
+ */
 export const capturer: Actor<Capturing> = function* (state, place, context) {
   const { me, plant, reached } = context;
   const { manifest } = state;

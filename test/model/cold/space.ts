@@ -22,7 +22,7 @@ class Numbering<T> {
   }
 }
 
-/** The numbers of a state and of each actor's place. */
+/** The numbers of a state and of each actor's program position. */
 interface Node {
   readonly state: number;
   readonly places: readonly number[];
@@ -81,7 +81,7 @@ export class ColdSpace implements Space<Node> {
     if (place.at === DONE.at) return [];
     if (!(me in ACTORS)) return this.background(state, place);
     const { plant, reached, scenario } = this;
-    // An actor gets only places that it has yielded itself.
+    // An actor gets only program positions that it has yielded itself.
     const actor = ACTORS[me as keyof typeof ACTORS] as unknown as Actor<ProgramState>;
     return actor(state, place, { me, plant, reached, isBirthInSteps: scenario.isBirthInSteps ?? false });
   }

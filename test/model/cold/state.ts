@@ -1,9 +1,9 @@
 /**
- * The state of the model of cold paths: one path, its baton, the manifest, the journals, and the truth with which answers
- * are compared. A step returns a new state. Each operation is one letter and has an incarnation of its own.
+ * The state of the model of cold paths: one path, its baton, the manifest, the journals, and the truth with which
+ * answers are compared. A step returns a new state. Each operation is one letter and has an incarnation of its own.
  *
- * The model leaves out several paths, publication by link or through `committed/`, lost replies, contents and Redis. A swap
- * of the manifest, a checkpoint, a compaction, a survivor's work and a replay are one step each.
+ * The model leaves out several paths, publication by link or through `committed/`, lost replies, contents and Redis. A
+ * swap of the manifest, a checkpoint, a compaction, a survivor's work and a replay are one step each.
  */
 import { Violation } from "../search.js";
 import { NOTHING, type Operation } from "../state.js";
@@ -47,7 +47,7 @@ export interface Manifest {
   readonly packed: readonly Change[];
   /** The operations behind the marks. */
   readonly passed: Operations;
-  /** The actor whose offer names the path, or NOTHING. */
+  /** The actor whose reservation names the path, or NOTHING. */
   readonly offer: Operation;
   /** The large transaction that has claimed the path. */
   readonly claim?: { readonly owner: Operation; readonly isCommitted: boolean } | undefined;

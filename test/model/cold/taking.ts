@@ -1,4 +1,6 @@
-/** How a writer or a lock takes the baton of a path that may be cold. Any listing of its directory may miss the baton. */
+/**
+ * How a writer or a lock takes the baton of a path that may be cold. Any listing of its directory may miss the baton.
+ */
 import { NOTHING, type Operation } from "../state.js";
 import type { Context, Ends, Moves } from "./actor.js";
 import { meet, type Publishing, publishing } from "./claims.js";
@@ -114,8 +116,8 @@ export function* take(state: State, place: Taking, context: Context, isLock: boo
 }
 
 /**
- * Puts a blank baton into a directory that the actor has just made. Of two births, one lists `births/` after the other has
- * created its file there. So it unlinks that file, or its mkdir comes after the other's rename.
+ * Puts a blank baton into a directory that the actor has just made. Of two births, one lists `births/` after the other
+ * has created its file there. So it unlinks that file, or its mkdir comes after the other's rename.
  */
 function* bear(state: State, place: Birth, context: Context): Moves<Taking> {
   const { me, plant, reached, isBirthInSteps } = context;

@@ -1,4 +1,7 @@
-/** Loaded into a replica by `node --import`. Kills it just before it publishes a file `before`, or just after a file `after`. */
+/**
+ * Loaded into a replica by `node --import`. Kills it just before it publishes a file `before`, or just after a file
+ * `after`.
+ */
 import fs from "node:fs";
 
 const { rename, renameSync } = fs;

@@ -1,4 +1,4 @@
-/** The trail tells what happened, and no call tells or changes more than its rights allow. */
+/** The trail tells what happened, and no call reveals or changes more than its rights allow. */
 import assert from "node:assert/strict";
 import { mkdir, symlink, writeFile } from "node:fs/promises";
 import { after, test } from "node:test";

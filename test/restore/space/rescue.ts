@@ -53,7 +53,7 @@ export function testRescue(row: Row): void {
 }
 
 async function volumeOn(cleanup: Cleanup, on: Row["on"], percent: number): Promise<string> {
-  // On a smaller disk, the journal and the reserve leave no room for a capture of 43 %. XFS has a log of 64 MiB.
+  // On a smaller disk, the journal and the reserve leave no space for a capture of 43 %. XFS has a log of 64 MiB.
   const sizeMiB = (percent > 35 ? 480 : 200) + (on === "xfs" ? 100 : 0);
   const { live } = SmallDisk.make(cleanup, on === "xfs" ? on : "ext4", { sizeMiB });
   if (on !== "glusterfs") return live;

@@ -27,7 +27,8 @@ test("a journal is resolved up to the record before the oldest open operation", 
   const early = settled.begin();
   const late = settled.begin();
   writer.end = endAt(5);
-  // The places of their records are not known yet. They cannot lie before what was durable when the operations began.
+  // The journal positions of their records are not known yet. They cannot lie before what was durable when the
+  // operations began.
   assert.deepEqual(settled.end, endAt(2));
   early.journaled(appendedAt(4));
   assert.deepEqual(settled.end, endAt(2));

@@ -89,7 +89,7 @@ for (const kind of ["local", "network"] as const)
     assert.deepEqual(await reader.see(PATH), first);
     const listedOnce = listed();
     assert.deepEqual(await reader.see(PATH), first);
-    // On a network volume, this host's cache may show a name that is gone, so each look must list the directory.
+    // On a network volume, this host's cache may show a name that is gone, so each probe must list the directory.
     assert.equal(listed() - listedOnce, kind === "local" ? 0 : 1);
     const held = taken(first, FIRST);
     await writer.move(first, held);

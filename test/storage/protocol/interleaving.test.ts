@@ -28,8 +28,8 @@ const FIRST_SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 const PATHS = ["p", "q"] as FilePath[];
 const STOP_CHANCE = 0.01;
 /**
- * In one of so many runs batons are retired meanwhile, and writers rest for some calls so that this can happen. Such a run
- * is longer, so its actors stop more rarely.
+ * In one of so many runs batons are retired meanwhile, and writers rest for some calls so that this can happen. Such a
+ * run is longer, so its actors stop more rarely.
  */
 const RETIRING_EVERY = 8;
 const REST_CALLS_MAX = 80;

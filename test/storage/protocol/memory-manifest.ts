@@ -48,7 +48,10 @@ export class MemoryManifest implements ColdPaths {
     return this.packed.has(operation);
   }
 
-  /** The steps of services/history/coordination/retirement.ts for one path. It gives up when earlier operations take too long. */
+  /**
+   * The steps of services/history/coordination/retirement.ts for one path. It gives up when earlier operations take too
+   * long.
+   */
   async retire(volume: Volume, path: FilePath): Promise<void> {
     const hash = pathHash(path);
     const directory = volume.control(batonDirectory({ hash }));

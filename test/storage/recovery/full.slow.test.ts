@@ -1,4 +1,4 @@
-/** A replay on a volume that has no room for all acknowledged changes. */
+/** A replay on a volume that has too little space for all acknowledged changes. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
@@ -9,7 +9,7 @@ import { beforeCut } from "./after-cut.js";
 
 const LARGE = "large ".repeat(5_000);
 
-/** A volume that has room for small files only, until `empty` is called. */
+/** A volume that has space for small files only, until `empty` is called. */
 function fullVolume(): { tamper: Tamper; empty(): void } {
   let spaceBytes = 1_000;
   return {

@@ -1,4 +1,6 @@
-/** Snapshots and purges rewrite the store, so they come in rounds: each replica meets what the other has just replaced. */
+/**
+ * Snapshots and purges rewrite the store, so they come in rounds: each replica meets what the other has just replaced.
+ */
 
 import assert from "node:assert/strict";
 import type { Chapter } from "../step-context.js";

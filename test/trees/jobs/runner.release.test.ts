@@ -23,7 +23,10 @@ const [A, B] = ["a", "b"] as [FilePath, FilePath];
 const JOB_ID = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 const shell = (cwd: string, script: string) => execFileSync("bash", ["-ec", script], { cwd });
 
-/** Runs a job on a tree of 7 entries. `beforeEntry` may end a runner before it writes an entry; then the next one begins. */
+/**
+ * Runs a job on a tree of 7 entries. `beforeEntry` may end a runner before it writes an entry; then the next one
+ * begins.
+ */
 async function ran(t: TestContext, work: TreeWork, beforeEntry: (entry: TreeJobEntry, root: string) => boolean) {
   const world = await World.start(t);
   const { root } = world;

@@ -183,7 +183,7 @@ test("a resumed upload is checked from its first byte, and can begin anew when i
   const good = Buffer.alloc(900_000, "€");
   const header = { path: "text/resumed", uploadId: "resumed" };
   const resumed = async (data: Buffer) => {
-    // Both places lie within a character.
+    // Both offsets lie within a character.
     const first = await new UploadStream(cleanup, free.replica.address, header).send(data.subarray(0, 500_000));
     await received(volume, 500_000);
     await first.cut();

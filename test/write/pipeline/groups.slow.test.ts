@@ -109,7 +109,7 @@ test("I5: a request that queues twice is made once", async (t) => {
 
 test("I5: an append whose caller leaves before the journal does not appear, and spoils no other", async (t) => {
   const leaving = new AbortController();
-  // The stage `verify` comes after the last step that lets riders leave one by one.
+  // The stage `verify` comes after the last step that lets the followers of a group commit leave one by one.
   const { run } = Verify.prototype;
   t.mock.method(Verify.prototype, "run", function (this: Verify, ...args: Parameters<Verify["run"]>) {
     leaving.abort(new DrainingError());

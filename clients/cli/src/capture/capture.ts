@@ -59,7 +59,7 @@ export async function watchCapture(context: CommandContext, captureId: string): 
   throw new CliError(`${what} ${rest}`, state === CaptureState.PARTIALLY_FAILED ? EXIT.partial : EXIT.failed);
 }
 
-/** Shows the room that a capture may need, then its progress. Returns it when it has ended. */
+/** Shows the disk space that a capture may need, then its progress. Returns the capture when it has ended. */
 async function follow(context: CommandContext, captureId: string): Promise<Capture> {
   const { client, output, signal } = context;
   const again = `watch it again with ${output.proposal`jobs watch ${captureId}`}, or stop it with ${output.proposal`jobs cancel ${captureId}`}`;
@@ -72,7 +72,7 @@ async function follow(context: CommandContext, captureId: string): Promise<Captu
       last = capture;
       if (!progress) continue;
       if (room && progress.entriesTotal > 0n) {
-        // The bar begins anew below the line.
+        // Stop the progress bar, so that a new one starts below the printed line.
         bar?.stop();
         bar = undefined;
         const line = `at most ${entries(progress.entriesTotal)} to capture, in ${spaceText(room)}`;

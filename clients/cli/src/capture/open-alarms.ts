@@ -2,7 +2,10 @@ import { type Incident, overlaps, SafefileError } from "@safefile/client";
 import type { CommandContext } from "../command-context.js";
 import { alarmLines } from "../incidents.js";
 
-/** The open alarms at, above and below `path`. None if the caller may not list them: they only add to other output. */
+/**
+ * The open alarms at, above and below `path`. Errors of the service, such as a denied permission, are ignored, because
+ * the alarms only supplement other output.
+ */
 export async function openAlarms({ client, signal }: CommandContext, path: string): Promise<Incident[]> {
   const alarms: Incident[] = [];
   try {
@@ -14,14 +17,17 @@ export async function openAlarms({ client, signal }: CommandContext, path: strin
   return alarms;
 }
 
-/** Tells the caller that has just captured `path` of its open alarms. */
+/** Prints the open alarms of `path`, after a capture of it. */
 export async function noteAlarms(context: CommandContext, path: string): Promise<void> {
   const { output } = context;
   for (const incident of await openAlarms(context, path))
     for (const [at, line] of alarmLines(output, incident).entries()) output.note(at === 0 ? `ALARM: ${line}` : line);
 }
 
-/** For the `catch` of a call that captures `path`. On a full volume it fails, but may have opened an alarm. */
+/**
+ * A `catch` handler for a call that captures `path`. A capture that fails on a full volume may still have opened an
+ * alarm, so the alarms are printed before the error is rethrown.
+ */
 export const notingAlarms =
   (context: CommandContext, path: string) =>
   async (error: unknown): Promise<never> => {

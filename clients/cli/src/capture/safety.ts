@@ -19,7 +19,7 @@ import { treeText } from "./shown.js";
 
 /** How many trees get lines of their own. `--json` has all. */
 const TREES_MAX = 5;
-/** A tree above the path may have what is hidden from the caller. */
+/** Shown to non-administrators instead of "none": a parent tree may have captures or alarms that they may not see. */
 const NONE_SEEN = "none that you may see";
 
 interface Part {
@@ -30,7 +30,10 @@ interface Part {
 const titled = (title: string, texts: readonly string[]): string[] =>
   texts.map((text, at) => (at === 0 ? title : "").padEnd(16) + text);
 
-/** A part that cannot be read says so, and leaves the exit code alone: scripts take that from the comparison. */
+/**
+ * Collects all sections. A section that cannot be fetched is shown as "not known" and does not affect the exit code,
+ * which comes from the comparison of the live tree with its history.
+ */
 export async function safetyOf(context: CommandContext, path: string): Promise<Part> {
   const notKnown: Record<string, string> = {};
   const { client, signal } = context;
@@ -57,7 +60,7 @@ export async function safetyOf(context: CommandContext, path: string): Promise<P
   };
 }
 
-/** Tells a caller that may read only parts of the volume which those are. Throws `error`. */
+/** Rethrows `error`. After PERMISSION_DENIED it first prints the paths that the caller may read. */
 export async function withHint(
   { client, output, signal }: CommandContext,
   path: string,

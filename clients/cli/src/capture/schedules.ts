@@ -11,10 +11,10 @@ const RULES = ["last", "hourly", "daily", "weekly", "monthly"] as const;
 
 export type KeepFlags = Readonly<Partial<Record<`keep${Capitalize<(typeof RULES)[number]>}`, number>>>;
 
-/** Undefined without any such option. */
+/** The retention rules from the `--keep-*` options. Undefined if none is given. */
 export function keepOf({ keepLast, keepHourly, keepDaily, keepWeekly, keepMonthly }: KeepFlags) {
   const keep = { last: keepLast, hourly: keepHourly, daily: keepDaily, weekly: keepWeekly, monthly: keepMonthly };
-  // The service has a far lower limit, and names it.
+  // Clamp each count to int32. The service enforces a far lower limit, and its error states that limit.
   const given = Object.entries(keep).flatMap(([rule, count]) => (count ? [[rule, Math.min(count, 2 ** 31 - 1)]] : []));
   return given.length > 0 ? (Object.fromEntries(given) as ScheduleOptions["keep"]) : undefined;
 }

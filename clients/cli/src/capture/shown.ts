@@ -1,4 +1,4 @@
-/** Captures, their problems and their room, for people and for programs. */
+/** Formats captures, their problems and their disk space, as text and as JSON. */
 import { type Capture, type CaptureProblem, type CaptureRoom, CaptureState } from "@safefile/client";
 import { spelled } from "#services/model/spelling.js";
 import { shownName, textOfName } from "../names.js";
@@ -18,7 +18,7 @@ export function spaceText({ neededBytes, freeBytes }: CaptureRoom): string {
   return neededBytes > freeBytes ? `${text}, so it may stop early, before the volume is full` : text;
 }
 
-/** `name` is a string, or base64 where the bytes are no text. With it, `path` is the directory. */
+/** `name` is a string, or base64 if it is not UTF-8. When `name` is present, `path` is its parent directory. */
 export const problemDocument = ({ path, name, reason, skipped }: CaptureProblem) => ({
   path,
   ...(name.length > 0 && { name: textOfName(name) ?? { base64: Buffer.from(name).toString("base64") } }),

@@ -16,7 +16,7 @@ import { unsteadyDocument } from "../unsteady.js";
 import { safetyOf, withHint } from "./safety.js";
 import { entries, problemDocument, problemLine, spaceDocument, spaceText, treeText } from "./shown.js";
 
-/** How many lines of each state people get unless they ask for all. */
+/** The maximum number of lines for each entry state in text output, unless `--all` is given. */
 const LINES_MAX = 20;
 
 export interface StatusFlags extends ExcludeFlags {
@@ -45,7 +45,7 @@ export async function status(context: CommandContext, typed: string | undefined,
   const isProtected = isJudged ? summary.protection === Protection.COMPLETE : differing + entriesFailed === 0n && !gone;
   const command = `${output.proposal`capture ${path}`.slice(0, -1)}${excludeWords(flags)}\``;
   const safety = await safetyOf(context, path);
-  // Damage that a capture has stored does not differ from the history.
+  // Once a capture has stored damaged files, they equal their history. So an open alarm overrides "is protected".
   const verdict = summary.alarmOpen || safety.document.alarms?.length ? "has an open alarm" : "is protected";
   await output.item(
     {

@@ -2,7 +2,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Invocation } from "../invocation.js";
 import type { McpFlags } from "../mcp/server.js";
 
-/** The service takes no longer value of a label. */
+/** The agent's name becomes a label value, and this is the service's length limit for those. */
 const NAME_LENGTH_MAX = 256;
 
 /** Adds the command for agents. */

@@ -1,4 +1,4 @@
-/** Refuses, for all commands alike, the words of a command line that would not do what they say. */
+/** Checks, for all commands, for options and operands that would be ignored or misread, and rejects them. */
 import type { Command, Option, OptionValues } from "commander";
 import { unspelled } from "#services/model/spelling.js";
 import { isLocalTime } from "#services/model/when.js";
@@ -19,7 +19,7 @@ const withRecursive = (commands: readonly string[], flag: string): Dependence =>
   only: "with -r",
 });
 
-/** Options that take effect only beside others. The service checks those that it gets. */
+/** Options that take effect only together with others. Options that are sent to the service are validated there. */
 const DEPENDENCES: readonly Dependence[] = [
   ...["--parallel", "--exclude", "--exclude-from", "--links"].map((flag) => withRecursive(["put", "get"], flag)),
   withRecursive(["put"], "--dry-run"),
@@ -54,7 +54,7 @@ const DEPENDENCES: readonly Dependence[] = [
   },
 ];
 
-/** Checks the command line before the action of any command. `note` is told how a local time was read. */
+/** Checks the command line before any action runs. `note` receives the UTC value of each time given in local time. */
 export function checkCommandLine(program: Command, args: readonly string[], note: (line: string) => void): void {
   const typed = new Map<Option, Set<string>>();
   const watch = (_: Command, command: Command): void => {
@@ -87,7 +87,10 @@ function refuse(sentence: string): never {
   throw new CliError(`${sentence}. Nothing was done.`, EXIT.usage);
 }
 
-/** An empty variable without quotes leaves no word, so `--exclude $GLOB --dry-run` would run for real. */
+/**
+ * Rejects an option that has consumed the next option as its value. With an empty, unquoted `$GLOB`,
+ * `--exclude $GLOB --dry-run` would otherwise not be a dry run.
+ */
 function refuseSwallowed(args: readonly string[], options: readonly Option[]): void {
   const optionOf = (word = "") => options.find(({ long, short }) => word === short || word.split("=")[0] === long);
   for (const [at, word] of args.entries()) {
@@ -116,12 +119,15 @@ function refuseEmptyOptions(command: Command): void {
   }
 }
 
-/** Only the last value would count, unless the option collects its values, as its description then says. */
+/** Rejects a repeated option, whose last value would silently win, unless its description allows repetition. */
 function refuseRepeated(option: Option): void {
   if (!option.description.includes("repeated")) refuse(`${option.long} takes one value, and has several`);
 }
 
-/** An operand that names a file may have any bytes. An edit or a label that is not UTF-8 would become another text. */
+/**
+ * Rejects option values that are not UTF-8, such as an edit or a label, because encoding would alter them. An operand
+ * that names a file may have any bytes.
+ */
 function refuseMisread(args: readonly string[], command: Command): void {
   // Only on Linux does the command get such bytes. Elsewhere Node has replaced them.
   const isMisread = (word: string): boolean =>

@@ -4,7 +4,7 @@ import { CliError, EXIT, EXIT_CODES } from "../failure.js";
 import { shownName } from "../names.js";
 import { TOPICS } from "./topics.js";
 
-/** With the lines around them, these fill the 24 lines of a terminal. */
+/** The commands that `--help` lists. With header and footer, they fill the 24 lines of a terminal. */
 const DAILY: Readonly<Record<string, readonly string[]>> = {
   Protect: ["status", "capture", "snapshot"],
   "Look back": ["log", "diff", "mount"],
@@ -115,7 +115,7 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> 
 export const summaryOf = (name: string): string | undefined =>
   Object.values(GROUPS).find((group) => Object.hasOwn(group, name))?.[name];
 
-/** Words that newcomers try as commands, and that no spelling leads from to the right one. */
+/** Advice for words that newcomers try as commands, where a spelling suggestion would not find the right command. */
 const GUESSES: ReadonlyMap<string, string> = new Map([
   ["alarms", "`safefile incidents --unresolved` lists the open alarms"],
   ["backup", "`safefile capture` stores a tree"],

@@ -4,7 +4,7 @@ import * as locking from "../lock.js";
 import { parseDuration, withUnit } from "../when.js";
 import { integer, pair } from "./options.js";
 
-/** The service has lower limits, and names them. */
+/** Sets no upper bound: the service enforces its own, and states it in its error. */
 const lockTime = (msMin: number) => (text: string) =>
   parseDuration(withUnit(text), msMin, Number.MAX_SAFE_INTEGER, "a duration as 30s or 10min, or a number of seconds");
 

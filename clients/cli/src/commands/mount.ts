@@ -39,7 +39,10 @@ export function addMount(program: Command, invocation: Invocation): void {
     });
 }
 
-/** The server's archive has it in `bin/`, and this bundle in `lib/cli/bundle/`. Otherwise it is on the PATH. */
+/**
+ * Finds the mount program. The server's archive has it in `bin/`, and this bundle in `lib/cli/bundle/`. Other
+ * installations use the PATH.
+ */
 function programFile(): string {
   const isInstalled = import.meta.url.endsWith("/lib/cli/bundle/commands/mount.js");
   const beside = fileURLToPath(new URL(`../../../../bin/${PROGRAM}`, import.meta.url));

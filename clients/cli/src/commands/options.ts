@@ -13,7 +13,7 @@ export function identified(command: Command): Command {
   );
 }
 
-/** The same for a command that makes several calls. */
+/** `identified` without `--request-id`, for a command that makes several calls. */
 export function labelled(command: Command): Command {
   return command
     .option("--label <key=value>", "stored with the revision; may be repeated", pair)
@@ -31,7 +31,7 @@ export function excluding(command: Command): Command {
     );
 }
 
-/** The option beside `--exclude GLOB` of the commands whose tree the service walks. */
+/** `--exclude-from` for the commands whose tree is walked by the service, not by this process. */
 export const excludeFrom = (): Option =>
   new Option(
     "--exclude-from <file>",

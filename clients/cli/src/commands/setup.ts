@@ -37,7 +37,7 @@ export function addSetup(program: Command, invocation: Invocation): void {
     .option("--group <name>", "only what a caller in this group may do; may be repeated", repeated)
     .option("--path <path>", "only at this path of the volume")
     .action(async (_check: string, file: string, flags: PolicyFlags) => {
-      // Loaded here, because its patterns for names take long to build.
+      // Loaded lazily, because the module's regular expressions for names are slow to build.
       const { policy } = await import("../policy.js");
       await policy(file, invocation.options.volume, flags, invocation.output);
     });

@@ -5,9 +5,12 @@ import type { CreateFlags, RevokeFlags, TokenFlags } from "../tokens/tokens.js";
 import { parseEnd } from "../when.js";
 import { repeated } from "./options.js";
 
-/** Where docs/production.md has `safefile-server init` write it. */
+/** The path to which `safefile-server init` writes the identity file in the setup of docs/production.md. */
 const IDENTITY_FILE = "/etc/safefile/identities.yaml";
-/** Whoever types one of these expects the command to act on a replica, or to write that file. */
+/**
+ * Global options that `token` rejects. They suggest that it acts on a replica or writes the token file, but it only
+ * edits the local identity file.
+ */
 const WITHOUT_EFFECT = ["--address", "--profile", "--token-file"];
 
 /** Adds `token` and its commands. */
@@ -53,7 +56,7 @@ export function addTokens(program: Command, invocation: Invocation): void {
     .action(async (name: string, flags: RevokeFlags) => await (await tokens()).revokeToken(invocation, name, flags));
 }
 
-/** Returns a time as the identity file has it. There a day alone is one of UTC. */
+/** Converts `--expires` to the format of the identity file, in which a date without a time is in UTC. */
 function expiry(text: string, now: Date): string {
   const isDay = /^\d{4}-\d\d-\d\d$/.test(text);
   const end = parseEnd(isDay ? `${text}T00:00Z` : text, now);

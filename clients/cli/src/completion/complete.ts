@@ -7,13 +7,13 @@ import { shownName } from "../names.js";
 import { PATH_NAMES } from "../typed-paths.js";
 import { quotedForBash, type TypedLine, typedLine } from "./typed-line.js";
 
-/** A person waits at the prompt meanwhile. */
+/** The deadline for fetching candidates. It is short, because the user is waiting at the prompt. */
 const LIST_MS_MAX = 2_000;
-/** Arguments and values of options, by their names in the help. */
+/** Placeholder names from the help that complete to local files, and (below) to snapshot names. */
 const LOCAL = new Set(["local", "file", "dir", "edits"]);
 const SNAPSHOTS = new Set(["snapshot", "snapshots", "point"]);
 
-/** What may stand at the cursor: one of the choices, or what its name says. */
+/** What is expected at the cursor: one of `choices`, or a value of the kind that the placeholder `name` denotes. */
 interface Slot {
   readonly name?: string;
   readonly choices?: readonly string[];
@@ -22,8 +22,8 @@ interface Slot {
 }
 
 /**
- * `__complete LINE [PIECE]`. Bash replaces only the piece of a word after `:`, `=` or a quotation mark, and quotes
- * nothing itself. So it names that piece, and gets the candidates ready to insert.
+ * `__complete LINE [PIECE]`. Bash replaces only the part of a word after `:`, `=` or a quotation mark, and does no
+ * quoting. So its script passes that part as PIECE, and receives candidates that are ready to insert.
  */
 export async function complete(program: Command, invocation: Invocation, [text = "", piece]: string[]): Promise<void> {
   const line = typedLine(text);
@@ -96,7 +96,10 @@ async function snapshotsOf(program: Command, invocation: Invocation, words: read
   );
 }
 
-/** Takes over the options of the line. The Tab key must not start a login. */
+/**
+ * Applies the global options of the line, and returns whether completion may call the service. It may not if that needs
+ * a token command: the Tab key must not start a login.
+ */
 async function mayCall(program: Command, invocation: Invocation, words: readonly string[]): Promise<boolean> {
   program.parseOptions(words.filter((word) => word !== "--version" && word !== "-V"));
   return (await accessFor(program, invocation.around.env)).tokenCommand === undefined;

@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 import { type Check, ok, warn } from "./check.js";
 import type { Scratch } from "./scratch.js";
 
-/** The walk goes level by level, because quotas lie near the top of a tree. */
+/** Limits of the walk. It is breadth-first, because quotas are usually set near the top of a tree. */
 const DIRECTORIES_MAX = 20_000;
 const WALK_MS_MAX = 20_000;
 /** Paths in one command line. */
@@ -12,7 +12,10 @@ const BATCH = 100;
 const SHOWN_MAX = 5;
 const CEPH_TYPES = [0xc36400, 0x65735546];
 
-/** Finds directories that no file can be renamed into from `.safefile`. It only reads: a trial would change their times. */
+/**
+ * Finds directories into which no file can be renamed from `.safefile`. The check only reads, because a trial rename
+ * would change the directories' times.
+ */
 export const renameBoundaries: Check = {
   name: "rename-boundaries",
   async run(scratch) {
@@ -64,7 +67,7 @@ const outputOf = (program: string, words: readonly string[]): Promise<string | u
     (error: { code?: unknown; stdout?: string }) => (error.code === "ENOENT" ? undefined : (error.stdout ?? "")),
   );
 
-/** Compares project ids and encryption with those of `own`, a new directory in the root as `.safefile` is one. */
+/** Compares project ids and encryption with those of `own`, which like `.safefile` is a new directory in the root. */
 async function projects(own: string, directories: readonly string[], found: Map<string, string>): Promise<boolean> {
   const output = await outputOf("lsattr", ["-dp", own, ...directories]);
   const lines = [...(output ?? "").matchAll(/^ *(\d+) (\S+) (.+)$/gm)];

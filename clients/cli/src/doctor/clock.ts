@@ -3,7 +3,10 @@ import { type Check, fail, ok, warn } from "./check.js";
 
 const WRITES = 40;
 const NS_PER_MS = 1_000_000n;
-/** Times advance with the kernel's tick, every 1 to 10 ms. With coarser times quick changes share one. */
+/**
+ * Timestamps normally advance with the kernel's tick, every 1 to 10 ms. Above this granularity, changes in quick
+ * succession get the same timestamp.
+ */
 const COARSE_MS = 20;
 const SKEW_MS_MAX = 1_000;
 

@@ -3,7 +3,10 @@ import { type Check, codeOf, fail, ok } from "./check.js";
 const RIVALS = 8;
 const ROUNDS = 25;
 
-/** Checks what gives a path one baton: mkdir succeeds once, and rmdir fails while a file in the directory is renamed. */
+/**
+ * Checks the two properties that give each path a single baton (ownership record): only one concurrent mkdir succeeds,
+ * and rmdir fails while a file in the directory is being renamed.
+ */
 export const directoryExclusive: Check = {
   name: "directory-exclusive",
   async run(scratch) {

@@ -119,7 +119,7 @@ const PLANTED: readonly (readonly [string, Check, "warn" | "fail", Partial<Recor
     renameAtomic,
     "fail",
     {
-      // The name always leads somewhere, and a read of a directory fails after the open.
+      // Replaces the file by a link to a directory, so that the open succeeds and the read fails.
       async rename(source: string, target: string) {
         await real.symlink(".", `${source}.link`);
         await real.rename(`${source}.link`, target);

@@ -1,7 +1,7 @@
 import { type Check, codeOf, fail, ok, warn } from "./check.js";
 
 const SYNCS = 10;
-/** No disk answers faster, and few battery-backed caches do. */
+/** A faster fsync is probably a no-op: no disk is that fast, and few battery-backed caches are. */
 const SUSPICIOUS_MS = 0.02;
 /** Above this, every change takes noticeably long. */
 const SLOW_MS = 100;

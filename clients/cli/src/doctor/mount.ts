@@ -11,11 +11,11 @@ export interface Mount {
 }
 
 const IN_MEMORY = new Set(["tmpfs", "ramfs"]);
-/** Where the tests of the commit protocol run, power cuts included. */
+/** File systems on which the commit protocol is tested, including power cuts. */
 const TESTED = new Set(["ext4", "xfs", "btrfs"]);
-/** Where replicas of several hosts are tested, with the options that a plain mount has. */
+/** Shared file systems that are tested with replicas on several hosts, using default mount options. */
 const TESTED_SHARED = new Set(["fuse.glusterfs", "fuse.ceph-fuse"]);
-/** Others that one host alone can mount. */
+/** Other local (single-host) file systems. */
 const LOCAL = new Set(["ext2", "ext3", "zfs", "f2fs", "bcachefs", "jfs", "reiserfs", "nilfs2"]);
 /** Mount options that break promises, and what each does. */
 const RISKS: readonly (readonly [RegExp, string])[] = [
@@ -33,9 +33,11 @@ const RISKS: readonly (readonly [RegExp, string])[] = [
 
 interface Advice {
   readonly type: RegExp;
-  /** Mount options that help where replicas on several hosts share the volume, unless one that matches `set` is there. */
+  /**
+   * Recommended mount options for a volume shared by several hosts. `set` matches an option that is already in place.
+   */
   readonly options: readonly { readonly option: string; readonly set?: RegExp; readonly why: string }[];
-  /** What else to look after. */
+  /** Further advice. */
   readonly more?: string;
 }
 
@@ -93,7 +95,7 @@ export function judge({ point, type, source, options }: Mount): Finding {
   }
   const risks = RISKS.filter(([pattern]) => options.some((option) => pattern.test(option))).map(([, risk]) => risk);
   const change = risks.length > 0 ? [`Change the mount options: ${risks.join("; ")}.`] : [];
-  // Still a warning, because of what this host cannot see.
+  // NFS 4.2 is tested, but still gets a warning, because this host cannot see the server's export options.
   const isTestedNfs = type === "nfs4" && options.includes("vers=4.2");
   if (type === "overlay")
     change.push("An overlay copies files on their first change; use a directory of a real file system.");

@@ -27,7 +27,7 @@ export function kernelCheck(platform: NodeJS.Platform = process.platform, versio
 const GLIBC_MIN = "2.28";
 
 function glibcVersion(): string | undefined {
-  // Otherwise the report would look up the names of this process's peers.
+  // Otherwise `getReport` would make reverse DNS lookups for the sockets of this process.
   Object.assign(process.report, { excludeNetwork: true });
   return (process.report.getReport() as { header: { glibcVersionRuntime?: string } }).header.glibcVersionRuntime;
 }

@@ -13,7 +13,7 @@ const MODE = 0o640;
 /** The journal is extended with zeros, and records are written over them. */
 const JOURNAL_BYTES = 64 * 1024;
 
-/** What a replica relies on did not hold. */
+/** The file system violated an assumption that replicas rely on. */
 class Broken extends Error {}
 
 function expect(holds: boolean, otherwise: string): asserts holds {
@@ -25,7 +25,7 @@ function expect(holds: boolean, otherwise: string): asserts holds {
  * commit protocol (docs/internals/commit-protocol.md) says why.
  */
 class Rehearsal {
-  /** What is being done, for the finding. */
+  /** The current step, named in the finding if it fails. */
   step = "";
   private readonly disk: Disk;
 
@@ -56,7 +56,7 @@ class Rehearsal {
     await this.journal(`${at(staging)}/journal`);
   }
 
-  /** Held open for its path only, as a replica holds each directory. */
+  /** Opens a directory with O_PATH, as a replica does. */
   private open(directory: string): Promise<FileHandle> {
     return this.disk.open(this.scratch.at(this.name, directory), O_PATH | constants.O_DIRECTORY);
   }
@@ -81,7 +81,7 @@ class Rehearsal {
   private async fill(handle: FileHandle, content: Buffer): Promise<void> {
     await handle.write(content, 0, content.length, 0);
     const { uid, gid } = await handle.stat();
-    // Without the right to give files away, a replica keeps them.
+    // A replica tolerates EPERM from chown, and then remains the file's owner.
     await handle.chown(uid, gid).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== "EPERM") throw error;
     });
@@ -99,7 +99,7 @@ class Rehearsal {
     return await handle.readFile();
   }
 
-  /** A new file, which must replace nothing. */
+  /** Publishes a new file by link(2), which never replaces an existing name. */
   private async create(staged: string, live: string): Promise<void> {
     this.step = "publishing a new file by link";
     await using handle = await this.disk.open(staged, STAGED, 0o600);

@@ -6,7 +6,7 @@ import type { Scratch } from "./scratch.js";
 
 const SIZE_BYTES = 256 * 1024;
 const REPLACEMENTS = 300;
-/** Its type in statfs(2). */
+/** The `f_type` of NFS in statfs(2). */
 const NFS = 0x6969;
 const RIVALS = 8;
 const ROUNDS = 50;
@@ -38,7 +38,8 @@ export const renameAtomic: Check = {
         "Readers would get errors while a file is replaced (I2). Check the disk and the mount, then run this again.",
       );
     }
-    // The client hides a file that is open on its mount before it replaces it. A replica closes its own readers first.
+    // The NFS client silly-renames a file that is open on the same mount before it replaces it, so the name is briefly
+    // missing. A replica avoids that by closing its own readers first.
     if (torn === 0 && missing > 0 && (await disk.statfs(scratch.dir)).type === NFS) {
       return warn(
         seen,

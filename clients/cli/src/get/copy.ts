@@ -14,27 +14,30 @@ import type { Report } from "./report.js";
 import { StagedFile } from "./staged-file.js";
 import { syncfs } from "./syncfs.js";
 
-/** So many files wait for a flush before they replace others. They take room twice, and a kill leaves them behind. */
+/**
+ * Limits on the staged files that wait for a flush before they replace existing ones. Until then both versions use disk
+ * space, and a kill leaves the staged ones behind.
+ */
 const WAITING_MAX = 1000;
 const WAITING_BYTES_MAX = 128 * 1024 * 1024;
-/** After so many bytes a flush begins beside the transfer, so that the last one has little left to write. */
+/** After this many bytes a background flush starts, so that the final flush has little left to write. */
 const UNFLUSHED_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface CopyOptions {
   readonly from: string;
   /** The local directory, without a slash at its end. */
   readonly root: string;
-  /** Its time, if it is new. */
+  /** The modification time for `root`, if this command created it. */
   readonly rootMtimeNs: bigint | undefined;
   readonly isExcluded: IsExcluded;
   readonly links: boolean;
   readonly keepTimes: boolean;
-  /** Without it, each file is flushed by itself. */
+  /** Whether syncfs(2) is available. Without it, each file is fsynced individually. */
   readonly hasSyncfs: boolean;
   readonly signal: AbortSignal;
 }
 
-/** A file that is on its way. */
+/** A file that is being downloaded to a temporary name. */
 export interface Arriving {
   readonly file: Placed;
   readonly staged: StagedFile;
@@ -42,13 +45,15 @@ export interface Arriving {
 }
 
 /**
- * The local copy of a tree. It takes each path once, whether an export or a listing brings it. A file gets its name only when
- * it is whole, and replaces another one only when it is on the disk. All else is flushed by the end.
+ * The local copy of a tree. Each path is handled once, whether it comes from an export or from a listing.
+ *
+ * A file is renamed to its final name only when it is complete. It replaces an existing file only after it has been
+ * flushed, so a power cut cannot lose both versions. Everything else is flushed by `finish` at the latest.
  */
 export class Copy {
-  /** The paths that need nothing more. For a file that was written, its size. */
+  /** The paths that are finished. The value is the size, for a file that was written. */
   readonly #done = new Map<string, number | undefined>();
-  /** Directories that could not be made. A directory comes before its entries, so those are passed over. */
+  /** Directories that could not be made. A directory comes before its entries, so those are skipped. */
   readonly #missing = new Set<string>();
   readonly #directories: Pick<Placed, "path" | "into" | "mtimeNs">[];
   readonly #links: Placed[] = [];
@@ -56,7 +61,7 @@ export class Copy {
   #waitingBytes = 0;
   #isFlushed = true;
   #unflushedBytes = 0;
-  /** A flush beside the transfer. It stays here if it fails, because the kernel reports a failure only once. */
+  /** The background flush. A failed one is kept here, because the kernel reports a write error only once. */
   #earlyFlush: Promise<void> | undefined;
 
   constructor(
@@ -96,14 +101,14 @@ export class Copy {
     return undefined;
   }
 
-  /** Throws what `fail` takes. */
+  /** Creates the staged file. The caller passes any error to `fail`. */
   begin(file: Placed): Arriving {
     this.names.makeParent(file.into);
     const replaces = this.names.isTaken(file.into);
     return { file, replaces, staged: new StagedFile(file.into) };
   }
 
-  /** For a file whose bytes have all arrived, and are checked. */
+  /** Finishes a file whose bytes have all arrived and been verified. */
   async end(arriving: Arriving): Promise<void> {
     const { file, staged, replaces } = arriving;
     const { keepTimes, hasSyncfs } = this.options;
@@ -126,12 +131,12 @@ export class Copy {
     else await this.report.failed(file, error);
   }
 
-  /** Whether the file `source` of the volume has its local name. */
+  /** Whether the volume's file `source` has been written and renamed to its final local name. */
   has(source: string): boolean {
     return this.#done.get(source) !== undefined;
   }
 
-  /** Makes `file` a further name of the file `first`. False if it has to be read instead. */
+  /** Makes `file` a hard link to the file `first`. Returns false if it has to be downloaded instead. */
   async hardLink(file: Placed, first: string): Promise<boolean> {
     const sizeBytes = this.#done.get(first);
     if (sizeBytes === undefined) return false;
@@ -154,7 +159,7 @@ export class Copy {
     return true;
   }
 
-  /** Flushes the files that wait, and gives them their names. */
+  /** Flushes the waiting staged files, and renames them to their final names. */
   async settle(): Promise<void> {
     const waiting = this.#waiting.splice(0);
     this.#waitingBytes = 0;
@@ -170,7 +175,10 @@ export class Copy {
     for (const { staged, file } of waiting) await this.#name(staged.name, file);
   }
 
-  /** Links come after all files, so that no file is written through one. Times come last: each new entry changes them. */
+  /**
+   * Completes the copy. Symbolic links are made after all files, so that no file is written through one. Directory
+   * times are set last, because each new entry changes them.
+   */
   async finish(): Promise<void> {
     const { keepTimes, signal } = this.options;
     await this.settle();
@@ -242,7 +250,7 @@ export class Copy {
       });
   }
 
-  /** Throws an error that is not about the local name. */
+  /** Reports an entry as omitted because of a local error. Rethrows any other error. */
   async #leaveOut(
     { path, into, type }: Pick<Placed, "path" | "into" | "type">,
     error: unknown,

@@ -6,9 +6,9 @@ const MODE_DEFAULT = 0o644;
 export interface Entry {
   readonly path: string;
   readonly type: "file" | "directory" | "symlink" | "other";
-  /** For the copy, which gets no ACL. */
+  /** The mode for the local copy, adjusted for the fact that the copy gets no ACL. */
   readonly mode: number;
-  /** It has attributes that the copy does not get. */
+  /** The entry has attributes that the copy does not get. */
   readonly isStripped?: boolean;
   readonly ownership?: Pick<FileInfo, "uid" | "gid" | "selinuxType"> | undefined;
   readonly sizeBytes: number;

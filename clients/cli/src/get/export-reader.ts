@@ -14,26 +14,26 @@ import { spelled } from "#services/model/spelling.js";
 import { isLabel, SELINUX, selinuxTypeOf } from "#services/model/xattrs.js";
 import type { Entry } from "./entry.js";
 
-/** Where a header has its mode, its size and its type. */
+/** Offsets of the mode, size and type fields in a tar header. */
 const MODE_AT = 100;
 const SIZE_AT = 124;
 const TYPE_AT = 156;
 const TYPES: Readonly<Record<string, Entry["type"]>> = { 0: "file", 1: "file", 2: "symlink", 5: "directory" };
-/** A replica's own reader takes no more. */
+/** The maximum size of a pax extended header, as in the replica's own tar reader. */
 const RECORDS_BYTES_MAX = 1024 * 1024;
 
 export interface ExportedEntry extends Entry {
   /** In hexadecimal. A file without a revision has none. */
   readonly sha256: string | undefined;
-  /** The path of the earlier entry of which this one is a further name. */
+  /** For a hard link: the path of the earlier entry that it links to. */
   readonly hardLinkOf: string | undefined;
 }
 
 export class NoExportError extends Error {}
 
-/** Reads the archives of ExportTree, in which every entry has an extended header. It is no reader of other archives. */
+/** Parses the tar archives of ExportTree, in which every entry has a pax header. It cannot read other archives. */
 export class ExportReader {
-  /** The beginning of a header. */
+  /** An incomplete header, buffered until the next chunk arrives. */
   #held: Buffer = Buffer.alloc(0);
   #contentBytes = 0;
   #paddingBytes = 0;

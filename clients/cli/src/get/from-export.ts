@@ -7,8 +7,8 @@ import type { Placed } from "./entry.js";
 import { type ExportedEntry, ExportReader, NoExportError } from "./export-reader.js";
 
 /**
- * Copies what one export of the tree brings. Returns whether that was all of it. An export is refused as a whole, and ends at
- * its first failure; the listing then finds what is missing, and the reason for each path.
+ * Copies the tree from one tar export, and returns whether that was complete. An export is rejected as a whole, or
+ * stops at its first failure. The caller then falls back to a listing, which finds each missing path and the reason.
  */
 export async function fromExport({ client, output, signal }: CommandContext, copy: Copy, options: ExportOptions) {
   let download: Download | undefined;
@@ -20,7 +20,7 @@ export async function fromExport({ client, output, signal }: CommandContext, cop
       signal,
     });
     copy.report.losses.defaults = download.defaultOwnership;
-    // Only the listing marks all of them.
+    // The export names only the first files that changed while they were captured. A listing marks all of them.
     if (download.unsteady.count > download.unsteady.paths.length) return false;
     output.pointNote(download.pointNote);
     return (await new Unpacking(copy, download).run()) && download.warnings.length === 0;
@@ -33,7 +33,7 @@ export async function fromExport({ client, output, signal }: CommandContext, cop
 }
 
 class Unpacking {
-  /** The file whose bytes come next; undefined while they are passed over. */
+  /** The file whose bytes come next; undefined while they are skipped. */
   #open: (Arriving & { readonly file: Placed<ExportedEntry>; readonly digest: Hash }) | undefined;
   readonly #hardLinks: Placed<ExportedEntry>[] = [];
   readonly #unsteady: ReadonlySet<string>;
@@ -57,7 +57,7 @@ class Unpacking {
           await (part instanceof Uint8Array ? this.#write(part) : this.#begin(part));
         counts.bytesDone += chunk.length;
         garbage.note(counts.bytesDone);
-        // An archive tells how many files it has only at its end.
+        // The number of files is known only at the end of the archive.
         if (reader.hasEnded) counts.filesTotal = copy.report.files.size;
         await copy.report.progress.update({ ...counts, filesDone: copy.report.filesDone });
       }
@@ -85,7 +85,10 @@ class Unpacking {
     if (file.sizeBytes === 0) await this.#write(new Uint8Array());
   }
 
-  /** A replica sends the last byte of a content only once it has checked all of them, also where it has no digest. */
+  /**
+   * Writes to the current file. A file without a digest can be trusted, too: the replica sends the last byte only after
+   * it has verified the whole content.
+   */
   async #write(data: Uint8Array): Promise<void> {
     const open = this.#open;
     if (!open) return;

@@ -9,7 +9,7 @@ import { attributesOf, type Entry, mtimeNsOf, type Placed, type Rights, rightsOf
 
 type Listed = Entry & Pick<FileInfo, "revision" | "hardLinkId">;
 
-/** Lists the tree, reports what that leaves out, and reads each file that the copy lacks by itself. */
+/** Lists the tree, reports the entries that the listing omits, and downloads each missing file individually. */
 export async function fromListing(view: View, copy: Copy, parallel: number): Promise<void> {
   const { report, options } = copy;
   const { from, isExcluded, signal } = options;
@@ -18,7 +18,7 @@ export async function fromListing(view: View, copy: Copy, parallel: number): Pro
     if (!isExcluded(relativeOfLeftOut(entry, from), entry.type === FileType.DIRECTORY)) leftOut.push(leftOutOf(entry));
   };
   const files: Placed<Listed>[] = [];
-  /** By `hardLinkId`: a name whose file the copy has. */
+  /** For each `hardLinkId`, a path that has been copied already. */
   const firstNames = new Map<string, string>();
   for await (const info of view.list(from, true, onLeftOut)) {
     if (info.path === from) throw new CliError(`${from} was no directory then; get it without -r.`, EXIT.usage);
@@ -50,7 +50,7 @@ export async function fromListing(view: View, copy: Copy, parallel: number): Pro
     if ((await read(view, copy, file, show)) && file.hardLinkId) firstNames.set(file.hardLinkId, file.path);
     await show(0);
   };
-  // The further names of a file come once its first one has been read, and has its name.
+  // Further hard links to a file are made after its first path has been downloaded and renamed.
   const ids = new Set<string>();
   const further = new Set(files.filter(({ hardLinkId: id }) => id !== "" && (ids.has(id) || !ids.add(id))));
   await eachParallel(
@@ -62,7 +62,7 @@ export async function fromListing(view: View, copy: Copy, parallel: number): Pro
   await eachParallel(further, parallel, get);
 }
 
-/** Returns whether it has got the listed file, and not one that has taken its place. */
+/** Downloads one file. Returns true if that succeeded and its `hardLinkId` is still the listed one. */
 async function read(view: View, copy: Copy, file: Placed<Listed>, onBytes: (bytes: number) => Promise<void>) {
   let arriving: Arriving | undefined;
   let isListed: boolean;
@@ -85,7 +85,7 @@ async function read(view: View, copy: Copy, file: Placed<Listed>, onBytes: (byte
   return isListed;
 }
 
-/** A listing tells nothing of ACLs. If they stay unknown, the entry is treated and counted as one with an ACL. */
+/** Stats an entry, because a listing has no ACL information. If that fails, the entry is assumed to have an ACL. */
 async function rightsAt(view: View, info: FileInfo): Promise<Rights> {
   try {
     return rightsOf(await view.stat(info.path));

@@ -11,7 +11,7 @@ export async function makeLink(
   names: LocalNames,
   keepTimes: boolean,
 ) {
-  // Asked anew each time: the link before may be in the way.
+  // Bypass the cache: a link that was just created may be one of the parents.
   const other = names.linkAt(path.dirname(into), true);
   if (other) throw new NameTaken(`${other} is a symbolic link`);
   const found = foundAt(into);

@@ -2,16 +2,19 @@ import { chmodSync, lstatSync, mkdirSync, statSync } from "node:fs";
 import path from "node:path";
 import { onDisk } from "../names.js";
 
-/** The owner keeps these rights to a directory, or the command could put nothing into it. */
+/** The owner always gets these permissions on a directory, or the command could not write into it. */
 export const OWNER = 0o700;
 
-/** An entry cannot get its local name: another name of the volume is the same one here, or it is no file's name. */
+/**
+ * An entry cannot get its local name: it collides with another name of the volume on this file system, or a link, pipe
+ * or device is in the way.
+ */
 export class NameTaken extends Error {}
 
 /** Equal for names that a file system may take for the same. */
 const foldedName = (local: string): string => local.normalize("NFKC").toUpperCase().toLowerCase();
 
-/** Undefined also for what cannot be looked at. The call that follows reports that. */
+/** lstat. Undefined also if that fails; the next operation on the path then reports the error. */
 export function foundAt(local: string) {
   try {
     return lstatSync(onDisk(local), { bigint: true, throwIfNoEntry: false });
@@ -21,8 +24,8 @@ export function foundAt(local: string) {
 }
 
 /**
- * The names below the local directory of `get -r`. They come from other people, so the command neither follows nor replaces a
- * link, pipe or device. The person has named the root itself, so that may be a link.
+ * Guards the names below the local directory of `get -r`. Other users chose these names, so the command neither follows
+ * nor replaces a link, pipe or device. The root may be a link, because the user named it.
  */
 export class LocalNames {
   /** The directories that are known to be no links. "new" ones hold only what this command has put there. */
@@ -32,7 +35,7 @@ export class LocalNames {
   /** A directory of each file system below the root, by device. */
   readonly fileSystems = new Map<number, string>();
 
-  /** `root` exists, and is spelled as `path.dirname` spells it. */
+  /** `root` must exist, and be normalized like a result of `path.dirname`. */
   constructor(
     private readonly root: string,
     isNew: boolean,
@@ -41,14 +44,14 @@ export class LocalNames {
     this.fileSystems.set(statSync(onDisk(root)).dev, root);
   }
 
-  /** The link that `directory` is, or lies behind; undefined for none. `isAnew` trusts no earlier look. */
+  /** The symbolic link at or above `directory`, if any. `isAnew` bypasses the cache of known directories. */
   linkAt(directory: string, isAnew = false): string | undefined {
     if (directory === this.root || (!isAnew && this.#directories.has(directory))) return undefined;
     const above = this.linkAt(path.dirname(directory), isAnew);
     return above ?? (foundAt(directory)?.isSymbolicLink() ? directory : undefined);
   }
 
-  /** A new directory gets the mode. One that exists loses the rights to read and to pass that the mode does not give. */
+  /** Creates a directory with `mode`. In an existing one, group and others lose the r and x bits that `mode` lacks. */
   makeDirectory(local: string, mode: number): void {
     this.checkCollisions(local);
     const isNew = mkdirSync(onDisk(local), { recursive: true, mode: mode | OWNER }) !== undefined;
@@ -58,14 +61,14 @@ export class LocalNames {
     this.add(local);
   }
 
-  /** Makes the directory of `local`: a listing leaves out those that the caller may only pass through. */
+  /** Creates the parent of `local`, because a listing omits directories that the caller may only traverse. */
   makeParent(local: string): void {
     const parent = path.dirname(local);
     if (!this.#directories.has(parent))
       this.#note(parent, mkdirSync(onDisk(parent), { recursive: true }) !== undefined);
   }
 
-  /** Whether something has the name of the file `local`. Throws NameTaken if no file may take its place. */
+  /** Whether `local` exists. Throws NameTaken if it is a link, pipe, socket or device, which must not be replaced. */
   isTaken(local: string): boolean {
     const found = this.#directories.get(path.dirname(local)) === "new" ? undefined : foundAt(local);
     if (!found || found.isFile() || found.isDirectory()) return found !== undefined;

@@ -4,7 +4,10 @@ import type { Rights } from "./entry.js";
 
 /** Counts the entries whose local copies lack an attribute or their owner. */
 export class Losses {
-  /** Entries with equal rights count together. They are judged last, since only a download tells the defaults. */
+  /**
+   * Entries, grouped by mode and ownership. They are evaluated at the end, because `defaults` arrives only with a
+   * download.
+   */
   readonly #groups = new Map<string, Rights & { count: number }>();
 
   /** Without `defaults`, as from a replica up to version 0.4.0, owners and labels are not counted. */

@@ -13,7 +13,7 @@ export class Report {
   /** The names that have become copies, because the local file system has refused the link. */
   readonly refusedLinks = new Set<string>();
   readonly progress: Progress;
-  /** The files that were to be read, as far as they are known. */
+  /** The files to download that are known so far. */
   readonly files = new Set<string>();
   filesRead = 0;
   bytesRead = 0;
@@ -63,7 +63,10 @@ export class Report {
     output.note(`safefile: ${path}: ${failure.message}`);
   }
 
-  /** Paths that history does not know are many, and mostly have one reason. */
+  /**
+   * Reports an omitted entry. Those whose past state is unknown (`isUnknown`) can be many, so they are grouped by
+   * reason.
+   */
   async leaveOut(entry: LeftOut, isUnknown = false): Promise<void> {
     const { output } = this.context;
     this.#leftOut++;

@@ -2,7 +2,10 @@ import { closeSync, fchmodSync, fsyncSync, ftruncateSync, futimesSync, openSync,
 import { secondsOf, stagedBeside, withoutHoles } from "../local-file.js";
 import { onDisk } from "../names.js";
 
-/** A local file under a temporary name. Its calls are synchronous: for a small file, a trip to a thread costs more than the call. */
+/**
+ * A local file under a temporary name. Its calls are synchronous: for a small file, a round trip to the thread pool
+ * costs more than the call.
+ */
 export class StagedFile {
   readonly name: string;
   sizeBytes = 0;
@@ -35,7 +38,7 @@ export class StagedFile {
     try {
       this.#close();
     } catch {
-      // Its bytes are not wanted.
+      // A failed close does not matter, because the file is deleted.
     }
     rmSync(onDisk(this.name), { force: true });
   }

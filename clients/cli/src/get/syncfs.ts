@@ -1,15 +1,15 @@
-/** Node has no syncfs(2). The program `sync` of coreutils and BusyBox has. */
+/** Node has no syncfs(2), so this runs `sync -f` of coreutils or BusyBox. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { access, constants, open, statfs } from "node:fs/promises";
 import { onDisk } from "../names.js";
 
-/** The kernel passes syncfs(2) on to no ordinary FUSE server, such as that of GlusterFS or sshfs. */
+/** The kernel does not forward syncfs(2) to ordinary FUSE servers, such as GlusterFS or sshfs. */
 const FUSE_SUPER_MAGIC = 0x65735546;
 
 /** Flushes the file system of `directory`. Rejects with the reason that the program gives. */
 export async function syncfs(directory: string): Promise<void> {
-  // By its descriptor, because an argument cannot have every name.
+  // Pass the directory as a descriptor, because Node cannot pass a name that is not UTF-8 as an argument.
   const handle = await open(onDisk(directory), "r");
   try {
     const child = spawn("sync", ["-f", "/proc/self/fd/0"], { stdio: [handle.fd, "ignore", "pipe"] });

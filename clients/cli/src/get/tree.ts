@@ -22,7 +22,9 @@ export interface TreeOptions extends PointFlags, ExcludeFlags {
   readonly keepTimes?: boolean;
 }
 
-/** `get -r PATH LOCAL`: one export brings the tree. A listing follows unless that is known to have told all. */
+/**
+ * `get -r PATH LOCAL`: copies the tree from one export. A listing follows, unless the export is known to be complete.
+ */
 export async function getTree(
   context: CommandContext,
   from: string,
@@ -34,13 +36,14 @@ export async function getTree(
   const view = viewOf(context, options);
   const patterns = await patternsOf(context, { path: from, local }, options);
   const [top, isPlain] = await Promise.all([topOf(view, from), hasNoDoubts(context, options)]);
-  // A new directory gets the mode of the tree, less the umask. A person who names one that exists has chosen its rights.
+  // A new directory gets the tree's mode, less the umask. An existing one keeps its mode, since the user chose it.
   const isDirectory = top?.type === FileType.DIRECTORY;
   await mkdir(onDisk(path.dirname(local)), { recursive: true });
   const isNew =
     (await mkdir(onDisk(local), { recursive: true, mode: isDirectory ? rightsOf(top).mode | OWNER : 0o777 })) !==
     undefined;
-  // Spelled as the parents of its entries are. With ".." behind a link, that is another directory than the new one.
+  // Normalize `local` like the parents of its entries. If it has ".." after a symbolic link, the result may differ from
+  // the directory just created, so it is not treated as new.
   const root = path.dirname(path.join(local, "entry"));
   const names = new LocalNames(root, isNew && !local.split(path.sep).includes(".."));
   const report = new Report(context, from, links);
@@ -60,7 +63,8 @@ export async function getTree(
   try {
     const wanted = { asOf: asOfFrom(options), exclude: gitignoreOf(patterns) };
     const isWhole = (isDirectory || from === "") && (await fromExport(context, copy, wanted));
-    // A replica does not know which paths are directories when it applies patterns, and may leave out an empty one too many.
+    // With patterns, always list: the replica applies them without knowing which paths are directories, and may wrongly
+    // omit an empty one.
     if (!(isWhole && isPlain && patterns.length === 0) && !signal.aborted)
       await fromListing(view, copy, options.parallel);
   } finally {
@@ -71,7 +75,10 @@ export async function getTree(
   await report.end();
 }
 
-/** The service tells no mode of its root, and the listing reports a path that is missing. */
+/**
+ * Stats the top of the tree. Undefined for the volume's root, whose mode the service does not report, and for a missing
+ * path, which the listing reports.
+ */
 async function topOf(view: View, from: string): Promise<FileInfo | undefined> {
   if (from === "") return undefined;
   return await view.stat(from).catch((error: unknown) => {
@@ -80,11 +87,14 @@ async function topOf(view: View, from: string): Promise<FileInfo | undefined> {
   });
 }
 
-/** Only a listing has notes on single paths. It has none for the live tree, or for a snapshot that lacks nothing. */
+/**
+ * Whether no path can have a warning, which only a listing would report. That holds for the live tree and for a
+ * complete snapshot.
+ */
 async function hasNoDoubts({ client, signal }: CommandContext, flags: PointFlags): Promise<boolean> {
   const asOf = asOfFrom(flags);
   if (!asOf || !("snapshot" in asOf)) return !asOf;
-  // The export and the listing report what is wrong with it.
+  // Errors are ignored here: the export and the listing report what is wrong with the snapshot.
   const snapshot = await client.snapshots.get(asOf.snapshot, { signal }).catch(() => undefined);
   return snapshot?.captured === true && snapshot.leftOutCount === 0n && snapshot.uncapturedPaths.length === 0;
 }

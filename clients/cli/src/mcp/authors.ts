@@ -1,8 +1,8 @@
-/** Who made the changes of a path. A tool takes back only the agent's own, unless it is told otherwise. */
+/** Finds the authors of a path's changes. By default, a tool reverts only the agent's own changes. */
 import { FileType, isReason, type RestoreItem, type Revision, RevisionKind } from "@safefile/client";
 import type { AgentContext } from "./tool.js";
 
-/** Behind this many revisions of a path, the author counts as unknown. */
+/** Beyond this many revisions of a path, the author is treated as unknown. */
 const REVISIONS_MAX = 2_000;
 const MOVES_MAX = 100;
 const PAGE_SIZE = 50;
@@ -10,7 +10,7 @@ const PAGE_SIZE = 50;
 const PROGRAM = "another program";
 const UNKNOWN = "an unknown caller";
 
-/** In the words of the service's undo. */
+/** Names the author in the same words as the service's undo does. */
 function authorOf({ kind, labels, identity, outside }: Revision): string {
   if (outside || kind === RevisionKind.EXTERNAL || kind === RevisionKind.EXTERNAL_DELETE) return PROGRAM;
   if (kind === RevisionKind.LOST) return UNKNOWN;
@@ -19,10 +19,13 @@ function authorOf({ kind, labels, identity, outside }: Revision): string {
 
 const ownName = ({ labels }: AgentContext): string => `agent=${labels.agent}`;
 
-/** A revision, or in place of some that retention has removed the number of their newest. */
+/** A revision, or a placeholder for a range that retention has removed, with the highest number of that range. */
 type Change = Revision | { readonly revision: bigint; readonly kind?: undefined };
 
-/** The changes of a path up to `newest` that still count, newest first. An undo and what it took back cancel out. */
+/**
+ * The changes of a path up to `newest` that are still in effect, newest first. An undo and what it took back cancel
+ * out.
+ */
 async function* inEffect({ client, signal }: AgentContext, path: string, newest?: bigint): AsyncGenerator<Change> {
   let next = newest;
   let read = 0;
@@ -50,15 +53,15 @@ export async function lastOwnChange(context: AgentContext, path: string): Promis
   return undefined;
 }
 
-/** All others whose changes of a file an item of a restore to `snapshot` would take back. */
+/** The other authors whose changes to a file would be reverted by this item of a restore to `snapshot`. */
 export async function otherAuthors(context: AgentContext, item: RestoreItem, snapshot: string): Promise<string[]> {
   const { client, signal } = context;
   const live = await client.stat(item.path, { signal }).catch(asMissing);
   const isDirectory = item.type === FileType.DIRECTORY;
-  // Directories come and go without a known author. One that comes back may take the place of a file, though.
+  // Directories have no known author. They matter only if a restored directory would replace a file.
   if (isDirectory && !live?.etag) return [];
   const authors = new Set(live?.etag && live.revision === 0n ? [PROGRAM] : []);
-  // A missing file whose newest change has left a content was deleted from outside.
+  // If the file is missing but its newest revision has content, another program deleted it.
   let mustBeDeletion = !live?.etag;
   const open: { path: string; newest?: bigint; kept: bigint }[] = [
     { path: item.path, kept: isDirectory ? 0n : item.sourceRevision },
@@ -72,10 +75,10 @@ export async function otherAuthors(context: AgentContext, item: RestoreItem, sna
         authors.add(UNKNOWN);
         continue;
       }
-      // Here the path was last as in the snapshot: with that content, or without any.
+      // Stop at the newest change that left the path as the snapshot has it: with that content, or absent.
       if (kept > 0n ? change.sourceRevision === kept : change.etag === "" && change.kind !== RevisionKind.LOST) break;
       authors.add(authorOf(change));
-      // A file brings along what others did to it under its former name.
+      // After a move, the authors under the file's former name are included, too.
       const { movedFrom: from } = change;
       if (from && open.length > MOVES_MAX) authors.add(UNKNOWN);
       else if (from)

@@ -1,6 +1,6 @@
 import { jsonBytes } from "./text-file.js";
 
-/** The text of an answer that grows piece by piece. The first piece always fits, so every answer gets further. */
+/** A size-limited answer text. The first piece is always accepted, so that paging always makes progress. */
 export class BoundedText {
   text = "";
   private sizeBytes = 0;

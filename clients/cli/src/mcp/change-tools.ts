@@ -11,7 +11,7 @@ import { serviceEtag } from "./seen.js";
 import { readText, TEXT_BYTES_MAX, tooLarge } from "./text-file.js";
 import { type AgentContext, defaulted, ETAG, optional, PATH, TEXT, tool } from "./tool.js";
 
-/** An attempt of a patch fails only when another change of the file succeeds. */
+/** The retry limit for a patch. An attempt conflicts only when another change of the file has succeeded. */
 const ATTEMPTS_MAX = 20;
 const BACKOFF_MS = 20;
 const EDITS_MAX = 100;
@@ -51,7 +51,10 @@ export async function plannedWrite(context: AgentContext, { path: typed, text, e
   return { path, data, condition, note };
 }
 
-/** An agent may replace what it wrote before without the right to read it. The write itself reports a file that is gone. */
+/**
+ * The file's text, or undefined if it cannot be read. That is no error: an agent may overwrite its own file without
+ * read permission, and the write itself reports a missing file.
+ */
 export async function textIfReadable(context: AgentContext, path: string): Promise<string | undefined> {
   try {
     return (await readText(context, path)).text;
@@ -96,7 +99,7 @@ export async function plannedPatch(context: AgentContext, { path: typed, edits, 
   return { path, edits: editsOf(live.text, edits), condition, old: live.text };
 }
 
-/** Begins again when another change has come first, if `mayRepeat` says that the agent has not guarded that file. */
+/** Retries after a failed precondition, if `mayRepeat` confirms that the agent gave no etag for that file. */
 export async function repeated<T>(
   attempt: () => Promise<T>,
   mayRepeat: (conflict: SafefileError) => boolean,

@@ -14,7 +14,7 @@ export const EXCLUDE = GLOBS.describe(
   "Globs to leave out, with all below them. One without / matches names at any depth: node_modules, *.min.js",
 );
 
-/** Without "./" or "/" in front and "/" behind, and with composed letters, as paths have them. */
+/** Strips a leading "./" or "/" and a trailing "/", and normalizes to NFC, like paths. */
 export function plainGlob(typed: string): string {
   const names = typed
     .normalize("NFC")
@@ -26,7 +26,7 @@ export function plainGlob(typed: string): string {
   return names.join("/");
 }
 
-/** Parentheses without a choice or an operator are part of a name, as in `photos (2020)`. */
+/** Parses a glob. Parentheses without `|` or an extglob operator are literal, as in `photos (2020)`. */
 export function parsed(glob: string): Glob {
   try {
     return Glob.parse(comparable(glob).replace(/(?<![?*+@!\\])\(([^()|\\]*)\)/g, "\\($1\\)"));
@@ -35,7 +35,10 @@ export function parsed(glob: string): Glob {
   }
 }
 
-/** Tells whether one of the globs matches a path or a directory above it. As in .gitignore, a name counts at any depth. */
+/**
+ * Returns a predicate: whether a glob matches a path or one of its ancestors. As in .gitignore, a glob without a slash
+ * matches at any depth.
+ */
 export function filterOf(globs: readonly string[]): (relative: string) => boolean {
   const filters = globs.map((typed) => {
     const glob = parsed(plainGlob(typed));
@@ -46,9 +49,9 @@ export function filterOf(globs: readonly string[]): (relative: string) => boolea
   return (relative) => filters.some((matches) => matches(relative));
 }
 
-/** The part of a tree that a glob can match: the directory that it names outright, and whether it reaches deeper. */
+/** The part of a tree that a glob can match: its literal directory prefix, and whether it matches in subdirectories. */
 export function reachOf(glob: string): { directory: string; recursive: boolean } {
-  // A bar may begin another glob.
+  // With `|`, an alternative may have a different prefix, so none is extracted.
   const names = glob.includes("|") ? [glob] : glob.split("/");
   const wild = names.findIndex((name) => /[*?[\]{}()"\\]/.test(name));
   const directories = names.splice(0, wild < 0 ? names.length - 1 : wild);

@@ -11,11 +11,11 @@ import { digestOf, type Position, type Stop, Walk } from "./walk.js";
 
 const PATTERN_LENGTH_MAX = 1_000;
 const CONTEXT_LINES_MAX = 5;
-/** Of a longer line, the answer has this much around the match. */
+/** A longer line is cut to this many characters around the match. */
 const LINE_LENGTH_MAX = 200;
 /** Each of these files may take 4 MiB of memory. */
 const READS_PARALLEL = 8;
-/** These failures are about one file. Any other would hit the next file, too. */
+/** Status codes that concern only one file. Any other failure would recur, so it ends the search. */
 const OF_ONE_FILE = new Set(["PERMISSION_DENIED", "INVALID_ARGUMENT", "FAILED_PRECONDITION", "DATA_LOSS"]);
 const TOO_SLOW = `needs more than ${MATCH_MS_MAX} ms for this pattern: avoid nested repeats such as (a+)+, and .* in front`;
 
@@ -77,7 +77,7 @@ class Search {
     return { matches, linesCut: linesCut || undefined, ...walk.facts(next), text: found.text };
   }
 
-  /** Returns where to go on, unless it has come to the end. */
+  /** Returns the position to resume at, or undefined if the search is complete. */
   private async searchTree(): Promise<Position | undefined> {
     let stops = 0;
     for await (const page of this.walk.pages(volumePath(this.input.path), true)) {
@@ -103,7 +103,10 @@ class Search {
     return !this.isExcluded(relative) && (type === FileType.DIRECTORY || this.isIncluded(relative));
   }
 
-  /** The text to search, or the reason why there is none. Undefined for what the search is not about. */
+  /**
+   * The text to search, or the reason why there is none. Undefined for directories and for entries that are filtered
+   * out.
+   */
   private async contentOf({ file, relative }: Stop): Promise<TextFile | string | undefined> {
     if (!file || file.type === FileType.DIRECTORY || !this.selects(relative, file.type)) return undefined;
     if (file.type !== FileType.FILE) return file.type === FileType.SYMLINK ? "is a symbolic link" : "is a special file";
@@ -118,7 +121,7 @@ class Search {
     }
   }
 
-  /** Returns where to go on if the answer is full. */
+  /** Returns the position to resume at if the answer is full. */
   private searchFile({ path }: FileInfo, { text, etag = "" }: TextFile, position: Position): Position | undefined {
     const { contextLines, filesOnly, limit } = this.input;
     const { key, inside } = this.walk.from;
@@ -126,7 +129,7 @@ class Search {
     // In a file that has changed between two answers, lines may have moved. It is searched again from its start.
     const from = position.key === key && inside?.[1] === digest ? inside[0] : 0;
     const lines = plainLines(text);
-    // Each match takes several bytes, so the answer is full before `limit` of them are used up.
+    // `limit` is in bytes, but also bounds the number of matches, because each takes several bytes.
     const matches = this.pattern.matchesIn(lines, from, filesOnly ? 1 : limit);
     if (!matches) {
       this.walk.pass(path, TOO_SLOW);

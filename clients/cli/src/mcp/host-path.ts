@@ -6,13 +6,16 @@ import { CliError } from "../failure.js";
 /** An absolute path, a home directory, a drive of Windows, or a URL. */
 const OF_A_HOST = /^(\/|~\/|[a-z]:[\\/]|[a-z]+:\/\/)/i;
 
-/** What to add to an answer that has found nothing at this path. */
+/** Advice to append to a "not found" answer if the path looks like a host path. */
 export const adviceFor = (typed: unknown): string | undefined =>
   typeof typed === "string" && OF_A_HOST.test(typed)
     ? "Paths are relative to the root of the volume, such as team/notes.md. Leave out what leads to the volume on your host."
     : undefined;
 
-/** Throws if a new file would get a copy of a host's directories. `/team/notes.md` passes where the volume has `team`. */
+/**
+ * Throws if `typed` looks like a host path and its parent is missing, because the write would recreate the host's
+ * directories in the volume. `/team/notes.md` is accepted if the volume has `team`.
+ */
 export async function checkNewPath({ client, signal }: CommandContext, typed: string, path: string): Promise<void> {
   if (typed.endsWith("/")) throw new CliError(`${typed} names a directory. Nothing was changed; add the file's name.`);
   const advice = adviceFor(typed);

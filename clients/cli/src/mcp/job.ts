@@ -1,4 +1,6 @@
-/** Restores and undos are jobs of the service. A tool plans one as a dry run, looks at the plan, and then applies it. */
+/**
+ * Restores and undos are jobs of the service. A tool plans one as a dry run, looks at the plan, and then applies it.
+ */
 import { FileType, RestoreAction, type RestoreItem, restoreError, type SafefileError } from "@safefile/client";
 import { CliError } from "../failure.js";
 import { checkFinished, followJob } from "../restore-watch.js";
@@ -6,19 +8,19 @@ import { BoundedText } from "./bounded-text.js";
 import { PART_BYTES } from "./text-file.js";
 import type { AgentContext, Answer } from "./tool.js";
 
-/** Of each kind, a job keeps this many items in memory. It counts the rest. */
+/** A job keeps up to this many changes in memory, and as many problems. The rest are only counted. */
 export const ITEMS_MAX = 5_000;
 
 const isChange = ({ action }: RestoreItem): boolean =>
   action === RestoreAction.RESTORED || action === RestoreAction.DELETED;
 
-/** What a job that has ended did, or would do. */
+/** The result of a finished job or dry run. */
 export class Job {
   readonly changes: RestoreItem[] = [];
-  /** What it leaves or fails at. */
+  /** The items that the job left unchanged or failed to restore. */
   readonly problems: RestoreItem[] = [];
   readonly counts = { restored: 0, deleted: 0, left: 0, failed: 0 };
-  /** What the service says if the job has not done all. */
+  /** The service's error if the job is incomplete. */
   private incomplete: SafefileError | undefined;
 
   private constructor(
@@ -47,7 +49,7 @@ export class Job {
     try {
       return await new Job(this.context, restoreId, false).follow();
     } catch (error) {
-      // The error of a broken connection would say that nothing was changed.
+      // Replace other errors: that of a broken connection would wrongly claim that nothing was changed.
       if (error instanceof CliError) throw error;
       throw new CliError(
         `The job ${restoreId} has begun, and its end is not known. It goes on when a replica runs; look at the files before you repeat it.`,
@@ -76,7 +78,7 @@ export class Job {
     const notListed = this.changeCount + this.counts.left + this.counts.failed - listed;
     return {
       complete: this.isComplete,
-      // The counts explain the other causes.
+      // `why` is needed only if the counts of left and failed paths do not explain the result.
       ...(this.incomplete && this.counts.left + this.counts.failed === 0 && { why: this.incomplete.message }),
       ...this.counts,
       notListed: notListed || undefined,

@@ -1,7 +1,7 @@
-/** Models write "\n" whatever a file has. These functions let each line keep its ending all the same. */
+/** Language models write "\n" whatever line endings a file has. These functions preserve the original endings. */
 import { diffArrays } from "diff";
 
-/** After this time the lines of the old and the new text are paired by their numbers. */
+/** The time limit of the diff. After it, old and new lines are paired by line number. */
 const DIFF_MS_MAX = 1_000;
 const BOM = "\ufeff";
 
@@ -20,7 +20,7 @@ export function plainLines(file: string): string[] {
   return lines;
 }
 
-/** The index at which each of these lines begins. */
+/** The index in `file` at which each line begins. */
 export function lineStarts(file: string): number[] {
   const last = file.includes("\n") ? "\n" : "\r";
   const starts: number[] = [];
@@ -50,8 +50,8 @@ export class LineEnds {
   }
 
   /**
-   * Fits a text that replaces a range of the file. A line that stays or is changed keeps its ending, and a new line
-   * gets that of its neighbour. An ending with a CR stays as it was given.
+   * Adapts the line endings of `text`, which replaces a range of the file. An unchanged or modified line keeps its old
+   * ending, and a new line gets its neighbour's. An ending given with a CR is kept as it is.
    */
   fitted(text: string, start: number, end: number): string {
     if (!this.file.includes("\r")) return text;
@@ -88,6 +88,6 @@ function sourcesOf(old: string[], lines: string[]): number[] {
 export function fittedTo(file: string, text: string): string {
   const marked = file.startsWith(BOM) && !text.startsWith(BOM) && text !== "" ? BOM + text : text;
   const fitted = new LineEnds(file).fitted(marked, 0, file.length);
-  // A text that differs in nothing else is meant as a conversion.
+  // If only line endings or the byte-order mark differ, the agent intends to convert them.
   return fitted === file ? text : fitted;
 }

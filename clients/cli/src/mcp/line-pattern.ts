@@ -1,7 +1,7 @@
 import { createContext, Script } from "node:vm";
 import { CliError } from "../failure.js";
 
-/** A regular expression can take years for one line. Other calls wait while it runs. */
+/** The time limit of a search. Backtracking can take exponential time, and blocks all other calls. */
 export const MATCH_MS_MAX = 1_000;
 
 /** An escape, or a set in brackets. */
@@ -14,13 +14,16 @@ export interface Match {
   readonly column: number;
 }
 
-/** Models escape any punctuation, as other dialects allow. JavaScript takes that only as a code. */
+/**
+ * Language models escape any punctuation, as other regex dialects allow. JavaScript's Unicode mode rejects that, so
+ * such characters are written as `\xNN`.
+ */
 const coded = (character: string): string => `\\x${character.charCodeAt(0).toString(16)}`;
 
-/** A pattern for single lines, whose search ends in time. */
+/** A regular expression for single lines, searched under a time limit. */
 export class LinePattern {
   private readonly expression: RegExp;
-  /** Only a script can be stopped in the middle of a match. The pattern itself is never code. */
+  /** Only a `vm` script can be interrupted in the middle of a match. The pattern is never evaluated as code. */
   private readonly script = new Script("search()");
   private readonly globals = createContext({});
 

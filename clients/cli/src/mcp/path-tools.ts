@@ -1,4 +1,4 @@
-/** The tools that change names. They take files of any size and encoding, and links. */
+/** The tools that move, delete and make directories. They accept links, and files of any size and encoding. */
 import { FileType, isReason } from "@safefile/client";
 import { z } from "zod";
 import { baseName, filePath } from "../command-context.js";

@@ -69,7 +69,7 @@ export const history = tool({
     const page = await client.call(RecoveryService.method.listRevisions, request, { signal });
     const revisions = page.revisions.map((each) => {
       const { revision, kind, createTime, sizeBytes, linkTarget, movedFrom, movedTo, labels } = revisionDocument(each);
-      // An agent must not take the caller of a capture for the author.
+      // Use the raw field: `revisionDocument` falls back to the caller of a capture, who is not the author.
       const { identity } = each;
       return { revision, kind, createTime, sizeBytes, linkTarget, movedFrom, movedTo, identity, labels };
     });

@@ -7,7 +7,7 @@ export interface Replacement {
   readonly newText: string;
 }
 
-/** Turns replacements of text into edits of bytes. Throws unless each matches exactly one place of its own. */
+/** Converts text replacements into byte edits. Throws unless each matches exactly once and overlaps no other. */
 export function editsOf(text: string, replacements: readonly Replacement[]): Edit[] {
   const ends = new LineEnds(text);
   const edits = replacements.map(({ oldText, newText }, index) => {
@@ -16,7 +16,7 @@ export function editsOf(text: string, replacements: readonly Replacement[]): Edi
     if (another) throw refusal(index, "is in the file more than once", "add the lines around it");
     const old = text.slice(...range);
     const fitted = ends.fitted(newText, ...range);
-    // An edit that spells out the line ends and differs in nothing else is meant as a conversion.
+    // If `oldText` matches exactly and only line endings change, the agent intends to convert them.
     const data = Buffer.from(old === oldText && fitted === old ? newText : fitted);
     return { index, offset: Buffer.byteLength(text.slice(0, range[0])), length: Buffer.byteLength(old), data };
   });
@@ -31,7 +31,10 @@ export function editsOf(text: string, replacements: readonly Replacement[]): Edi
 
 type Range = readonly [start: number, end: number];
 
-/** The first two places of a piece in the text, whatever their line ends. A piece with a CR may pick one by them. */
+/**
+ * The first two occurrences of `piece`, ignoring line endings. If that gives no unique match and `piece` has a CR,
+ * exact matches are preferred.
+ */
 function rangesOf(piece: string, text: string, ends: LineEnds): Range[] {
   const plain = firstTwo(ends.plainOf(piece), ends.plain);
   const exact = plain.length !== 1 && piece.includes("\r") ? firstTwo(piece, text) : [];

@@ -1,11 +1,14 @@
 import { CliError } from "../failure.js";
 
-/** Begins the etag that comes with a part of a file. It outlives this process, which a host may restart between calls. */
+/**
+ * The prefix of an etag that is returned with a partial read. It is in the etag itself so that it survives a restart of
+ * this process, which the MCP host may do between calls.
+ */
 const PART = "part:";
 /** Beyond this many etags the oldest is forgotten. An agent must then read a long file again before it replaces it. */
 const ETAGS_MAX = 10_000;
 
-/** Ranges of a text, sorted and apart from each other. */
+/** Sorted, disjoint ranges of a text. */
 type Ranges = readonly (readonly [start: number, end: number])[];
 
 /** Models tend to drop the quotation marks of an etag, so tools use etags without them. */
@@ -14,7 +17,10 @@ const bare = (etag: string): string => etag.replaceAll('"', "");
 /** The service's etag for one that a tool has handed out. */
 export const serviceEtag = (etag: string): string => `"${bare(etag).replace(new RegExp(`^${PART}`), "")}"`;
 
-/** What an agent has seen of each content. It hands out the etags, and says which of them allow a replacement. */
+/**
+ * Tracks which ranges of each file version the agent has read, and issues its etags. Only a version that the agent has
+ * seen completely may be overwritten, so that a write never destroys unread text.
+ */
 export class Seen {
   /** By etag, then by path, because the files of one transaction or restore share their etag. */
   private readonly contents = new Map<string, Map<string, Ranges | "whole">>();
@@ -35,7 +41,10 @@ export class Seen {
     return bare(etag);
   }
 
-  /** Notes a patch of the content that the agent named by `given`. It knows all of the result only if it knew all of that. */
+  /**
+   * Records a patch of the version with the etag `given`, and returns the new etag for the agent. The result is fully
+   * seen only if that version was.
+   */
   patched(path: string, given: string, etag: string): string {
     if (this.gapOf(path, given) === undefined) return this.whole(path, etag);
     this.note(path, etag, []);
@@ -52,7 +61,7 @@ export class Seen {
     );
   }
 
-  /** Where the first text begins that the agent has not seen. An unknown etag without the mark is of a whole file. */
+  /** The first offset that the agent has not seen, if any. An unknown etag without the `PART` prefix is fully seen. */
   private gapOf(path: string, given: string): number | undefined {
     const paths = this.contents.get(serviceEtag(given));
     if (!paths) return bare(given).startsWith(PART) ? 0 : undefined;

@@ -14,7 +14,7 @@ import { type AgentContext, defaulted, OFFSET, optional, TEXT, tool } from "./to
 const HOUR_MS = 3_600_000;
 const HOURS = 24;
 const HOURS_MAX = 30 * 24;
-/** A volume holds 1,000 snapshots. An agent in a loop must leave room for those of people. */
+/** A volume holds at most 1,000 snapshots, and a looping agent must not use them all. */
 const OWN_SNAPSHOTS_MAX = 50;
 const LISTED_MAX = 25;
 /** How many paths or authors a message names. */
@@ -110,12 +110,13 @@ export const restore = tool({
     const labels = { ...context.labels, [RESTORE_LABEL]: randomUUID() };
     const options = { asOf: { snapshot: name }, tree: true, deleteExtra: true, exclude, labels, signal };
     const plan = await Job.plan(context, await client.startRestore(path, { ...options, dryRun: true }));
-    // The authors of each change must be looked up, and before the host gives up on the call.
+    // The authors of every change must be looked up before the MCP host times out.
     if (plan.changeCount > ITEMS_MAX)
       throw new CliError(
         `The restore has ${plan.changeCount} changes, and this tool takes ${ITEMS_MAX}. Nothing was changed; give a narrower path, or exclude.`,
       );
-    // The authors are read after the plan. So each change is either seen here, or makes the job leave its path alone.
+    // Authors are read after planning. So a concurrent change is either seen here, or is newer than the plan, and then
+    // the job skips its path.
     const others = await othersIn(context, plan, name);
     const remarks = new Map([...others].map(([path, authors]) => [path, `changed by ${authors.join(", ")}`]));
     const unnamed = [...new Set([...others.values()].flat())].filter((each) => !alsoChangesOf.includes(each)).sort();

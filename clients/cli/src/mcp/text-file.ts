@@ -7,7 +7,7 @@ import { sizeText } from "../shown.js";
 
 /** The largest file that tools read or write. They hold it in memory. */
 export const TEXT_BYTES_MAX = 4 * 1024 * 1024;
-/** The text in one answer, unless the agent asks for more. Some hosts cut the middle out of an answer above 10 KiB. */
+/** The default size of the text in one answer. Some MCP hosts cut the middle out of an answer above 10 KiB. */
 export const PART_BYTES = 9_000;
 export const PART_BYTES_MAX = 50_000;
 
@@ -24,7 +24,7 @@ export interface TextFile {
 export class NoTextError extends CliError {
   constructor(
     message: string,
-    /** Words that follow "the file". */
+    /** Completes the sentence "the file …". */
     readonly problem: string,
   ) {
     super(message);
@@ -46,7 +46,7 @@ export async function readText({ client, signal }: CommandContext, path: string,
   }
 }
 
-/** Tells the agent where a link leads, so that it can go on there. */
+/** If `path` is a symbolic link, throws an error that names its target, so that the agent can read that instead. */
 async function refuseLink({ client, signal }: Pick<CommandContext, "client" | "signal">, path: string): Promise<void> {
   const target = (await client.stat(path, { signal }).catch(() => undefined))?.linkTarget;
   if (!target?.length) return;
@@ -71,7 +71,7 @@ function decoded(path: string, content: Uint8Array): string {
   throw new NoTextError(`${path} ${problem}. These tools handle only UTF-8 text; nothing was changed.`, problem);
 }
 
-/** What a text takes in a message. */
+/** The size of a text in bytes when it is JSON-encoded. */
 export const jsonBytes = (text: string): number => Buffer.byteLength(JSON.stringify(text)) - '""'.length;
 
 /** The range of a text that begins at `offset` and fits into `limitBytes` as JSON. It ends with a line where it can. */
@@ -90,7 +90,7 @@ export function rangeOf(whole: string, offset: number, limitBytes: number): { st
   return { start, end };
 }
 
-/** A range of a text as an answer. It says so when it is not the whole, and where to go on before `wantedEnd`. */
+/** The answer for a range of a text. A partial one is marked, and has `nextOffset` if it ends before `wantedEnd`. */
 export function partOf(whole: string, { start, end }: { start: number; end: number }, wantedEnd = whole.length) {
   const text = whole.slice(start, end);
   if (text.length === whole.length) return { text };

@@ -3,14 +3,14 @@ import type { CommandContext } from "../command-context.js";
 import type { Seen } from "./seen.js";
 import { PART_BYTES, PART_BYTES_MAX } from "./text-file.js";
 
-/** What a tool works with. Its signal is that of the one call. */
+/** The context of one tool call. Its `signal` cancels only that call. */
 export interface AgentContext extends CommandContext {
-  /** Each change carries them. */
+  /** The labels attached to each change. */
   readonly labels: Readonly<Record<string, string>>;
   readonly seen: Seen;
 }
 
-/** Facts, which are sent as JSON, and perhaps content. */
+/** A tool's result: fields that are sent as JSON, and optionally a text that is sent unescaped. */
 export type Answer = Readonly<Record<string, unknown>> & { readonly text?: string };
 
 export interface Tool<Input extends z.ZodObject = z.ZodObject> {
@@ -23,17 +23,17 @@ export interface Tool<Input extends z.ZodObject = z.ZodObject> {
 /** Infers the type of a tool's input from its schema. */
 export const tool = <Input extends z.ZodObject>(definition: Tool<Input>): Tool => definition;
 
-/** JSON can carry half a character, which UTF-8 would silently turn into U+FFFD. */
+/** Rejects lone surrogates, which JSON can carry and UTF-8 encoding would silently turn into U+FFFD. */
 export const TEXT = z.string().refine((text) => !/\p{Cs}/u.test(text), "has half of a surrogate pair");
 export const PATH = TEXT.describe("Relative to the root of the volume, such as team/notes.md");
-/** An empty etag is refused: taken as left out, it would drop a guard. */
+/** An empty etag is rejected: treating it as absent would drop a precondition. */
 export const ETAG = z.string().min(1);
 export const REVISION = z.int().min(1);
 
 /** An argument that may be left out. Many hosts send null for what the model has left out. */
 export const optional = <T extends z.ZodType>(schema: T) => schema.nullish().transform((value) => value ?? undefined);
 
-/** The same with a default. zod drops a `default` that stands on a transform from the JSON Schema of the input. */
+/** `optional` with a default. `default` precedes the transform, or zod would omit it from the input's JSON Schema. */
 export const defaulted = <T extends string | number | boolean>(schema: z.ZodType<T, T>, fallback: T) =>
   schema
     .nullish()
@@ -41,7 +41,7 @@ export const defaulted = <T extends string | number | boolean>(schema: z.ZodType
     .transform((value) => value ?? fallback);
 
 export const OFFSET = defaulted(z.int().min(0), 0).describe("The nextOffset of the answer before");
-/** Any character fits into the least limit, so every answer gets further. */
+/** Any character fits into the minimum limit, so paging always makes progress. */
 export const LIMIT = defaulted(z.int().min(16).max(PART_BYTES_MAX), PART_BYTES).describe(
   "The most bytes of text in the answer. Raise it only if long answers reach you uncut",
 );

@@ -9,9 +9,9 @@ import { partOf, rangeOf } from "./text-file.js";
 import { type AgentContext, type Answer, defaulted, LIMIT, OFFSET, optional, tool } from "./tool.js";
 import { DIFF_MS_MAX, unifiedDiff } from "./unified-diff.js";
 
-/** Of each kind. */
+/** The maximum number of changes of each kind: patch, write, move and delete. */
 const CHANGES_MAX = 100;
-/** The service takes no more new content in one transaction. */
+/** The service's limit on new content in one transaction. */
 const DATA_BYTES_MAX = 1024 * 1024;
 /** A dry run holds its diffs in memory. */
 const DIFFS_LENGTH_MAX = 8 * 1024 * 1024;
@@ -54,7 +54,7 @@ export const transaction = tool({
         context.signal,
       );
     } catch (error) {
-      // The service's own messages name the present etag.
+      // Replace the service's messages: they reveal the current etag, which would allow overwriting unread text.
       if (isReason(error, "PRECONDITION_FAILED"))
         throw new CliError(`${error.metadata.path} has changed since you read it. No file was changed; read it again.`);
       if (isReason(error, "ALREADY_EXISTS"))
@@ -117,7 +117,7 @@ async function plan(context: AgentContext, input: Input, preview: Preview | unde
   return planned;
 }
 
-/** The service refuses the same, in the words of its API. */
+/** Repeats checks of the service, to report them in the terms of this tool instead of the API's. */
 function checkSteps(steps: readonly TransactionStep[]): void {
   const paths = steps.flatMap((step) => (step.action === "move" ? [step.path, step.target] : step.path));
   const twice = paths.find((path, at) => paths.indexOf(path) < at);

@@ -38,7 +38,10 @@ export const undo = tool({
   },
 });
 
-/** Takes back the call that made `change`, in all of its paths. Of a restore without `whole`, only one directory. */
+/**
+ * Reverts the call that made `change`, in all its paths. If that was a restore and `whole` is false, only the directory
+ * `change.path` is reverted.
+ */
 async function undoCall(
   context: AgentContext,
   change: Revision,

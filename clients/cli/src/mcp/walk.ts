@@ -5,12 +5,12 @@ import { CliError } from "../failure.js";
 import { leftOutOf, relativeOfLeftOut } from "../left-out.js";
 
 const PAGE_SIZE = 500;
-/** Hosts give up on a call after about a minute. A search that takes longer answers with a cursor. */
+/** MCP hosts time out a call after about a minute. A search that takes longer answers with a cursor. */
 const WALK_MS_MAX = 10_000;
-/** The names of what was not searched get this much of an answer. Beyond that they are only counted. */
+/** The size budget for the names of skipped entries in an answer. Further ones are only counted. */
 const NAMES_BYTES_MAX = 600;
 
-/** Where a walk goes on: at an entry, or inside it. */
+/** Where a walk resumes: at an entry, or inside a file. */
 export interface Position {
   readonly pageToken: string;
   /** The bytes of the path, one character for each. */
@@ -19,7 +19,7 @@ export interface Position {
   readonly inside?: readonly [line: number, digest: string];
 }
 
-/** A stop of a walk. One with neither `file` nor `leftOut` is the beginning of a page. */
+/** One step of a walk. A step with neither `file` nor `leftOut` marks the beginning of a page. */
 export interface Stop {
   readonly position: Position;
   /** The path below the top. */
@@ -30,10 +30,12 @@ export interface Stop {
 
 export const digestOf = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 8);
 
-/** The service sorts name by name, so the slash comes before every byte. */
+/** The sort key. The service sorts paths component by component, so the slash sorts before every other byte. */
 const orderOf = ({ key }: Position): string => key.replaceAll("/", "\0");
 
-/** One call's share of a search through a tree. It can end at any entry, and keeps account of what it passes over. */
+/**
+ * The part of a tree search that one tool call does. It can stop at any entry, and records the entries that it skips.
+ */
 export class Walk {
   readonly from: Position;
   private readonly endMs = performance.now() + WALK_MS_MAX;
@@ -48,7 +50,7 @@ export class Walk {
     cursor: string,
   ) {
     const [position = ""] = cursor.split(".");
-    // A model copies a cursor by hand. A mistake in it must not skip files.
+    // A language model may miscopy the cursor. The checksum keeps such a mistake from skipping files.
     if (cursor !== "" && cursor !== this.sealed(position))
       throw new CliError("The cursor is not from this search. Copy it exactly, and leave the other arguments alone.");
     const [pageToken = "", key = "", inside] = cursor ? JSON.parse(Buffer.from(position, "base64url").toString()) : [];
@@ -75,12 +77,12 @@ export class Walk {
     } while (pageToken);
   }
 
-  /** Whether the time is up. Ask after the first stop only, so that every answer gets further. */
+  /** Whether the time is up. Check it only after the first entry, so that every call makes progress. */
   get isOver(): boolean {
     return performance.now() > this.endMs;
   }
 
-  /** Notes an entry that the search would have to look at, and cannot. `reason` follows "the entry". */
+  /** Records an entry that cannot be searched. `reason` completes the sentence "the entry …". */
   pass(path: string, reason: string): void {
     const group = this.passed.get(reason) ?? { reason, count: 0, first: [] };
     this.passed.set(reason, group);
@@ -93,7 +95,7 @@ export class Walk {
     this.pass(leftOutOf(entry).path, entry.unreadable ? entry.reason : "has no valid path");
   }
 
-  /** The facts that end an answer. Without `next`, the walk has come to its end. */
+  /** The closing fields of an answer. Omit `next` if the walk is complete. */
   facts(next?: Position) {
     const position = next && Buffer.from(JSON.stringify([next.pageToken, next.key, next.inside])).toString("base64url");
     return {
@@ -106,7 +108,7 @@ export class Walk {
     return `${position}.${digestOf(JSON.stringify([position, this.top, this.question]))}`;
   }
 
-  /** The service lists only directories. */
+  /** The fallback when `path` cannot be listed: returns its stat result if it is a file, and throws otherwise. */
   private async fileAt(path: string, refusal: unknown): Promise<FileInfo> {
     const { client, signal } = this.context;
     const file = isReason(refusal, "PATH_INVALID") ? await client.stat(path, { signal }) : undefined;

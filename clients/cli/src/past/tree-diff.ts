@@ -15,7 +15,10 @@ export interface TreeDiffFlags {
 }
 
 const OPERATION = /^[0-9A-HJKMNP-TV-Z]{26}\.\d+$/;
-/** A time of day, with or without a date, or how long ago in short. Any other time, such as a date, may be the name of a snapshot. */
+/**
+ * Unambiguous times: a time of day with an optional date, or a short duration such as `2h`. Other forms, such as a bare
+ * date, may also be snapshot names.
+ */
 const TIME = /^\s*((\d{4}-\d\d-\d\d[Tt ])?\d\d?:\d|(\d+[smhdw])+( ago)?\s*$)/;
 const LETTERS: Readonly<Partial<Record<DiffKind, string>>> = {
   [DiffKind.ADDED]: "A",
@@ -29,7 +32,7 @@ const MARKS: Readonly<Partial<Record<FileType, string>>> = { [FileType.DIRECTORY
 /** Parses one side of a comparison, if it is a time. */
 export const parseSide = (text: string, now: Date): Date | string => (TIME.test(text) ? parseWhen(text, now) : text);
 
-/** Undefined is the live tree. `snapshot:NAME` is for a name that looks like something else. */
+/** Resolves one side of the diff. Undefined means the live tree. `snapshot:NAME` forces a snapshot name. */
 async function pointOf(context: CommandContext, side: Date | string = "now"): Promise<AsOf | undefined> {
   const { client, output, signal } = context;
   if (side instanceof Date) return side;

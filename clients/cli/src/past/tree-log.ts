@@ -16,20 +16,20 @@ export async function logAny(
 ): Promise<void> {
   const path = volumePath(typed);
   if (options.operations) {
-    // `stat` reports a path that nothing is known of.
+    // For a path that does not exist and has no history, `stat` throws the "not found" error.
     if ((await logTree(context, path, options)) === 0 && (await typeOf(context, path)) === "unknown")
       await context.client.stat(path, { signal: context.signal });
     return;
   }
   const type = options.revisions || options.follow !== undefined ? "file" : await typeOf(context, path);
-  // Programs that were written for 0.2.0 read the revisions of such a directory.
+  // Compatibility: scripts written for 0.2.0 expect the directory's own revisions, if it has any.
   const isAsReleased = type === "directory" && context.output.json && (await hasRevisions(context, path));
   if (type === "file" || isAsReleased) return await log(context, typed, options);
   const shown = await logTree(context, path, options).catch((error: unknown) => {
-    // An older replica still has the directory's own revisions.
+    // An older replica cannot list operations. Fall back to the directory's own revisions.
     if (path === "" || !(error instanceof SafefileError) || error.status !== "UNIMPLEMENTED") throw error;
   });
-  // For a path that nothing is known of, this reports that it is not found.
+  // For a path that does not exist and has no history, `log` throws the "not found" error.
   if (shown === undefined || (shown === 0 && type === "unknown")) await log(context, typed, options);
   else if (shown === 0) {
     const { output } = context;
@@ -37,7 +37,7 @@ export async function logAny(
   }
 }
 
-/** What the path is, or was last. The log of a file reports any failure. */
+/** The current or last type of the path. Most errors give "file", so that the file log then reports them. */
 async function typeOf({ client, signal }: CommandContext, path: string): Promise<"file" | "directory" | "unknown"> {
   if (path === "") return "directory";
   try {

@@ -44,7 +44,7 @@ export function viewOf({ client, output, signal }: CommandContext, flags: PointF
   };
 }
 
-/** A path that history does not know is reported like a name that a listing leaves out. */
+/** Converts a path whose past state is unknown into an omitted entry, so that both are reported alike. */
 function leftOutOf({ path, note }: PathNote): LeftOutEntry {
   const at = path.lastIndexOf("/");
   const directory = path.slice(0, Math.max(0, at));

@@ -49,7 +49,7 @@ function table(rows: readonly Row[], textColumns: number): string[] {
   return rows.map((row) => row.map(padded).join("  ").trimEnd());
 }
 
-/** The cluster as it is. */
+/** The current state of the cluster. */
 export function stateLines(report: GetReportResponse): string[] {
   const { volume, redis, locksHeld, locksWaiting, restoresActive, incidentsUnresolved } = report;
   const space = volume?.reachable

@@ -25,7 +25,7 @@ export async function top(context: CommandContext, flags: TopFlags): Promise<voi
       await (isScreen ? output.screen(lines) : output.item(reportDocument(answer), ...lines));
     } catch (error) {
       if (signal.aborted) return;
-      // A person watches most closely while replicas restart.
+      // On a terminal, keep trying after an error: the view is most needed while replicas restart.
       if (!isScreen || shown === 0 || !(error instanceof SafefileError)) throw error;
       await output.screen([`No report at ${context.now().toISOString()}; trying again.`, shownName(error.message)]);
     }

@@ -10,7 +10,7 @@ export interface ReportFlags {
 const PAGE_SIZE = 1_000;
 const DONE = { add: "added", replace: "replaced", update: "updated", delete: "deleted" } as const;
 
-/** Lists the changes: for programs always, for people in a dry run or on request. */
+/** Lists the changes: always with --json, otherwise only with --dry-run or --verbose. */
 export async function listChanges(
   { output }: CommandContext,
   changes: readonly SyncChange[],
@@ -24,7 +24,7 @@ export async function listChanges(
     await output.items(changes.slice(at, at + PAGE_SIZE), documentOf, lineOf);
 }
 
-/** The counts of a plan, for programs and for people. */
+/** The counts of a plan, as JSON and as text. */
 export function summaryOf({ changes, unchanged, notices }: SyncSummary, { dryRun = false }: ReportFlags) {
   const counts = { added: 0, replaced: 0, updated: 0, deleted: 0, unchanged };
   for (const { action } of changes) counts[DONE[action]] += 1;

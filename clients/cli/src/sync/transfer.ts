@@ -48,7 +48,7 @@ export function observed({ client, signal, timeoutMs, output, progress: options 
         case "warning":
           return output.doubt(notice.path, notice.message);
         case "note":
-          // The summary has these counts.
+          // Notes about uncopied attributes are printed with the summary instead.
           return notice.uncopied ? undefined : output.note(`safefile: ${notice.message}`);
       }
     },
@@ -62,7 +62,9 @@ export const transfer = (context: CommandContext, task: string, steps: readonly 
 export const isUnimplemented = (error: unknown): boolean =>
   error instanceof SafefileError && error.status === "UNIMPLEMENTED";
 
-/** Says what a failed transaction means for the command, which compares again when it is repeated. */
+/**
+ * Converts a failed transaction into the command's error, with advice. A rerun of the command compares the trees again.
+ */
 export function explained(thrown: unknown, { address, signal }: CommandContext): unknown {
   const own = thrown instanceof SyncError ? thrown : undefined;
   const { batch, cause: error = thrown } = own?.facts ?? {};

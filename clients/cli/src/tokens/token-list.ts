@@ -9,10 +9,10 @@ import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
 import { textOf } from "../text.js";
 
-/** Another command holds the lock for a few flushes. */
+/** How long to wait for the lock file. Another command holds it only for about the time of an fsync. */
 const LOCK_WAIT_MS_MAX = 10_000;
 const LOCK_POLL_MS = 25;
-/** The file holds no secret, and the replicas' user is not known here. */
+/** A new identity file is world-readable: it holds no secret, and the replicas' user is not known here. */
 const NEW_MODE = 0o644;
 
 interface NewToken {
@@ -45,8 +45,8 @@ export class TokenList {
   }
 
   /**
-   * Replaces the file by one rename, with its mode, owner and group. The new file is also the lock: without one, a
-   * `create` could write back a token that a `revoke` has just taken out.
+   * Edits the file and replaces it atomically, keeping its mode, owner and group. The temporary file is also the lock.
+   * Without a lock, a `create` could write back a token that a concurrent `revoke` has just removed.
    */
   static async change(
     file: string,
@@ -56,7 +56,7 @@ export class TokenList {
   ): Promise<TokenList> {
     const target = await realpath(file).catch(async (error: NodeJS.ErrnoException) => {
       if (error.code !== "ENOENT") throw error;
-      // A link that leads nowhere is not replaced.
+      // A dangling symbolic link is not replaced.
       if (!mayBeNew || (await lstat(file).catch(() => undefined))) throw missing(file);
       return file;
     });
@@ -107,7 +107,7 @@ export class TokenList {
   get #tokens(): YAMLSeq {
     const found = this.#document.get("tokens");
     if (isSeq(found)) {
-      // An empty list is written as `[]`, and would then grow in one line.
+      // An empty list is written as `[]`. Switch to block style, or all tokens would end up on one line.
       if (found.items.length === 0) found.flow = false;
       return found;
     }

@@ -42,7 +42,7 @@ export async function createToken(
   }
   const token = randomBytes(TOKEN_BYTES).toString("hex");
   const sha256 = createHash("sha256").update(token).digest("hex");
-  // The token is stored first, so that none is valid which nobody has.
+  // Save the secret first, so that a failure cannot leave a valid token that nobody has.
   if (file !== undefined) await writeSecret(file, token);
   const edit = (list: TokenList): void => {
     if (!another && list.content.tokens.some((each) => each.name === name)) {
@@ -130,7 +130,7 @@ async function writeSecret(file: string, token: string): Promise<void> {
   }
 }
 
-/** The beginning of the hash, which tells nothing of the token. */
+/** A token's id: a prefix of its hash, which reveals nothing about the token. */
 const idOf = ({ sha256 }: TokenEntry): string => sha256.slice(0, ID_CHARS);
 
 const groupsListing = (name: string, { groups }: IdentityFile): string[] =>

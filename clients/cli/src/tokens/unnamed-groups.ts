@@ -1,4 +1,4 @@
-/** A group that no rule names gives no right, so it is most likely mistyped. */
+/** Warns about groups that no policy rule names. They grant nothing, so they are probably mistyped. */
 import { readFile } from "node:fs/promises";
 import path from "node:path";
 import { parse } from "yaml";
@@ -8,8 +8,8 @@ import { textOf } from "../text.js";
 const GROUP = /Safefile\s*::\s*Group\s*::\s*"([^"]*)"/g;
 
 /**
- * A warning for each such group. The rules are those of SAFEFILE_POLICY_FILE, or of the settings beside the identity
- * file, where `init` writes them. Without rules to read, `others` are the only groups that are known.
+ * A warning for each of `groups` that no rule names. The rules come from SAFEFILE_POLICY_FILE, or from the `policyFile`
+ * in the safefile.yaml next to the identity file. If they cannot be read, only `others` are known groups.
  */
 export async function groupWarnings(
   groups: readonly string[],

@@ -72,7 +72,7 @@ export async function undoLast(
   return found;
 }
 
-/** A replica that does not know undo finds no point in the request. */
+/** A replica that predates undo rejects the request for its missing `point`. Report that as "too old". */
 function asTooOld(error: unknown): never {
   throw error instanceof SafefileError && error.metadata.field === "point" ? new CliError(TOO_OLD) : error;
 }

@@ -9,7 +9,7 @@ const MARK = /\p{Mn}/u;
 /** zsh expands a word that begins with "=". */
 const PLAIN_WORD = /^(?!=)[\p{L}\p{N}\p{M}_./:=@%+,-]+$/u;
 
-/** A local path for node:fs. As a string it is a raw text, which may stand for bytes that are not UTF-8. */
+/** Converts a local path for node:fs. Lone surrogates in the string stand for bytes that are not UTF-8. */
 export const onDisk = (local: string): string | Buffer => (local.isWellFormed() ? local : bytesOfRawText(local));
 
 /** The text of a name. Undefined when its bytes are not UTF-8. */
@@ -42,7 +42,7 @@ function escaped(characters: readonly string[], isHidden: (character: string) =>
 
 /** Quotes a word for a command line that people copy. */
 export function shellWord(text: string): string {
-  // A backquote would end the command that the word stands in, for a reader and for a shell.
+  // Escape backquotes: messages enclose proposed commands in them, and a shell treats them specially.
   if (text.includes("`")) return escaped([...text], (character) => character === "`" || UNSEEN.test(character));
   const shown = shownName(text);
   if (shown !== text || PLAIN_WORD.test(text)) return shown;

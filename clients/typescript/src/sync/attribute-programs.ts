@@ -1,4 +1,7 @@
-/** Node cannot read ACLs and extended attributes, so other programs do. All texts have one character for each byte. */
+/**
+ * Reads ACLs and extended attributes through external programs, because Node cannot. All strings are Latin-1, one
+ * character for each byte.
+ */
 
 import { spawn } from "node:child_process";
 
@@ -8,7 +11,9 @@ const ESCAPES: Readonly<Record<string, string>> = { a: "\x07", b: "\b", f: "\f",
 /** The numbers of llistxattr(2) and lgetxattr(2). */
 const SYSTEM_CALLS: Readonly<Record<string, string>> = { x64: "195, 192", arm64: "12, 9" };
 
-/** Prints what getfattr does. Most hosts lack getfattr, and Debian and Ubuntu always have Perl. */
+/**
+ * A Perl substitute for getfattr, with the same output. Most hosts lack getfattr; Debian and Ubuntu always have Perl.
+ */
 const perlScript = (calls: string, pattern: string, withValues: boolean): string => String.raw`
   my ($list, $get, $buffer) = (${calls}, "\0" x 65536);
   sub escaped { $_[0] =~ s/([\n\r\\=])/sprintf("\\%03o", ord $1)/ger }
@@ -26,7 +31,7 @@ const perlScript = (calls: string, pattern: string, withValues: boolean): string
 
 /**
  * By path: a line for each extended attribute whose name matches `pattern`, with "=0x" and its value if that is asked
- * for. Symbolic links are not followed. Undefined if no program can tell.
+ * for. Symbolic links are not followed. Undefined if neither getfattr nor Perl is usable.
  */
 export async function xattrLinesOf(
   paths: readonly string[],
@@ -42,7 +47,7 @@ export async function xattrLinesOf(
   return output === undefined ? undefined : blocksIn(output);
 }
 
-/** The paths that have a POSIX ACL, with its text. Without getfacl, `ls` tells only that there is one. */
+/** The paths that have a POSIX ACL, with its text. Without getfacl, `ls` shows only that there is one. */
 export async function aclsOf(paths: readonly string[], signal: AbortSignal): Promise<Map<string, string | undefined>> {
   const output = await outputOf(["getfacl", "-spnE"], paths, signal);
   if (output !== undefined) return blocksIn(output);
@@ -50,7 +55,7 @@ export async function aclsOf(paths: readonly string[], signal: AbortSignal): Pro
   return new Map([...listing.matchAll(/^\S{10}\+[^"\n]*"(.*)"$/gm)].map(([, name]) => [unescaped(name), undefined]));
 }
 
-/** Undefined if the program is missing. A path that has vanished is passed over. */
+/** Undefined if the program is missing. A path that has vanished is skipped. */
 function outputOf(command: string[], paths: readonly string[], signal: AbortSignal): Promise<string | undefined> {
   // Only on Linux is the mask of an ACL part of the mode.
   if (paths.length === 0 || process.platform !== "linux") return Promise.resolve("");

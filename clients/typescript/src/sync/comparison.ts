@@ -5,7 +5,7 @@ import { LocalChangeError } from "./local-change.js";
 import { readSource, type SourceTree } from "./source-tree.js";
 import { TargetTree } from "./target-tree.js";
 
-/** Reads a local tree while the replica lists one of the volume; undefined stands for none. */
+/** Reads the local tree and lists the volume's tree `root` in parallel. An undefined `root` gives an empty target. */
 export async function readBoth(
   context: SyncContext,
   local: string,
@@ -21,7 +21,8 @@ export async function readBoth(
       readSource({ ...context, signal }, local, isExcluded, root),
       root === undefined ? new TargetTree("") : TargetTree.list(context, root, signal),
     ]);
-    // Only a tree that is read anew shows whether it has moved or comes back, or is really to be deleted.
+    // An entry that vanished during the read may have been moved or be about to return. Read the tree again rather than
+    // delete it on the volume.
     const missed = vanished.find(({ relative }) => target.entries.has(relative));
     if (missed) throw new LocalChangeError(missed.local);
     await target.learnDigests(context, filesOf(source));
@@ -36,5 +37,5 @@ export function* filesOf(source: SourceTree): Generator<DigestedFile> {
   for (const entry of source.values()) if (entry.type === "file") yield entry;
 }
 
-/** Directories alone are what a build that failed leaves behind. */
+/** A tree of only directories is treated as empty, because that is what a failed build leaves behind. */
 export const isEmpty = (source: SourceTree): boolean => [...source.values()].every(({ type }) => type === "directory");

@@ -1,16 +1,17 @@
 /**
- * A local name is sent with its own bytes. One that is not in NFC is sent in NFC instead where that is the same name for
- * everybody: macOS finds a file by any normal form, and versions up to 0.3.0 have written and taken only NFC.
+ * Decides when a local name that is not in NFC is normalized before it is sent. Normally its bytes are kept. NFC is
+ * used on macOS, which treats all normal forms as one name, and for compatibility with versions up to 0.3.0, which
+ * wrote and accepted only NFC.
  */
 import type { SafefileClient } from "../client.js";
 import { problemOfPath } from "../paths/path-problem.js";
 import { spelled } from "../paths/spelling.js";
 import { isReason } from "../safefile-error.js";
 
-/** Whether the local `name` goes into `directory`, which is relative to the target, in NFC. */
+/** Whether the local `name` is sent in NFC. `directory` is its parent, relative to the target. */
 export type IsComposed = (directory: string, name: string) => Promise<boolean>;
 
-/** For a tree that is sent to `root`, or that follows the one there. Undefined stands for none. */
+/** `root` is the volume's tree that the local one updates or succeeds. Undefined if there is none. */
 export const composedIn =
   (client: SafefileClient, root: string | undefined, signal: AbortSignal): IsComposed =>
   async (directory, name) => {
@@ -19,7 +20,7 @@ export const composedIn =
       client.stat(pathOf(last), { signal }).then(
         () => "found",
         (error: unknown) => {
-          // Only a version without escapes refuses the spelling of a valid path.
+          // Only a service that predates path escapes rejects a valid escaped path.
           if (isReason(error, "PATH_INVALID") && error.metadata.field && !problemOfPath(pathOf(last)))
             return "older service";
           // The transfer reports what is wrong with the path or the rights.

@@ -15,7 +15,7 @@ export interface SyncProgress {
 }
 
 export type SyncNotice =
-  /** A local entry that holds no data or has vanished, and one that fails the call. */
+  /** "skipped": a local entry that holds no data or has vanished. "unsendable": one that makes the call fail. */
   | { readonly kind: "skipped" | "unsendable"; readonly entry: LeftOut }
   /** Only the first bytes of a local file were sent, because it has grown since it was read. */
   | { readonly kind: "grown"; readonly path: string; readonly sentBytes: number }

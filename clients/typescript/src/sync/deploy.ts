@@ -28,17 +28,17 @@ export interface DeployOptions extends LocalTreeOptions {
   readonly replaceDirectory?: boolean | undefined;
 }
 
-/** Its changes are those that readers of the path see. */
+/** The result of a deploy. `changes` are the differences that readers of the deployed path see. */
 export interface Deployed extends SyncSummary {
   /** The release that is served now, or in a dry run would be. */
   readonly release: number;
   /** False if the current release was equal to the local tree. */
   readonly isNew: boolean;
-  /** The release before a new one. */
+  /** If `isNew`: the release that was served before. */
   readonly previous?: number | undefined;
   /** The old releases that were deleted. */
   readonly removed: readonly number[];
-  /** Why an old release stays. The next deploy tries again. */
+  /** The error that prevented the deletion of an old release. The next deploy tries again. */
   readonly removalError?: unknown;
 }
 
@@ -137,7 +137,10 @@ async function deployOnce(
   return { ...summaryOf(plan, results, context.notices), ...pruned, release, previous, isNew: true };
 }
 
-/** A release holds what was sent, and no more. What programs have put into the one before must not go in silence. */
+/**
+ * Warns about excluded entries of the previous release, such as files that programs wrote there. The new release holds
+ * only what was sent, so they would otherwise disappear silently.
+ */
 async function noteExcluded(
   { onNotice }: SyncContext,
   path: string,
@@ -156,10 +159,10 @@ async function noteExcluded(
   }
 }
 
-/** Files that the release before has, too, are copied on the server. */
+/** The steps that build a release. Files that are identical in the previous release are copied on the server. */
 function buildSteps(source: SourceTree, base: TargetTree, root: string, { times }: DeploySettings): TreeStep[] {
   return [...source].map(([relative, entry]): TreeStep => {
-    // Of two deploys that have chosen this number, one fails here.
+    // If two concurrent deploys chose the same release number, this precondition fails one of them.
     if (relative === "") return { ...stepOf(root, entry, times), ifRevision: 0 };
     const path = `${root}/${relative}`;
     const twin = entry.type === "file" && base.twinOf(entry);
@@ -218,7 +221,7 @@ async function build(
     const { result } = await send();
     results.push(result);
     if (!result.replayed) continue;
-    // An earlier run has built the same, and that may have been deleted since.
+    // The answer was replayed from an identical earlier run, whose release may have been deleted since.
     const last = steps.at(-1)!;
     if (await client.stat(last.action === "copy" ? last.target : last.path, { signal }).catch(unlessNotFound)) continue;
     salt = randomUUID();

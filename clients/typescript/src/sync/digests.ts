@@ -8,17 +8,20 @@ import { hasVanished, localReason } from "./local-reason.js";
 import { fileOf, type LocalFile } from "./local-tree.js";
 
 const PIECE_BYTES = 256 * 1024;
-/** Calls are made at once, since a trip through the thread pool costs more than a small file. So many bytes, then a pause. */
+/**
+ * Reads are synchronous, because a round trip to the thread pool costs more than reading a small file. After this many
+ * bytes, the loop yields to the event loop.
+ */
 const TURN_BYTES = 4 * 1024 * 1024;
-/** Counted for each file. */
+/** The fixed cost of each file, counted towards `TURN_BYTES`. */
 const OPEN_BYTES = 16 * 1024;
 /** Another program may have put a link or a pipe in the place of the file since the walk. */
 const FLAGS = constants.O_RDONLY | (constants.O_NOFOLLOW ?? 0) | (constants.O_NONBLOCK ?? 0);
-/** By default the kernel takes a lease from a silent holder after 45 s. */
+/** Retry limits for opening a file under a kernel lease (F_SETLEASE). By default the kernel breaks one after 45 s. */
 const LEASE = { attemptsMax: 1_000, pauseMs: 50 };
 /** A file that was written so recently may be written again before it is sent. */
 const YOUNG_MS = 600_000;
-/** The youngest files stay in memory from their first read: so many, of so many bytes each and together. */
+/** Limits for keeping the most recently modified files in memory, so that a later write cannot fail their transfer. */
 const HELD = { filesMax: 1_000, fileBytesMax: 4 * 1024 * 1024, bytesMax: 16 * 1024 * 1024 };
 const READS_MAX = 5;
 
@@ -44,14 +47,16 @@ async function openAfterLease(local: string, signal: AbortSignal): Promise<numbe
 
 /** A local file with the SHA-256 and the size of what was read. */
 export interface DigestedFile extends LocalFile {
-  /** That of the first read. It also ends a wait for a lease before the second one. */
+  /**
+   * The abort signal of the first read. It also cancels a wait for a kernel lease when the file is read for sending.
+   */
   readonly signal: AbortSignal;
   readonly sha256: Buffer;
   /** What was read, if it is kept in memory. */
   readonly held?: Buffer;
 }
 
-/** The content of a write, which knows its local file. */
+/** The content source of a write step, tagged with its local file. */
 export type LocalContent = (() => Iterable<Buffer> | AsyncIterable<Buffer>) & { readonly file: DigestedFile };
 
 export const isYoung = ({ mtimeNs }: LocalFile): boolean => Number(mtimeNs / 1_000_000n) > Date.now() - YOUNG_MS;
@@ -92,7 +97,7 @@ export interface Digests {
   readonly digested: DigestedFile[];
   readonly unread: LeftOut[];
   readonly vanished: LocalFile[];
-  /** These have kept changing in another way than by growing. */
+  /** Files that kept changing during the read, other than by appends. */
   readonly changing: LocalFile[];
 }
 
@@ -113,7 +118,7 @@ export async function digestAll(
     await pause();
     signal.throwIfAborted();
   };
-  /** Throws LocalChangeError unless the file has had the bytes that were read. */
+  /** Digests one file. Throws LocalChangeError if it is found to have changed during the read. */
   const read = async (found: LocalFile): Promise<DigestedFile> => {
     const { local, relative } = found;
     const descriptor = openUnlessLeased(local) ?? (await openAfterLease(local, signal));
@@ -138,7 +143,8 @@ export async function digestAll(
       };
       const sha256 = await digestOf(pieces);
       if (!pieces) return { ...file, sha256, signal };
-      // Two equal reads show that these are no mix of two states. Other files have their second when they are sent.
+      // Two equal reads show that the bytes do not mix two states. A file that is not kept in memory gets its second
+      // read when it is sent.
       if (!sha256.equals(await digestOf())) throw new LocalChangeError(local);
       return { ...file, sha256, signal, held: Buffer.concat(pieces) };
     } finally {

@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 
-/** Tells whether a path below the root of a tree is excluded, by itself or with a directory above it. */
+/** Whether a path below the root of a tree is excluded, by itself or with a directory above it. */
 export type IsExcluded = (relative: string, isDirectory: boolean) => boolean;
 
 export const NONE_EXCLUDED: IsExcluded = () => false;

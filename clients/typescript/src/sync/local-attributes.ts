@@ -8,7 +8,7 @@ import { aclsOf, xattrLinesOf } from "./attribute-programs.js";
 import { type Uncopied, withoutZeros } from "./uncopied.js";
 
 const NAMES = "^(user\\.|trusted\\.|security\\.(NTACL|capability|selinux)$|system\\.nfs4_acl$)";
-/** Every file has a label with SELinux, and an ACL on NFS 4, so their values decide. */
+/** With SELinux every file has a label, and on NFS 4 an ACL. So their values matter, not their presence. */
 const JUDGED_BY_VALUE = [SELINUX, NFS4_ACL];
 
 interface Entry {
@@ -24,8 +24,8 @@ const keyOf = (local: string): string => Buffer.from(onDisk(local === "-" ? "./-
 const parentOf = (key: string): string => (/(^|\/)\.$/.test(key) ? `${key}.` : `${dirname(key)}/.`);
 
 /**
- * `plainModes` has the mode to send, with which nobody gains a right, by the local path of each entry that loses an
- * attribute. `top` is the path of the entry that may be a symbolic link to a directory.
+ * Finds the entries that lose an attribute when sent. `plainModes` maps their local paths to a mode that grants no more
+ * access than the original. `top` is the one entry that may be a symbolic link to a directory.
  */
 export async function localAttributesOf(entries: readonly Entry[], signal: AbortSignal, top?: string) {
   const keys = entries.map(({ local }) => keyOf(local === top ? `${local}/.` : local));
@@ -54,7 +54,9 @@ export async function localAttributesOf(entries: readonly Entry[], signal: Abort
   return { plainModes, uncopied };
 }
 
-/** Tells whether an attribute says nothing new: the label of the entry's directory, or an ACL that repeats the mode. */
+/**
+ * Returns a predicate for redundant attributes: the same SELinux type as the parent, or an ACL equivalent to the mode.
+ */
 async function impliedAmong(keys: readonly string[], signal: AbortSignal) {
   const paths = [...new Set([...keys, ...keys.map(parentOf)])];
   const lines = await xattrLinesOf(paths, `^(${JUDGED_BY_VALUE.join("|")})$`, true, signal);

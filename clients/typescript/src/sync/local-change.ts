@@ -4,7 +4,7 @@ import { SyncError } from "./sync-error.js";
 
 const ROUNDS_MAX = 3;
 
-/** A local entry is no longer what was read of it, in another way than by growing. Nothing was changed. */
+/** A local entry changed after it was read, other than by an append. Nothing was changed on the volume. */
 export class LocalChangeError extends SyncError {
   constructor(readonly local: string) {
     super(
@@ -15,7 +15,7 @@ export class LocalChangeError extends SyncError {
   }
 }
 
-/** Runs `send`, which reads a local tree and sends it, again when that tree has changed under it. */
+/** Runs `send`, which reads and sends a local tree, and retries it if the tree changes meanwhile. */
 export async function againIfChanged<Result>({ onNotice }: SyncContext, send: () => Promise<Result>): Promise<Result> {
   for (let round = 1; ; round++)
     try {

@@ -22,7 +22,9 @@ const LOCAL_REASONS: Readonly<Record<string, string>> = {
   ESTALE: "it went away meanwhile",
 };
 
-/** Whether nothing has this name any more. A mount that has gone stale does not count: it may still have all its files. */
+/**
+ * Whether nothing has this name any more. A mount that has gone stale does not count: it may still have all its files.
+ */
 export function hasVanished(local: string | Buffer): boolean {
   try {
     lstatSync(local);

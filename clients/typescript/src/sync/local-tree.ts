@@ -13,21 +13,21 @@ import { hasVanished, localReason } from "./local-reason.js";
 import { eachParallel } from "./pool.js";
 import { hasChosenOwner, type Uncopied } from "./uncopied.js";
 
-/** The walk makes its calls at once, and lets signals and answers in after so many. */
+/** The walk uses synchronous calls, and yields to the event loop after this many entries. */
 const CALLS_MAX = 500;
 const LOOKS_PARALLEL = 16;
 
 /** A regular file on this machine. */
 export interface LocalFile {
   readonly local: string;
-  /** The path below the target: spelled, with "/" between names. */
+  /** The path below the target, escaped as a volume path, with "/" between names. */
   readonly relative: string;
   readonly sizeBytes: number;
   /** Permission bits. */
   readonly mode: number;
   readonly hasSpecialBits?: boolean;
   readonly hasChosenOwner?: boolean;
-  /** It has attributes that are not sent, and `mode` is the one for a copy without them. */
+  /** The file has attributes that are not sent, and `mode` is adjusted for a copy without them. */
   readonly isStripped?: boolean;
   readonly mtimeNs: bigint;
 }
@@ -37,20 +37,20 @@ export interface LocalLink extends Pick<LocalFile, "local" | "relative" | "mtime
 }
 
 export interface LocalDirectory extends Place {
-  /** No file or directory is taken from it, so nothing else would make it on the volume. */
+  /** None of its entries is sent, so the directory would not be created implicitly as a parent. */
   readonly isEmpty: boolean;
 }
 
 export interface LocalTree {
   readonly files: LocalFile[];
   readonly links: LocalLink[];
-  /** With the root, whose `relative` is empty. Each comes before those in it. */
+  /** Includes the root, whose `relative` is empty. Parents come before their children. */
   readonly directories: LocalDirectory[];
   /** Sockets, pipes and devices, which a volume does not take, and symbolic links that were not asked for. */
   readonly skipped: LeftOut[];
   /** Entries that should be uploaded and cannot be: names that a volume does not take, and unreadable files. */
   readonly leftOut: LeftOut[];
-  /** Entries that were listed, and gone at the next look. */
+  /** Entries that readdir returned, but that were gone when they were examined. */
   readonly vanished: Pick<LocalFile, "local" | "relative">[];
   readonly uncopied: Uncopied;
 }
@@ -113,7 +113,7 @@ class Walk {
 
   constructor(private readonly options: WalkOptions) {}
 
-  /** `name` is a raw text, and `sent` its name on the volume. */
+  /** `name` is the local name, which may encode non-UTF-8 bytes. `sent` is its name on the volume. */
   visit(at: Place, name: string, sent: string): undefined {
     const { tree } = this;
     const { links, isExcluded = NONE_EXCLUDED } = this.options;
@@ -130,7 +130,7 @@ class Walk {
       if (type === "other") return note(tree.skipped, "neither a file nor a directory");
       if (isOfFileSystem(relative, type, raw)) return note(tree.skipped, "it belongs to the file system");
       if (type === "symlink" && !links) return note(tree.skipped, "a symbolic link");
-      // The target may lie anywhere, so what only the root of a volume reserves counts at the top of the tree alone.
+      // Names reserved in a volume's root are rejected only at the top of the tree. Deeper names get a dummy parent.
       const problem = problemOfPath(at.relative === "" ? sent : `-/${sent}`);
       if (problem !== undefined) return note(tree.leftOut, `a volume takes no path that ${problem}`);
       this.taken += 1;
@@ -154,7 +154,9 @@ class Walk {
   }
 }
 
-/** The names of a directory that are sent in NFC. None of them takes the name of another entry. */
+/**
+ * The names of a directory that are sent in NFC. A name whose NFC form collides with another entry is not converted.
+ */
 async function composedAmong(
   names: readonly string[],
   directory: string,
@@ -184,8 +186,8 @@ const typeOf = (stat: BigIntStats): string =>
   stat.isFile() ? "file" : stat.isDirectory() ? "directory" : stat.isSymbolicLink() ? "symlink" : "other";
 
 /**
- * Whether an entry is the name under which NFS keeps a deleted file, or a `lost+found` that has nothing to send: one that
- * may not be listed, or an empty one at the top.
+ * Whether an entry is the name under which NFS keeps a deleted file, or a `lost+found` that has nothing to send: one
+ * that may not be listed, or an empty one at the top.
  */
 function isOfFileSystem(relative: string, type: string, local: string | Buffer): boolean {
   if (type !== "directory") return /(^|\/)\.nfs[0-9a-f]{24}$/.test(relative);
@@ -197,7 +199,9 @@ function isOfFileSystem(relative: string, type: string, local: string | Buffer):
   }
 }
 
-/** The names in a directory, sorted by their bytes. Undefined when it is unreadable or gone, and was noted in `tree`. */
+/**
+ * The names in a directory, sorted by their bytes. Undefined when it is unreadable or gone, and was noted in `tree`.
+ */
 function namesIn({ local: directory, relative }: Place, tree: LocalTree): string[] | undefined {
   try {
     const names = readdirSync(onDisk(directory));

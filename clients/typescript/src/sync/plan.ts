@@ -9,7 +9,7 @@ import type { SourceEntry, SourceTree } from "./source-tree.js";
 import { SyncError, type SyncProblem } from "./sync-error.js";
 import type { TargetTree } from "./target-tree.js";
 
-/** The owner keeps these rights to a directory, or a replica that is not root could not list it. */
+/** The owner always gets these permissions on a directory, or a replica that is not root could not list it. */
 export const OWNER = 0o500;
 /** The service sets a time to within this many nanoseconds. */
 const TIME_ERROR_NS = 2_000n;
@@ -32,16 +32,18 @@ export interface Change {
 }
 
 export interface Plan {
-  /** In an order that also works in batches. Each step holds only while its path is as it was listed. */
+  /**
+   * Ordered so that they also work in batches. Preconditions make a step fail if its file changed since the listing.
+   */
   readonly changes: readonly Change[];
   readonly unchanged: number;
   /** Entries that `delete` should remove and the service cannot, and directories that it may not list. */
   readonly leftOut: readonly LeftOut[];
-  /** Whether one of those is left out for its name. */
+  /** Whether one of `leftOut` has an invalid name. */
   readonly hasInvalidName: boolean;
 }
 
-/** The changes that make `target` equal to `source`. Throws when something in their way has to stay. */
+/** The changes that make `target` equal to `source`. Throws if an entry that must not be removed is in the way. */
 export function planOf(source: SourceTree, target: TargetTree, options: PlanOptions): Plan {
   const { removals, occupied, leftOut, hasInvalidName, unreadable } = extrasOf(source, target, options);
   const changes: Change[] = [];
@@ -67,7 +69,7 @@ export function planOf(source: SourceTree, target: TargetTree, options: PlanOpti
   return { changes: [...first, ...changes, ...last], unchanged, leftOut, hasInvalidName };
 }
 
-/** Decides about all that only the target has. `occupied` has the directories in which some of that stays. */
+/** Plans the entries that exist only in the target. `occupied` has the directories in which such entries remain. */
 function extrasOf(source: SourceTree, target: TargetTree, { delete: deletes, isExcluded }: PlanOptions) {
   const occupied = new Set<string>();
   const unreadable = new Set<string>();

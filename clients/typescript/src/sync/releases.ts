@@ -9,22 +9,24 @@ import { SyncError } from "./sync-error.js";
 import { unlessNotFound } from "./target-tree.js";
 
 const NUMBERED = /^([1-9]\d{0,14})(\.json|\.new)?$/;
-/** So many revisions of the link are searched for the release that it has left. */
+/** How many revisions of the link are searched for the last release that it pointed to. */
 const REVISIONS_MAX = 100;
 
 /**
- * The releases of a path. The path is a link to `PATH.releases/N`. A release is built together with its mark, `N.new`. The
- * switch that first serves it replaces the mark by a note, `N.json`, which names the release before it. A directory with
- * neither is somebody else's, and stays.
+ * The releases of a deployed path, which is a symbolic link to `PATH.releases/N`.
+ *
+ * A release is built together with a marker file, `N.new` (its "mark"). The switch that first serves it replaces the
+ * mark by `N.json` (its "note"), which names the previous release. A directory with neither file is not treated as a
+ * release, and is never deleted.
  */
 export class Releases {
   readonly directory: string;
-  /** By number. */
+  /** The release directories and (below) their notes, by release number. */
   readonly trees = new Map<number, FileInfo>();
   readonly notes = new Map<number, FileInfo>();
   /** The directories that have neither note nor mark. */
   readonly unmarked = new Set<number>();
-  /** Above every number in the directory. */
+  /** The next release number: higher than every number in the directory. */
   next = 1;
 
   private constructor(
@@ -38,7 +40,7 @@ export class Releases {
 
   static async read(context: SyncContext, path: string): Promise<Releases> {
     const { client, signal } = context;
-    // The link comes first. Each switch holds only while it is still the same.
+    // Read the link before the releases. Every switch is a compare-and-swap against this state of the link.
     const releases = new Releases(context, path, await client.stat(path, { signal }).catch(unlessNotFound));
     const directories = new Map<number, FileInfo>();
     const marked = new Set<number>();
@@ -67,7 +69,9 @@ export class Releases {
     return number && this.trees.has(number) ? number : undefined;
   }
 
-  /** The current release, or else the kept one that was served last, as before a link to a maintenance page. */
+  /**
+   * The current release. If the link points elsewhere, such as to a maintenance page, the last served one that is kept.
+   */
   async lastServed(): Promise<number | undefined> {
     const { client, signal } = this.context;
     if (this.current || this.notes.size === 0) return this.current;
@@ -84,7 +88,9 @@ export class Releases {
     return undefined;
   }
 
-  /** The revision by which a release was first served, or else built. It tells who deployed, and with which labels. */
+  /**
+   * The revision by which a release was first served, or else built. It records who deployed, and with which labels.
+   */
   async deployOf(number: number): Promise<Revision | undefined> {
     const { client, signal } = this.context;
     const path = this.notes.get(number)?.path ?? this.markOf(number);
@@ -109,8 +115,8 @@ export class Releases {
   }
 
   /**
-   * All releases but the `keep` that stay, the oldest first. `last` and the way back from it stay, and then the newest
-   * others that were ever served.
+   * The releases to delete so that `keep` remain, oldest first. `last` and its chain of predecessors are kept first,
+   * then the newest others that were ever served.
    */
   async beside(last: number | undefined, keep: number): Promise<number[]> {
     const kept = new Set<number>();
@@ -141,7 +147,9 @@ export class Releases {
     return { action: "write", path: this.markOf(number), data: new Uint8Array(), ifRevision: 0 };
   }
 
-  /** Of the switch to a new release and its removal, only the first finds the mark. */
+  /**
+   * Removes the mark. Both switching to a new release and deleting it include this step, so only one of them succeeds.
+   */
   unmarkStep(number: number): TreeStep {
     return { action: "remove", path: this.markOf(number) };
   }

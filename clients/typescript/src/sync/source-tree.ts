@@ -19,8 +19,8 @@ export type SourceEntry =
 export type SourceTree = ReadonlyMap<string, SourceEntry>;
 
 /**
- * Reads the whole tree, without what vanishes meanwhile. Throws unless all of it can be sent: a part would look like the
- * whole on the volume.
+ * Reads the whole tree, without what vanishes meanwhile. Throws unless all of it can be sent: a part would look like
+ * the whole on the volume.
  */
 export async function readSource(
   context: SyncContext,
@@ -45,7 +45,7 @@ export async function readSource(
   const { digested, unread, changing, vanished: unopened } = await readFiles(context, local, tree.files);
   await refuseLeftOut(context, unread);
   if (changing[0]) throw new LocalChangeError(changing[0].local);
-  // A tree that was replaced or unmounted has not lost its files one by one.
+  // If the tree was replaced or unmounted during the read, its missing files must not be taken for deletions.
   const now = await stat(onDisk(local), { bigint: true });
   if (now.ino !== top.ino || now.dev !== top.dev) throw new LocalChangeError(local);
   const vanished = [...tree.vanished, ...unopened];

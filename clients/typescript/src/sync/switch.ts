@@ -31,13 +31,13 @@ async function releasesOf(context: SyncContext, path: string): Promise<Releases>
   throw new SyncError("no-releases", `${path} has no releases.`, "A deploy makes them.");
 }
 
-/** The step that makes a switch to `release` hold only while that is kept; undefined if it was never served. */
+/** A step that makes the switch fail if `release` is deleted concurrently. Undefined if it was never served. */
 async function keepingStep(context: SyncContext, all: Releases, release: number): Promise<TreeStep | undefined> {
   const note = all.trees.has(release) && all.notes.get(release);
-  // A deploy deletes a release together with its note.
+  // A deploy deletes a release together with its `N.json` note, so checking the note suffices.
   if (note) return { action: "check", path: note.path, etag: note.etag };
   const step = all.noteStep(release, undefined);
-  // A restore has brought the directory back without its note.
+  // If a restore brought the directory back without its note, the note's history shows that it was served.
   if (!all.unmarked.has(release)) return undefined;
   const revisions = context.client.revisions(step.path, { pageSize: 1, signal: context.signal });
   return (await revisions.next().catch(unlessNotFound)) && step;

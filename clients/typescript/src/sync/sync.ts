@@ -28,7 +28,7 @@ export class IncompleteSyncError extends SyncError {
   constructor(
     readonly summary: SyncSummary,
     readonly leftOut: readonly LeftOut[],
-    /** Whether one of them is left out for its name. */
+    /** Whether one of `leftOut` has an invalid name. */
     readonly hasInvalidName: boolean,
   ) {
     super("incomplete", `The sync has left out ${leftOut[0]?.path}: ${leftOut[0]?.reason}.`, "`leftOut` lists all.");
@@ -64,7 +64,8 @@ async function syncOnce(context: RecordingContext, local: string, root: string, 
     const results = await carryOut(context, target, plan, options, salt);
     const replayed = results.find((result) => result.replayed);
     if (!replayed) return resultOf(context, plan, results);
-    // This run has lost the first answer, or an earlier run made the same changes and they were taken back since.
+    // The service replayed the result for a known request id. Either this run lost the first answer, or an earlier run
+    // made the same changes, which may have been reverted since. Compare again to find out.
     const now = await TargetTree.list(context, root, context.signal);
     await now.learnDigests(context, filesOf(source));
     const left = planOf(source, now, options);
@@ -120,7 +121,10 @@ async function carryOut(
   return results;
 }
 
-/** The service refuses a path that leads through a file or link as a wrong argument. It is none if that is new. */
+/**
+ * The service rejects a path through a file or link as invalid. That is really a conflict if the entry's type has
+ * changed since the listing.
+ */
 async function isTypeConflict(error: unknown, context: SyncContext, target: TargetTree): Promise<boolean> {
   if (!isReason(error, "PATH_INVALID") && !isReason(error, "PATH_NOT_FOUND")) return false;
   const { path } = error.metadata;

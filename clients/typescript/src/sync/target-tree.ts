@@ -85,7 +85,7 @@ export class TargetTree {
     for (let depth = 0; depth <= names.length; depth++) {
       const relative = names.slice(0, depth).join("/");
       const listed = this.entries.get(relative)?.type;
-      // The service describes no special file.
+      // The service rejects a stat of a special file with PATH_INVALID.
       const now = await client.stat(this.pathOf(relative), { signal }).then(
         ({ type }) => type,
         (error: unknown) => (isReason(error, "PATH_INVALID") ? FileType.OTHER : unlessNotFound(error)),
@@ -102,7 +102,7 @@ export class TargetTree {
   }
 }
 
-/** For a file that was listed: it is gone, or something else has taken its place or that of a directory above it. */
+/** Ignores errors that mean a listed file is gone, or that it or a parent directory has changed its type. */
 const unlessGone = (error: unknown): undefined => (isReason(error, "PATH_INVALID") ? undefined : unlessNotFound(error));
 
 export function unlessNotFound(error: unknown): undefined {

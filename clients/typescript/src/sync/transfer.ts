@@ -15,7 +15,7 @@ export interface TransferOptions extends Pick<LocalTreeOptions, "labels" | "lock
   readonly keepFormat?: boolean;
 }
 
-/** The steps of one batch. Tests set it, since a tree above the limit takes minutes. */
+/** The maximum number of steps in a batch. Tests lower it, because a tree above the real limit takes minutes. */
 const stepsMax = (): number => Number(process.env.SAFEFILE_TEST_BATCH_STEPS) || TREE_PATHS_MAX;
 
 export function batchesOf<T>(steps: readonly T[]): T[][] {
@@ -78,7 +78,7 @@ function hasGrown(file: DigestedFile): boolean {
   }
 }
 
-/** 32 hex digits that only the same steps give. */
+/** A digest of the steps and `more`, as 32 hex digits. */
 export function digestOfSteps(steps: readonly TreeStep[], ...more: unknown[]): string {
   const digest = createHash("sha256").update(JSON.stringify(more));
   for (const step of steps) {
@@ -94,8 +94,8 @@ export function digestOfSteps(steps: readonly TreeStep[], ...more: unknown[]): s
 }
 
 /**
- * The request id under which the same call, made again by the same user, finds the bytes that it has sent. The service
- * may also know it from a run that has ended, so the caller has to check an answer that is `replayed`.
+ * A deterministic request id, so that the same user's rerun of the same call resumes its upload. A completed earlier
+ * run may have used the id, too, so the caller must verify a `replayed` answer.
  */
 export const resumableId = (
   steps: readonly TreeStep[],

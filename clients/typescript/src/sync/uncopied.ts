@@ -1,13 +1,13 @@
-/** What a copy between this host and the volume lacks of its source (docs/internals/attributes.md). */
+/** Counts the attributes that are lost in a copy between this host and the volume (docs/internals/attributes.md). */
 import { modeWithoutGroup } from "../paths/acl-text.js";
 
 /** Numbers of entries. A field is missing if it is zero. */
 export interface Uncopied {
-  /** With ACLs, extended attributes, special bits, or an SELinux label of their own. */
+  /** Entries with ACLs, extended attributes, special mode bits, or their own SELinux label. */
   readonly attributesNotCopied?: number;
-  /** With an owner or a group that was chosen for them. */
+  /** Entries with a non-default owner or group (see `hasChosenOwner`). */
   readonly ownersNotCopied?: number;
-  /** Whose extended attributes no program on this host can read. */
+  /** Entries whose extended attributes no program on this host can read. */
   readonly attributesUnread?: number;
 }
 
@@ -20,8 +20,8 @@ interface Owner {
 }
 
 /**
- * Whether an entry belongs to another than the caller, root and the service. Files get those owners by being made, so
- * a report of them would come with nearly every copy. A group counts only if it has more rights than all others.
+ * Whether an entry is owned by someone other than the caller, root or the service. Those are the default owners of new
+ * files, so reporting them would flag nearly every copy. A group matters only if it has more access than others.
  */
 export function hasChosenOwner({ uid = 0, gid = 0 }: Owner, mode: number, service?: Owner): boolean {
   if (![0, process.geteuid?.(), service?.uid].includes(uid)) return true;
@@ -30,7 +30,7 @@ export function hasChosenOwner({ uid = 0, gid = 0 }: Owner, mode: number, servic
 
 const entries = (count: number): string => `${count} ${count === 1 ? "entry" : "entries"}`;
 
-/** Sentences for people. */
+/** The warning texts for these counts. */
 export function uncopiedNotes({ attributesNotCopied, ownersNotCopied, attributesUnread }: Uncopied): string[] {
   const notes: string[] = [];
   if (attributesNotCopied)
