@@ -16,7 +16,9 @@ const BYTES = randomBytes(24 * MIB);
 const timeout = 120_000;
 const CONFIG = { incarnationDeadMs: 600_000, uploadSyncBytes: MIB };
 
-/** A proxy to `address` that cuts the connection after `afterBytes`, up to `cuts` times. `onReached` runs at that byte. */
+/**
+ * A proxy to `address` that cuts the connection after `afterBytes`, up to `cuts` times. `onReached` runs at that byte.
+ */
 async function flaky(cleanup: Cleanup, address: string, afterBytes: number, cuts: number, onReached?: () => void) {
   const [host = "", port = ""] = address.split(":");
   const sockets = new Set<Socket>();
