@@ -293,7 +293,8 @@ export class WriteMany {
       failure instanceof SafefileError
         ? failure
         : new SafefileError(Code.INTERNAL, `The writes could not go on: ${failure}`, { cause: failure });
-    const isOpen = (write: PendingWrite) => write.lost || write.stream !== undefined;
+    const isOpen = (write: PendingWrite) =>
+      write.lost || write.stream !== undefined || write.retry.unsettled !== undefined;
     const isUnknown = [...this.#pending.values()].some(isOpen);
     this.#failure = error.with({ outcome: isUnknown ? "UNKNOWN" : "NOT_COMMITTED" });
     for (const write of [...this.#pending.values()]) {

@@ -1,5 +1,6 @@
 import type { SafefileClient } from "../client.js";
 import type { FileInfo } from "../gen/safefile/v1/common_pb.js";
+import { checkDryRun } from "../refusal.js";
 import { SafefileError } from "../safefile-error.js";
 import type { TreeStep } from "../tree-steps.js";
 import { contextOf, type LocalTreeOptions, type SyncContext } from "./context.js";
@@ -49,6 +50,7 @@ export async function switchRelease(
   path: string,
   options: SwitchOptions = {},
 ): Promise<{ release: number; previous: number | undefined }> {
+  checkDryRun(options);
   const context = contextOf(client, options);
   const all = await releasesOf(context, path);
   const { current } = all;
