@@ -4,19 +4,17 @@ import { promisify } from "node:util";
 import type { LiveAttributes } from "../model/file-metadata.js";
 import type { FilePath } from "../model/path.js";
 import { spelled } from "../model/spelling.js";
+import { onDisk } from "./on-disk.js";
 import { ABSENT_CODES } from "./pool.js";
 import { stallDetector } from "./stall-detector.js";
 import { toStat } from "./stat.js";
 import { type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "./volume.js";
 import { xattrsAt } from "./xattrs.js";
 
-const [link, lstat, rename, unlink] = [fs.link, fs.lstat, fs.rename, fs.unlink].map((call) => promisify(call)) as [
-  (from: Buffer, to: string) => Promise<void>,
-  (path: Buffer, options: { bigint: true }) => Promise<fs.BigIntStats>,
-  (from: Buffer, to: string) => Promise<void>,
-  (path: Buffer) => Promise<void>,
-];
-
+const link = promisify(fs.link);
+const lstat = promisify(fs.lstat);
+const rename = promisify(fs.rename);
+const unlink = promisify(fs.unlink);
 const readlink = promisify(fs.readlink);
 
 /**
@@ -31,7 +29,7 @@ export class UnnamedEntry implements AsyncDisposable {
     readonly volume: Volume,
     private readonly live: LiveName,
     name: Uint8Array,
-    /** Returns a control name that is used for nothing else. */
+    /** Returns a fresh temporary name below `.safefile/`. */
     private readonly nextName: () => string,
   ) {
     const directory = nodePath.posix.dirname(live.at);
@@ -66,7 +64,7 @@ export class UnnamedEntry implements AsyncDisposable {
     return (await xattrsAt(spelled(this.at))).extended;
   }
 
-  /** Gives the file a second name while `use` works with it, because the calls of a volume take no bytes for a name. */
+  /** Runs `use` on a temporary hard link to the file, because `Volume` does not accept raw bytes as a name. */
   async held<T>(use: (held: Name) => Promise<T>): Promise<T> {
     const held = this.volume.control(this.nextName());
     await stallDetector.watch(link(this.at, held.at));
@@ -79,7 +77,7 @@ export class UnnamedEntry implements AsyncDisposable {
 
   /** Moves it to `target`. A directory may take the place of an empty directory. */
   async rename(target: Name): Promise<void> {
-    await stallDetector.watch(rename(this.at, target.at));
+    await stallDetector.watch(rename(this.at, onDisk(target.at)));
     await this.volume.syncDirectory(this.directory);
   }
 

@@ -80,7 +80,7 @@ test("a prune that removes nothing and the capture of a deleted tree read no rec
   const deletion = await reads.during(() => capture("s"));
   const [alarm, another] = await alarmsOf("s");
   assert(alarm && !another);
-  // The walk, the census, and the check of the heads. The one record is that of the tree itself.
+  // The walk, the loss counter, and the check of the heads. The one record is that of the tree itself.
   assert(deletion.records <= 1 && deletion.leaves <= 3.5 * leaves, JSON.stringify({ deletion, leaves }));
 
   const { revisions } = await history.usage();
@@ -109,4 +109,17 @@ test("a prune judges the revisions of a path in packs of both orders together", 
     some.map((path) => `${path} 1`),
   );
   assert.deepEqual(orders(), [true]);
+});
+
+test("merges of bulk packs wait until a restore has ended", async (t) => {
+  const { root, core, capture } = await alarmFixture(t, 100);
+  for (const tree of ["a", "b", "c", "d"]) {
+    plant(`${root}/${tree}`, filesOf(paths, tree));
+    await capture(tree);
+  }
+  const count = () => core.archive.manifests.known.manifest.packs.length;
+  await core.scheduler.run("restore", undefined, () => core.history.compact());
+  assert.equal(count(), 4);
+  await core.history.compact();
+  assert.equal(count(), 1);
 });

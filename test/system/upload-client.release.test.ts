@@ -16,7 +16,9 @@ const BYTES = randomBytes(24 * MIB);
 const timeout = 120_000;
 const CONFIG = { incarnationDeadMs: 600_000, uploadSyncBytes: MIB };
 
-/** A proxy to `address` that cuts the connection after `afterBytes`, up to `cuts` times. `onReached` runs at that byte. */
+/**
+ * A proxy to `address` that cuts the connection after `afterBytes`, up to `cuts` times. `onReached` runs at that byte.
+ */
 async function flaky(cleanup: Cleanup, address: string, afterBytes: number, cuts: number, onReached?: () => void) {
   const [host = "", port = ""] = address.split(":");
   const sockets = new Set<Socket>();
@@ -112,7 +114,9 @@ test("a repeated `put` continues where an earlier run was interrupted, and repor
   assert.ok(kept.sizeBytes > 0);
   const first = await running;
   const says = /resumed at [\d.]+ MiB of 24/;
-  if (first.code === 0) assert.match(first.stderr, says);
+  assert.equal(first.code, 0, first.stderr);
+  assert.match(first.stderr, says);
+  assert.ok((await readFile(path.join(cluster.volume, "a.bin"))).equals(BYTES));
 
   const client = new SafefileClient({ address: replica.address });
   cleanup.defer(() => client.close());

@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 import path from "node:path";
 import { onDisk } from "./names.js";
 
-/** A temporary name has the host and the process id of its writer, so that a later command can tell if that has died. */
+/** A temporary name has the host and process id of its writer, so that a later command can tell if that has died. */
 const STAGED = /^\.safefile-([0-9a-f]{12})-(\d+)-[0-9a-f]{13,}\.part$/;
 /** A process of another host or container cannot be probed. Its file is abandoned once it is unchanged for so long. */
 const UNCHANGED_MS_MAX = 24 * 3_600_000;

@@ -1,11 +1,14 @@
-/** Unsteady and minor revisions displace no others: a policy also keeps what it would keep without them. */
+/**
+ * Minor changes and fuzzy reads (files that changed while being captured) must not push other revisions out of
+ * retention. So a policy also keeps whatever it would keep if those changes did not exist.
+ */
 import { expiredOf, type Lifetime, nextExpiryMsOf, type Policy } from "../manifest/policy.js";
 import type { ExpiredChange, RevisionRange } from "./retention.js";
 
 type Renumbered = Lifetime & { readonly change: ExpiredChange };
 
 export class MinorChanges {
-  /** The other changes as if those had never been, newest first. Empty for a path without light ones. */
+  /** The regular changes, renumbered without the minor ones, newest first. Empty if the path has no minor changes. */
   private readonly others: Renumbered[] = [];
 
   constructor(
@@ -14,19 +17,19 @@ export class MinorChanges {
     ranges: readonly RevisionRange[],
     private readonly nowMs: number,
   ) {
-    const light = new Set(ranges.filter(({ isLight }) => isLight).map(({ last }) => last));
+    const minor = new Set(ranges.filter(({ isMinor }) => isMinor).map(({ last }) => last));
     let last = 0;
     let untilMs = 0;
-    for (const change of light.size > 0 ? lifetimes : []) {
+    for (const change of minor.size > 0 ? lifetimes : []) {
       untilMs = Math.max(untilMs, change.untilMs);
-      if (light.has(change.last)) continue;
+      if (minor.has(change.last)) continue;
       const first = last - (change.last - change.first);
       this.others.push({ ...change, first, last, untilMs, change });
       [last, untilMs] = [first - 1, 0];
     }
   }
 
-  /** Those of `expired` that the light changes have not merely displaced. */
+  /** Filters `expired`, dropping the regular changes that the policy would keep without the minor ones. */
   among(expired: ExpiredChange[]): ExpiredChange[] {
     if (this.others.length === 0) return expired;
     const kept = new Set(this.others.map(({ change }) => change.last));

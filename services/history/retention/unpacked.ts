@@ -5,8 +5,9 @@ import type { Manifest } from "../manifest/manifest.js";
 import { policyOf } from "../manifest/policy.js";
 import { changeIn } from "../packs/packed-change.js";
 import { recordSizeOf, revisionRangeOf } from "../writers/new-pack.js";
-import { expiredWithMove } from "./move-links.js";
-import { type ExpiredChange, foundMsOf, lifetimesOf, protectionOf } from "./retention.js";
+import { MinorChanges } from "./minor-changes.js";
+import { expiredWithMove, withAllTimes } from "./move-links.js";
+import { type ExpiredChange, foundMsOf, isMinorChange, lifetimesOf, protectionOf } from "./retention.js";
 
 type Change = { readonly record: OperationRecord };
 
@@ -16,8 +17,9 @@ function hasDelta(change: Change): boolean {
 }
 
 /**
- * The changes in `tree` that a compaction need not pack, because they have expired (I20). It judges each path as if it
- * had only the changes of this closed cut. So the two newest of them stay (H11), and later changes can only expire more.
+ * The changes in `tree` that have expired before packing, and so need no space on a full volume (I20). Each path is
+ * evaluated as if it had only the changes of this batch. That is conservative: the newest two stay (H11), and later
+ * changes could only make more expire.
  */
 export function expiredUnpacked<Each extends Change>(
   manifest: Manifest,
@@ -26,7 +28,7 @@ export function expiredUnpacked<Each extends Change>(
 ): Map<Each, ExpiredChange> {
   const found = new Map<Each, ExpiredChange>();
   if (!allows(manifest, "closedCuts") || manifest.sharing.length > 0) return found;
-  // Only a rewrite hands the bytes of a lender over, and a move borrows from another path.
+  // Drop nothing if the batch has a delta: only a rewrite can rebase it, and its base may be in any path.
   if ([...paths.values()].some((changes) => changes.some(hasDelta))) return found;
   const isProtected = protectionOf(manifest);
   for (const [path, changes] of paths) {
@@ -38,12 +40,15 @@ export function expiredUnpacked<Each extends Change>(
       pack: "journal",
       sizeBytes: recordSizeOf(record),
       isClosed: true,
+      isMinor: isMinorChange(record),
       foundMs: foundMsOf(record),
-      // No snapshot has them yet, and a later one names only the newest.
+      // No snapshot contains these changes yet, and a later snapshot needs only the newest.
       generation: manifest.generation + 1,
     }));
-    // Only a plan can tell whether a move still leads to something that is kept.
-    for (const expired of expiredWithMove(policy, lifetimesOf(manifest, path, ranges), ranges, nowMs))
+    const lifetimes = lifetimesOf(manifest, path, ranges);
+    const minor = new MinorChanges(policy, withAllTimes(lifetimes, ranges), ranges, nowMs);
+    // Keep all moves: only a `RetentionPlan` can tell whether one links to retained revisions at the old name.
+    for (const expired of minor.among(expiredWithMove(policy, lifetimes, ranges, nowMs)))
       if (!isProtected(expired) && !changeIn(byRevision.get(expired.last) as Each).movedFrom)
         found.set(byRevision.get(expired.last) as Each, expired);
   }

@@ -9,13 +9,16 @@ export const OWNER = 0o700;
 /** An answer without a mode has 0, which must not lock the owner out of the copy. */
 const knownMode = (mode: number): number => mode || OWNER;
 
-/** An entry cannot get its local name: another name of the volume is the same one here, or it is no file's name. */
+/**
+ * An entry cannot get its local name: it collides with another name of the volume on this file system, or a link, pipe
+ * or device is in the way.
+ */
 export class NameTaken extends Error {}
 
 /** Equal for names that a file system may take for the same. */
 const foldedName = (local: string): string => local.normalize("NFKC").toUpperCase().toLowerCase();
 
-/** Undefined also for what cannot be looked at. The call that follows reports that. */
+/** lstat. Undefined also if that fails; the next operation on the path then reports the error. */
 export function foundAt(local: string) {
   try {
     return lstatSync(onDisk(local), { bigint: true, throwIfNoEntry: false });
@@ -25,8 +28,8 @@ export function foundAt(local: string) {
 }
 
 /**
- * The names below the local directory of `get -r`. They come from other people, so the command neither follows nor replaces a
- * link, pipe or device. The person has named the root itself, so that may be a link.
+ * Guards the names below the local directory of `get -r`. Other users chose these names, so the command neither follows
+ * nor replaces a link, pipe or device. The root may be a link, because the user named it.
  */
 export class LocalNames {
   /** The directories that are known to be no links. "new" ones hold only what this command has put there. */
@@ -38,7 +41,7 @@ export class LocalNames {
   /** The modes that lack a right of the owner, and so are set last. A directory comes before those below it. */
   readonly finalModes = new Map<string, number>();
 
-  /** `root` exists, and is spelled as `path.dirname` spells it. */
+  /** `root` must exist, and be normalized like a result of `path.dirname`. */
   constructor(
     private readonly root: string,
     isNew: boolean,
@@ -47,7 +50,7 @@ export class LocalNames {
     this.#prepare(root, isNew, (now) => now & (knownMode(rootMode) | ~OWNER));
   }
 
-  /** The link that `directory` is, or lies behind; undefined for none. `isAnew` trusts no earlier look. */
+  /** The symbolic link at or above `directory`, if any. `isAnew` bypasses the cache of known directories. */
   linkAt(directory: string, isAnew = false): string | undefined {
     if (directory === this.root || (!isAnew && this.#directories.has(directory))) return undefined;
     const above = this.linkAt(path.dirname(directory), isAnew);
@@ -63,14 +66,14 @@ export class LocalNames {
     this.add(local);
   }
 
-  /** Makes the directory of `local`: a listing leaves out those that the caller may only pass through. */
+  /** Creates the parent of `local`, because a listing omits directories that the caller may only traverse. */
   makeParent(local: string): void {
     const parent = path.dirname(local);
     if (!this.#directories.has(parent))
       this.#prepare(parent, mkdirSync(onDisk(parent), { recursive: true }) !== undefined);
   }
 
-  /** Whether something has the name of the file `local`. Throws NameTaken if no file may take its place. */
+  /** Whether `local` exists. Throws NameTaken if it is a link, pipe, socket or device, which must not be replaced. */
   isTaken(local: string): boolean {
     const found = this.#directories.get(path.dirname(local)) === "new" ? undefined : foundAt(local);
     if (!found || found.isFile() || found.isDirectory()) return found !== undefined;
