@@ -27,7 +27,7 @@ import type { Several } from "./grpc/answer-stream.js";
 import { canonicalPath, checkPosition, refuse } from "./grpc/fields.js";
 import { toFileInfo, toRevision } from "./grpc/messages.js";
 
-/** A read up to this size never waits for memory. */
+/** The largest read that is served without reserving memory from the download budget. */
 const SHORT_BYTES_MAX = 64 * 1024;
 
 /** One message of a download: the oneof that ReadFile and ReadRevision share. */
@@ -38,13 +38,16 @@ export interface DownloadMessage {
     | { case: "trailer"; value: Omit<ContentTrailer, "$typeName"> };
 }
 
-/** The call's signal is created lazily. Passing the call instead of the signal spares short reads that cost. */
+/**
+ * The RPC of a download. Its `signal` is created on first access. Passing the call, and not the signal, lets short
+ * reads avoid creating one.
+ */
 type Call = { readonly signal: AbortSignal };
 
 interface Range {
   readonly path: FilePath;
   readonly offset: number;
-  /** 0 reads to the end. */
+  /** The most bytes to read; 0 reads to the end. */
   readonly limit: number;
   /** Cancelling this call aborts a wait for memory. */
   readonly call?: Call;
@@ -116,8 +119,8 @@ export class ContentSender {
   }
 
   /**
-   * The bytes of an open live file. A network file system may refuse the rest of a file that is replaced meanwhile.
-   * Then they come from the store.
+   * Reads an open live file. On a network file system, the handle may go stale if the file is replaced during the read.
+   * The remaining bytes are then read from the same revision in the store.
    */
   private async *bytesOf(open: Handle, info: FileInfo, from: number, to: number): AsyncGenerator<Uint8Array> {
     let at = from;
@@ -149,7 +152,7 @@ export class ContentSender {
     });
     try {
       const sentBytes = yield* chunksOf(this.store.read(content, from, to - from), [from, to], range.call);
-      // The store has compared these bytes with the digest.
+      // Send the stored digest without hashing again, because `store.read` has verified the bytes against it.
       yield trailerOf(sentBytes, from === 0 && to === content.sizeBytes ? content.sha256 : undefined);
     } catch (error) {
       if (!(error instanceof ContentCorruptError)) throw error;
@@ -193,7 +196,8 @@ async function* chunksOf(
   call: Call | undefined,
   digest?: Hash,
 ): AsyncGenerator<DownloadMessage, number> {
-  // The memory is not charged to the caller, because `readsMax` already limits each identity's downloads.
+  // Reserve the buffer memory as the service's own, and not from the caller's share. The setting `readsMax` already
+  // limits each caller's downloads.
   using _drawn = to - from > SHORT_BYTES_MAX ? await awaitMemory(OWN_WORK, "downloads", 1, call?.signal) : undefined;
   let offset = from;
   for await (const data of source) {
@@ -209,7 +213,7 @@ const chunkOf = (data: Uint8Array, offset: number): DownloadMessage => ({
   part: { case: "chunk", value: { data, offset: BigInt(offset), crc32c: crc32c(data) } },
 });
 
-/** Only a whole content has a digest. */
+/** Builds the last message of a download. A partial read has no `sha256`. */
 const trailerOf = (sentBytes: number, sha256: Uint8Array | undefined): DownloadMessage => ({
   part: {
     case: "trailer",

@@ -41,7 +41,7 @@ export interface Drained {
   readonly aborted: number;
 }
 
-/** The replica, as far as DrainReplica uses it. */
+/** The part of the replica's interface that DrainReplica uses. */
 export interface Drains {
   readonly id: string;
   /** Drains the replica within a bounded time. Further calls wait for the first one. */
@@ -56,7 +56,9 @@ export interface ApiDependencies {
   readonly storeMark: StoreMark | undefined;
   readonly limits: Config;
   readonly replica: Drains;
-  /** Aborted when this replica gives up the changes that have not reached the journal. */
+  /**
+   * Aborted when the time for draining is over, and the replica cancels the changes that are not yet in the journal.
+   */
   readonly aborting: AbortSignal;
   readonly incarnation: Incarnation;
 
@@ -88,7 +90,7 @@ export interface ApiDependencies {
   readonly leases: Leases;
   readonly breaking: Breaking;
   readonly lockFeed: LockFeed;
-  /** Called for each lock that was broken; resolves once the incident is recorded, or cannot be. */
+  /** Records an incident for a broken lock. Resolves when the incident is recorded, or recording has failed. */
   readonly onBroken: (broken: Broken, traceId: string) => Promise<void>;
 
   readonly history: History;

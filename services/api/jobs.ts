@@ -36,7 +36,10 @@ export async function jobPage<Request extends JobRequest, Entry extends JobLogEn
   return { page, nextPageToken: "" };
 }
 
-/** A job is known to the caller that started it, and to the administrators that policies name. */
+/**
+ * Returns a test for whether the caller may see a job. That is true for the job's creator, and for administrators if
+ * access policies are configured.
+ */
 export const followedBy =
   ({ caller, rights, audit }: Pick<CallContext, "caller" | "rights" | "audit">): MayFollow =>
   ({ identity, path }) => {

@@ -38,16 +38,19 @@ export interface ChangeGate {
   refusal(): SafeOperationError | undefined;
 }
 
-/** The change that a request asks for. */
+/** The change that a request asks for. Each *intent* describes the change of one path. */
 export interface Change {
   readonly intents: readonly Intent[];
   /** Paths that are not changed, but must be as the caller says when the change commits. */
   readonly checks?: readonly Check[];
   /** A large transaction, instead of `intents` and `checks`. Requires `asked`. */
   readonly large?: LargeChange;
-  /** JSON that identifies the request for idempotency, where a retry could produce different intents. */
+  /**
+   * A JSON value by which a retry of the request is recognized. By default the intents serve for that. Set this if a
+   * retry could produce different intents, as for a recursive delete.
+   */
   readonly asked?: unknown;
-  /** A lease that covers all its paths already. */
+  /** A lease that the handler already holds on all paths of the change. */
   readonly standing?: Lease | undefined;
 }
 
@@ -55,7 +58,10 @@ export const UNCONDITIONAL: Precondition = { etag: undefined, ifRevision: undefi
 /** The fields of an intent that has no content, attributes or conditions. */
 export const plain = { source: undefined, mode: undefined, precondition: UNCONDITIONAL };
 
-/** For these changes, the caller has sent the whole content or has the right to read it at its source. */
+/**
+ * The kinds of change whose content the caller already knows, because it sent the content or may read the source.
+ * Errors about such content need no redaction.
+ */
 const KNOWN_CONTENT: ReadonlySet<Intent["kind"]> = new Set(["WRITE", "COPY", "MOVE"]);
 
 const HELD_BYTES_MIN = 32 * 1024;
@@ -71,7 +77,7 @@ export class Mutations {
     private readonly gate: ChangeGate,
     private readonly leases: Leases,
     private readonly locks: Pick<ClientLocks, "assertLasts" | "using">,
-    /** Undefined without content rules. */
+    /** Checks file contents against the configured content rules. Undefined if there are no rules. */
     readonly contents?: Contents,
   ) {}
 
@@ -104,7 +110,8 @@ export class Mutations {
       .then((lock) => leaseTrees(this.leases, trees, { waitMs: lockWaitMs, priority, traceId, signal, lock }));
     using claim = await leasing.catch((cause: unknown) => {
       const error = endedUnder(underLock, cause, trees[0]);
-      // The request may have committed before its lock ended (I5). The pipeline replays it, or else says LOCK_LOST.
+      // The client's lock has ended, but this may be the retry of a request that committed earlier (I5). So continue
+      // without a lease. The write pipeline returns the earlier result, or else fails with LOCK_LOST.
       if (error instanceof LockEndedError && requestId) return undefined;
       throw error;
     });
@@ -125,7 +132,7 @@ export class Mutations {
   /** The result of a finished change. With a `path` it has the file and revision there. */
   async resultOf(path: FilePath | undefined, finished: Finished, context: CallContext): Promise<MutationResult> {
     const result = toResult(this.volumeName, context.traceId, finished, path);
-    // The count reveals something about the previous file modes, so it requires read access.
+    // Hide `modesWidened` from callers without read access, because it reveals something about the previous file modes.
     if (result.modesWidened > 0n && !context.rights.mayReadAllSent()) result.modesWidened = 0n;
     if (!result.validatedOnly || path === undefined) return result;
     const found = await this.files.peek(path);
@@ -137,7 +144,8 @@ export class Mutations {
     try {
       return await this.carryOut(change, options, context);
     } catch (error) {
-      // A lock's next holder fences the previous holder's changes. In that case, report the lost lock as the cause.
+      // The change may have been fenced because the client's lock ended and another caller took it. If so, report the
+      // ended lock, which is the real cause.
       if (error instanceof LockFencedError || error instanceof LockLostError)
         await this.assertLocks(options, context).catch((cause: unknown) => {
           if (cause instanceof LockEndedError) throw cause;
@@ -162,8 +170,8 @@ export class Mutations {
     if (change.large) await context.rights.confirmSeries();
     this.enter();
     const finished = await this.attempt(change, options, context).catch((error: unknown) => {
-      // The operation's own lease ran out, as after a pause of this process. Nothing was changed and all bytes are in
-      // memory, so the caller need not see that: it is tried once more.
+      // Retry once if the operation's own lease expired, for example because this process was paused. Nothing was
+      // changed, and a small change still has its bytes in memory, so the caller need not see the error.
       const isOurs = options.underLock === undefined && change.standing === undefined && !change.large;
       if (!(error instanceof LockLostError) || !isOurs || !isShortLived(change)) throw error;
       return this.attempt(change, options, context);
@@ -185,7 +193,8 @@ export class Mutations {
     return (audit?.wrap(this.submit) ?? this.submit)(
       { ...options, ...change, identity: caller.identity, linkRights: rights, signal, traceId, spanId },
       ({ id, requestId }) => {
-        // Errors contain these. So a caller can repeat a call whose outcome is unknown, even if the server made its id.
+        // Add the ids to the metadata of any later error. A caller can then safely retry a call with an unknown
+        // outcome, even if the server generated the request id.
         facts
           .set("volume", this.volumeName)
           .set("path", (change.intents[0] ?? change.large?.wholes?.[0] ?? change.large?.intents[0])?.path ?? "");

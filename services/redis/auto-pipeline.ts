@@ -1,7 +1,8 @@
 import type { Redis } from "ioredis";
 
 /**
- * Sends the commands of one turn of the event loop together: each write costs a system call here and one at the server.
+ * Sends the Redis commands of one event loop turn in a single socket write. This saves system calls, both here and at
+ * the server.
  */
 export class AutoPipeline {
   private isUnderWay = false;

@@ -8,7 +8,10 @@ import { Primary } from "./primary.js";
 
 export type Connect = (url: string, options: RedisOptions) => Redis;
 
-/** A frozen server must cost one timeout, not a hang: no queue, no resending, no retries inside the client. */
+/**
+ * Client options that disable the offline queue, resending and command retries of ioredis. A command to a frozen server
+ * then fails after one timeout, instead of hanging.
+ */
 export const failingFast = (commandTimeout: number): RedisOptions => ({
   commandTimeout,
   enableOfflineQueue: false,
@@ -17,7 +20,7 @@ export const failingFast = (commandTimeout: number): RedisOptions => ({
   retryStrategy: (attempt) => Math.min(50 * attempt, 1000),
 });
 
-/** How long a socket may take to close in order: the default of ioredis. */
+/** How long a socket may take to close gracefully. This is the default of ioredis. */
 const DISCONNECT_MS = 2_000;
 
 /**
@@ -42,7 +45,7 @@ export function connectAs(login: () => RedisLogin, volumeId: string): Connect {
     const present = (): RedisOptions => {
       const { user, password } = either(login(), group ?? {});
       const host = URL.parse(url)?.hostname.replace(/^\[|\]$/g, "");
-      // Only what is set: an undefined option would hide that of the URL.
+      // Include only the options that are set. An undefined option would override the value from the URL.
       return {
         ...(user === undefined ? {} : { username: user }),
         ...(password === undefined ? {} : { password }),
@@ -63,16 +66,16 @@ const either = (settings: RedisCredentials, url: RedisCredentials): RedisCredent
 });
 
 /**
- * Node sends no server name (SNI) by itself, and a router in front of Redis may need it. An IP address is not valid as
- * SNI.
+ * Builds the TLS options. It sets the server name (SNI), which Node omits by default and a proxy in front of Redis may
+ * need. An IP address is not valid as SNI, so it is not sent.
  */
 function tlsFor(host: string | undefined, { ca, pair }: RedisLogin): ConnectionOptions {
   return { ...(host && !isIP(host) && { servername: host }), ...(ca && { ca: trusting(ca) }), ...pair };
 }
 
 /**
- * Sentinels and nodes name each other by IP address unless told otherwise, and certificates seldom have those. So a
- * certificate for a name in the URL is accepted as well.
+ * The TLS options for a Sentinel setup or a cluster. Their members announce each other by IP address by default, but
+ * certificates seldom list IP addresses. So a certificate for any host name in the URL is accepted as well.
  */
 function tlsInGroup(host: string, { seeds }: RedisGroup, login: RedisLogin): ConnectionOptions {
   const names = seeds.map((seed) => seed.host).filter((each) => !isIP(each));
@@ -92,8 +95,8 @@ function connectorTo(primary: Primary): new (options: unknown) => AbstractConnec
       super(DISCONNECT_MS);
     }
 
-    // A connector that throws ends its client for good. After a destroyed socket the client reports `firstError` and
-    // tries again.
+    // Never throws, because ioredis would then stop reconnecting for good. On failure it returns a destroyed socket,
+    // which makes ioredis report `firstError` and try again.
     async connect(): Promise<Socket> {
       this.connecting = true;
       Object.assign(this, { firstError: undefined, stream: undefined });

@@ -1,9 +1,9 @@
 import type { Redis } from "ioredis";
 import { type RedisFailure, type RedisServer, redisFailure } from "../errors/index.js";
 
-/** How long a failure is not reported again: a server that is away fails many times a second. */
+/** The minimum interval between two reports of the same failure. An unreachable server fails many times a second. */
 const REPORTED_MS = 10_000;
-/** Least time between two reconnects, since a failover takes seconds. */
+/** The minimum interval between forced reconnects. A failover takes seconds, so faster attempts would not help. */
 const RECONNECT_MS = 1_000;
 
 /**
@@ -11,7 +11,7 @@ const RECONNECT_MS = 1_000;
  * all its arguments, passwords included, so none of them may get past this class (I15).
  */
 export class RedisErrors {
-  /** Why the connection itself failed. It explains the failures of commands. */
+  /** The last failure of the connection. It is reported for commands that fail only with "connection closed". */
   private last: RedisFailure | undefined;
   private readonly reportedMs = new Map<string, number>();
 
@@ -33,7 +33,7 @@ export class RedisErrors {
   of(error: unknown): RedisFailure {
     const failure = redisFailure(this.server, error);
     if (failure.code === "CLOSED" && this.last) return this.last;
-    // The client then reconnects, and commands that fail meanwhile fail for this reason.
+    // These errors make the client reconnect. Remember the cause for the commands that fail during the reconnect.
     if (failure.code === "READONLY" || failure.code === "MOVED") this.last = failure;
     return failure;
   }

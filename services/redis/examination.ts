@@ -3,7 +3,7 @@ import type { Redis } from "ioredis";
 import { isGroupUrl, RedisFailure, type RedisServer, redisFailure, redisServer } from "../errors/index.js";
 import type { Connect } from "./connecting.js";
 
-/** The oldest version that has all commands. */
+/** The oldest Redis version that has all commands that Safefile uses. */
 const VERSION_MIN = [6, 2] as const;
 /** The rights that docs/production.md tells operators to grant. */
 const RIGHTS =
@@ -43,7 +43,7 @@ return failed`;
 /** Thrown when an operator has to change something before this server can be used. The message says what. */
 export class RedisSettingError extends Error {}
 
-/** The settings of a server as INFO reports them, which takes no right to CONFIG. */
+/** The settings of a server. They are read from INFO, so that the Redis user needs no permission for CONFIG. */
 export interface ServerSettings {
   readonly version: string;
   readonly policy: string;
@@ -137,8 +137,9 @@ async function examineOver(client: Redis, server: RedisServer, prefix: string): 
   for (const [what, reply] of (inScripts ?? []) as [string, string][]) {
     const { code } = redisFailure(server, new Error(reply));
     if (code === "NOPERM") missing.push(rightIn(reply, `+${what.toLowerCase()}`));
-    // Redis 6.2 gives these replies no error code. Errors of a full server, or of a cluster that moves keys, are
-    // transient and so ignored.
+    // Other generic errors mean that scripts may not use the command. "CLOSED" is included because replies without an
+    // error code, as Redis 6.2 sends them, are classified so. Transient errors are ignored, such as those of a full
+    // server or of a cluster that is moving keys.
     else if (["ERR", "CLOSED"].includes(code) && !/cluster|non local key/i.test(reply)) refused.add(what);
   }
   if (refused.size > 0)

@@ -1,14 +1,15 @@
 import { IndexUnavailableError, LockUnavailableError, redisFailureIn } from "../errors/index.js";
 import { retry } from "../model/waiting.js";
 
-/** The pause before a refused call is repeated: that of the `Cluster` of ioredis after TRYAGAIN. */
+/** The pause before a refused call is retried. The cluster client of ioredis uses the same pause after TRYAGAIN. */
 const AGAIN_MS = 100;
 
 /**
- * Whether a call was refused because the keys of the volume are moving to another server, or have just moved.
+ * Whether a call was refused because the volume's Redis keys are moving to another server, or have just moved.
  *
- * While a cluster moves their slot, the old node refuses every script with ASK, since the one key that a script names
- * is only the prefix of those that it uses. That is as it should be: neither node has all of them then.
+ * While a cluster migrates the keys' slot, the old node answers every script with ASK. The cause is that a script
+ * declares only the common key prefix, which does not exist as a key. The refusal is desirable, because neither node
+ * has all keys during the migration.
  */
 export const isRefusedByMove = (error: unknown): boolean =>
   (error instanceof IndexUnavailableError || error instanceof LockUnavailableError) &&

@@ -12,11 +12,17 @@ import {
 } from "../errors/index.js";
 import { clusterView, sentinelError, sentinelView, type View } from "./views.js";
 
-/** How often the group is asked again. A primary that hangs, or was replaced while it runs, closes no connection. */
+/**
+ * How often the *group* (the Redis sentinels, or the cluster's nodes) is asked which server is the primary. Polling is
+ * needed, because a hung or replaced primary does not close its connections.
+ */
 const POLL_MS = 1_000;
-/** How long a sentinel or node may take to accept a connection, and again to answer. */
+/** The connect timeout, and also the command timeout, for a sentinel or node. */
 const ANSWER_MS_MAX = 2_000;
-/** How many sentinels or nodes are asked at once: enough that a partitioned one does not decide alone. */
+/**
+ * How many sentinels or nodes are asked at once. Asking several keeps the stale view of a partitioned member from
+ * deciding.
+ */
 const ASKED_MAX = 3;
 
 /** Credentials that are read again for each connection, since passwords and certificates change. */
@@ -30,8 +36,8 @@ export interface GroupLogin {
  * Follows the primary that has the keys of a volume, behind sentinels or in a cluster. It opens the sockets of all
  * clients of one URL, and closes them when the primary changes. It asks the group only while sockets are open.
  *
- * So each client stays a plain one, whose connection leads to one process, and for which a failover or a moved slot is
- * a restart of Redis. Leases and the index rely on that. The `Cluster` of ioredis sends INFO and SCAN to any node,
+ * Each client thus talks to a single Redis process, and sees a failover or a moved slot as a restart. Leases and the
+ * index rely on that, so the built-in support of ioredis is not used. Its `Cluster` sends INFO and SCAN to any node,
  * repeats commands, and follows ASK to a node that has only some of the keys that a script reads. Its Sentinel
  * connector believes the first sentinel that answers, and stays with the old primary when it misses one message.
  */
@@ -66,7 +72,7 @@ export class Primary {
         this.sockets.delete(socket);
         this.restIfUnused();
       });
-      // While the group does not answer, the primary stays in use.
+      // Ignore failed polls: while the group does not answer, the last known primary stays in use.
       this.timer ??= setInterval(() => this.poll().catch(() => undefined), POLL_MS).unref();
       return { socket, address };
     } finally {
@@ -101,7 +107,8 @@ export class Primary {
       if (!newest) continue;
       const answering = asked.filter((_, index) => answers[index]?.status === "fulfilled");
       this.learn(answering, newest.peers);
-      // The code NEW_PRIMARY makes calls wait for the next connection instead of failing.
+      // Close the sockets to any former primary. The code NEW_PRIMARY makes calls wait for the next connection instead
+      // of failing.
       for (const [socket, to] of this.sockets)
         if (to !== addressText(newest.primary)) socket.destroy(new RedisFailure(this.server, "NEW_PRIMARY"));
       return newest.primary;

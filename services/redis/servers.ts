@@ -16,7 +16,10 @@ import { examine, isEvicting, RedisSettingError, settingsOf } from "./examinatio
 const RETRY_MS = 500;
 /** Failed polls in a row before a server is reported. One late answer is not worth an incident. */
 const SILENCES_MAX = 3;
-/** A lock server with another kind of `run_id` never votes. */
+/**
+ * The form of a valid `run_id` in INFO. Restarts are detected by this id, so a lock server without a valid id may never
+ * vote (grant leases).
+ */
 const RUN_ID = /^[0-9a-f]{40}$/;
 
 const withoutRunId = (urls: readonly string[]): string =>
@@ -44,9 +47,9 @@ export interface ServersLimits {
 }
 
 /**
- * Checks the Redis servers of a replica before it starts, and their settings as long as it runs. A lock server that may
- * evict any key loses its vote. Changes are refused while the server of the index may do so, or so many lock servers
- * that no majority is left.
+ * Checks a replica's Redis servers at startup, and monitors their settings afterwards. An `allkeys-*` eviction policy
+ * is unsafe, so a lock server with such a policy loses its vote. Changes are refused while the index server has such a
+ * policy, or while no majority of safe lock servers is left.
  */
 export class Servers {
   private readonly watched = new Map<string, Watched>();
@@ -127,8 +130,8 @@ export class Servers {
   private async pollOne(each: Watched): Promise<void> {
     const server = redisServer(each.url);
     const info = await each.client.info().catch((error: unknown) => {
-      // The heartbeat already reports a failed index server. Another lock server can be down without any call failing,
-      // so it is reported here.
+      // Skip the index server, whose failure the replica's heartbeat reports. Any other server can be down without a
+      // call failing, so it must be reported here.
       if (++each.silences < SILENCES_MAX || each.url === this.limits.indexUrl()) return;
       this.report.failed(
         `Redis ${server}`,
@@ -140,7 +143,7 @@ export class Servers {
     const { policy, isReplica, run } = settingsOf(info);
     if (RUN_ID.test(run) || !this.limits.redisUrls.includes(each.url)) this.report.works(`Redis ${server}`);
     else this.report.failed(`Redis ${server}`, `A lock server gives no vote. ${withoutRunId([each.url])}`);
-    // After a failover the address leads to another server, whose settings count.
+    // A failover has demoted this server. Reconnect, so that the next poll reads the settings of the new primary.
     if (isReplica) {
       each.client.disconnect(true);
       return;

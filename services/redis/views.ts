@@ -11,12 +11,17 @@ export interface View {
   readonly peers: readonly RedisAddress[];
 }
 
-/** An error whose first word `redisFailure` takes for the code. */
+/**
+ * Creates an error whose message is just `code`. `redisFailure` classifies errors by the first word of their message.
+ */
 const refusal = (code: string): Error => Object.assign(new Error(code), { code });
 
 const isLoginRefused = (error: unknown): boolean => /\b(NOAUTH|WRONGPASS|NOPERM) /.test(String(error));
 
-/** A sentinel has its own users, so its refusals need other advice than those of a server. */
+/**
+ * Gives a failed login at a sentinel its own error code. Sentinels have separate users, so the operator needs different
+ * advice than for a data server.
+ */
 export const sentinelError = (error: unknown): unknown => (isLoginRefused(error) ? refusal("SENTINEL_LOGIN") : error);
 
 function fieldsOf(pairs: unknown): Map<string, string> {
@@ -46,7 +51,9 @@ export async function sentinelView(client: Redis, name: string): Promise<View> {
 type Node = [host: string | null, port: number];
 type Range = [first: number, last: number, primary: Node, ...replicas: Node[]];
 
-/** `key` is any key of the volume: all have the same hash tag, and so the same slot. */
+/**
+ * Asks a cluster node which primary has the volume's keys. `key` may be any of them, since all are in the same slot.
+ */
 export async function clusterView(client: Redis, asked: RedisAddress, key: string): Promise<View> {
   const [info, slots] = await Promise.all(["INFO", "SLOTS"].map((what) => client.call("CLUSTER", what))).catch(
     (error: unknown) => {
@@ -55,7 +62,7 @@ export async function clusterView(client: Redis, asked: RedisAddress, key: strin
     },
   );
   const ranges = slots as Range[];
-  // A node without an address of its own is reached at the host that was asked.
+  // If the reply gives no host for a node, use the host of the node that was asked.
   const addressOf = ([host, port]: Node): RedisAddress => ({ host: host || asked.host, port });
   const slot = Number(new Command("get", [key]).getSlot());
   const range = ranges.find(([first, last]) => first <= slot && slot <= last);

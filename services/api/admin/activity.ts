@@ -1,4 +1,4 @@
-/** Turns figures into the messages of a report. */
+/** Converts collected metrics (`Figures`: counters, peaks and latency histograms) into the messages of GetReport. */
 import { create } from "@bufbuild/protobuf";
 import * as v1 from "#gen/admin_service_pb.js";
 import { Durations, type Family, type Figures } from "../../monitoring/telemetry/figures.js";

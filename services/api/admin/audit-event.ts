@@ -8,7 +8,10 @@ import type { RecordedCall } from "../../monitoring/audit/listing.js";
 
 const PATHS_MAX = 100;
 
-/** Where an entry has too many paths, the event has those for which `isWanted` is true. */
+/**
+ * Converts an entry of the audit trail to its API message. If the entry has more than `PATHS_MAX` paths, the message
+ * lists only the first `PATHS_MAX` for which `isWanted` is true.
+ */
 export function toAuditEvent(
   volume: string,
   { chain, sequence, timeMs, call }: RecordedCall,

@@ -22,7 +22,8 @@ export const drainReplica =
     const waitMs = drainWait ? durationMs(drainWait) : limits.drainMs;
     if (waitMs < 0 || (drainWait?.nanos ?? 0) < 0 || waitMs > limits.drainMsMax)
       refuse("drain_wait", `must be from 0 to ${limits.drainMsMax} ms`);
-    // Before `onDrain`, which would begin to drain with the default wait.
+    // Start the drain before calling `onDrain`. That also starts a drain, but with the default wait instead of
+    // `waitMs`.
     const draining = replica.drain(waitMs);
     replica.onDrain(reason);
     const { finished, aborted } = await draining;

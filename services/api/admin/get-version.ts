@@ -3,7 +3,7 @@ import { VERSION } from "../../model/version.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { Handler } from "../grpc/services.js";
 
-/** The readable paths are only a hint for the user, so a few suffice. */
+/** The most readable paths that the response lists. They are only a hint for the user, so a few suffice. */
 const PATHS_MAX = 20;
 
 /**

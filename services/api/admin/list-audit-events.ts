@@ -61,7 +61,10 @@ export const listAuditEvents =
     return { events, nextPageToken, damagedFiles, recording: trail !== undefined };
   };
 
-/** A misspelled RPC is refused, because an empty list would say that no caller used it. */
+/**
+ * Validates the RPC name of the filter. A misspelled name is an error, because an empty result would wrongly suggest
+ * that nobody called the RPC.
+ */
 function checkMethod(text: string): string {
   if (text === "") return "";
   const found = SERVICES.flatMap(({ methods }) => methods).find((each) =>
@@ -70,7 +73,7 @@ function checkMethod(text: string): string {
   return found ? shortNameOf(found) : refuse("method", "must name an RPC, as FileOpsService/WriteFile or WriteFile");
 }
 
-/** Rounded up, since entries have whole milliseconds. */
+/** Converts a time bound to milliseconds. It rounds up, because audit entries have whole milliseconds. */
 function msOf(time: Timestamp | undefined, field: string): number | undefined {
   const ns = checkUpdateTime(time, field);
   if (ns !== undefined && ns < 0n) refuse(field, "must not be before 1970");

@@ -38,13 +38,14 @@ export const watchEvents = ({ volumeName, incidents, audit, limits }: ApiDepende
     checkVolume(request.volume, volumeName);
     if (!(request.severityMin in EventSeverity)) refuse("severity_min", "is a value that this server does not know");
     const token = Buffer.from(request.resumeToken, "base64url").toString();
-    // A token has the position among incidents, then perhaps that in the audit trail.
+    // A resume token is `<position in the incidents>`, optionally followed by `|<position in the audit trail>`.
     const [from = "", ...inTrail] = token.split("|");
     const resumed = Follower.from(audit.catalog, inTrail.join("|"));
     const isKnown = isPosition(from) && (inTrail.length === 0 || resumed);
     if (toPageToken(token) !== request.resumeToken || (token !== "" && !isKnown))
       refuse("resume_token", "must come from an earlier event");
-    // Heartbeats and gaps are sent with any `severity_min`. Their tokens bound what a resumed watch has to search.
+    // `severity_min` filters only incidents. Heartbeats and gaps are always sent, so that the client has a recent
+    // token, and a resumed watch has little to search.
     const isWanted = ({ kind }: Incident): boolean => SEVERITIES[kind] >= request.severityMin;
     const watched = watchIncidents(incidents, from, limits, signal, isWanted);
     const follower = request.includeAudit ? (resumed ?? (await followFromNow(audit))) : undefined;
@@ -66,7 +67,8 @@ async function followFromNow({ trail, catalog }: Audit): Promise<Follower> {
 }
 
 async function* withTrail(incidents: AsyncGenerator<WatchedEvent>, trail: AsyncGenerator<InTrail>, isNew: boolean) {
-  // The first heartbeat has the position among incidents, without which a token is not complete.
+  // A new watch must first send the initial heartbeat of the incident stream. It supplies the position in the
+  // incidents, which the resume token of every audit event needs.
   if (isNew) yield (await incidents.next()).value as WatchedEvent;
   yield* merged<WatchedEvent | InTrail>([incidents, trail]);
 }

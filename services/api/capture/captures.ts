@@ -7,7 +7,9 @@ import type { Services } from "../grpc/services.js";
 import { jobPage } from "../jobs.js";
 import { captureFollowedBy, toCapture, toListedCapture } from "./messages.js";
 
-/** The RPCs about captures that have been started. */
+/**
+ * The RPCs that get, list, watch and cancel capture jobs. A capture records the current files of a tree in the history.
+ */
 export function captureHandlers({ volumeName, captureJobs }: ApiDependencies): Services["capture"] {
   const find = async (captureId: string, context: CallContext) => {
     const view = await captureJobs.find(captureId, captureFollowedBy(context));

@@ -2,7 +2,10 @@ import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkGlobs, checkVolume } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 
-/** The caller may read the whole tree, so a warning may name any path of it. */
+/**
+ * Handles CheckExcludes, which returns warnings about exclude patterns. The RPC requires read access to the whole tree,
+ * so the paths in the warnings need no filtering.
+ */
 export const checkExcludes =
   ({ volumeName, excludeCheck }: ApiDependencies): Handler<"checkExcludes"> =>
   async ({ volume, path, exclude }, { signal }) => {

@@ -8,12 +8,14 @@ import type { Rights } from "../grpc/rights.js";
 import { listedAt } from "../snapshots/snapshots.js";
 import { toListedCapture, toSchedule } from "./messages.js";
 
-/** The schedules that the caller may know. */
+/**
+ * Lists the capture schedules that the caller may see. A capture records the current files of a tree in the history.
+ */
 export async function schedulesFor(on: ApiDependencies, rights: Rights): Promise<CaptureSchedule[]> {
   const found: CaptureSchedule[] = [];
   for (const { name, schedule, runs } of await on.schedules.all()) {
-    // A schedule's globs and counts reveal information about its whole tree. A damaged schedule is skipped here, and
-    // reported as an incident.
+    // Require read access to the whole tree, because a schedule's globs and counts reveal information about all of it.
+    // A damaged schedule is skipped here; it is reported elsewhere as an incident.
     if (!schedule || !(rights.mayAdminister() || rights.mayReadAll(schedule.request.path))) continue;
     const last = await on.schedules.capture(name, runs.at(-1));
     const isShown = last && (rights.mayAdminister() || rights.mayReadAll(last.job.request.path));
@@ -33,7 +35,8 @@ export async function coverageAt(
     const found = await deploymentOf(on.mutations.files, named);
     return found && rights.mayRead(found.link) && rights.mayRead(found.served) ? found : undefined;
   };
-  // The schedule of a deployed path covers the served release, and the link.
+  // A deployed path is a symlink `P` to its current release, `P.releases/N`. A schedule at or below `P` covers the
+  // matching path in that release. A schedule of `P` itself also covers the symlink.
   const storedOf = new Map<CaptureSchedule, CaptureSchedule>();
   for (const schedule of schedules) {
     const found = await deployment(schedule.path);

@@ -13,7 +13,10 @@ import { SafetyVerdict } from "./verdict.js";
 const STATES = { new: EntryState.UNPROTECTED, changed: EntryState.CHANGED, deleted: EntryState.DELETED };
 const TYPES = { file: FileType.FILE, directory: FileType.DIRECTORY, symlink: FileType.SYMLINK };
 
-/** The caller may read the whole tree, and the call ends when it no longer may. So no entry has to be left out. */
+/**
+ * Handles GetStatus, which compares a live tree with its history. The RPC requires read access to the whole tree, and
+ * ends if that is revoked. So entries need no filtering by access rights.
+ */
 export const getStatus = (on: ApiDependencies): Handler<"getStatus"> =>
   async function* (request, { rights, signal }) {
     if (request.entriesMax < 0) refuse("entries_max", "must not be negative");
@@ -22,8 +25,8 @@ export const getStatus = (on: ApiDependencies): Handler<"getStatus"> =>
     const storedExclude = shownExcludes(exclude.slice(asked.length), rights);
     const excludeWarnings = await on.excludeCheck.warningsOfText(tree, asked);
     const entriesMax = request.entriesMax || Number.POSITIVE_INFINITY;
-    // If the coverage cannot be read, as with a damaged job record, still compare the tree, but do not report it as
-    // safe.
+    // The coverage says which schedules and captures protect the tree. If it cannot be read, for example because a job
+    // record is damaged, still compare the tree, but do not report it as safe.
     const coverage = await schedulesFor(on, rights)
       .then((schedules) => coverageAt(on, tree, schedules, rights))
       .catch(() => undefined);

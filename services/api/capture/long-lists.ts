@@ -3,8 +3,9 @@ import { LONG_LISTS_BYTES_MAX, longListBytesOf } from "../../model/long-excludes
 import type { ApiDependencies } from "../dependencies.js";
 
 /**
- * For excludes that will be stored. Throws if a new long .gitignore does not fit beside those that the volume has, or
- * while a replica of version 0.4.0 runs, which cannot read it.
+ * Checks the *long lists* (.gitignore files over 16 KiB) among excludes that are about to be stored. Throws if the long
+ * lists of all snapshots and schedules together would exceed their size limit. Also throws while a replica of version
+ * 0.4.0 runs, because that version cannot read long lists.
  */
 export async function admitLongLists(
   on: ApiDependencies,

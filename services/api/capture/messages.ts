@@ -20,8 +20,8 @@ export const captureFollowedBy =
     (request.isScheduled === true && context.rights.mayReadAll(request.path)) || followedBy(context)(request);
 
 /**
- * The excludes for a response. Those inherited from an ancestor's schedule are omitted unless the caller may read that
- * whole tree.
+ * The exclude patterns to show in a response. A pattern inherited from the schedule of an ancestor directory is shown
+ * only if the caller may read that ancestor's whole tree.
  */
 export const shownExcludes = (exclude: readonly string[], rights: Rights): string[] =>
   exclude.map(abridgedExclude).filter((entry) => {
@@ -53,7 +53,7 @@ function toProgress(progress: JobProgress): v1.CaptureProgress {
   });
 }
 
-/** Paths that the caller may not read are left out. */
+/** Converts a capture job to its API message, omitting the paths that the caller may not read. */
 export function toCapture(volume: string, { job, status }: CaptureView, rights: Rights): v1.Capture {
   const { path, exclude, labels, isScheduled = false } = job.request;
   const mayRead = ({ path, name }: Problem) =>

@@ -16,10 +16,11 @@ import { readTree } from "./tree.js";
 
 const INTERVAL_MS_MIN = 1_000;
 /**
- * Must stay well below the retention of job records, because the next run is computed from the last capture's record.
+ * The longest interval of a schedule. It must stay well below the retention of job records, because the next run is
+ * computed from the last capture's record.
  */
 const INTERVAL_MS_MAX = 7 * 24 * 3_600_000;
-/** So that all schedules fit into one answer. */
+/** The limit on the total size of one schedule's exclude globs, so that all schedules fit into one response. */
 const GLOB_BYTES_MAX = 16 * 1024;
 
 /** The RPCs about the schedules of captures. */
@@ -37,7 +38,8 @@ export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
     on.mutations.enter();
     await admitLongLists(on, tree, signal);
     await admitNames(on.history, [tree.path], signal);
-    // An older replica would capture without the restore points, and refuse the lines of a .gitignore.
+    // These features need support from every replica. An older replica would not create the restore points (the
+    // snapshots that `keep` asks for), and would reject .gitignore patterns.
     if (keep || !tree.exclude.every(isPlainGlob))
       await on.history.requireExactTrees("A schedule with restore points or a .gitignore", signal);
     signal.throwIfAborted();
@@ -71,7 +73,7 @@ export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
   },
 });
 
-/** Undefined for rules that keep nothing. */
+/** Parses the rules for how many restore points a schedule keeps. Returns undefined if they keep none. */
 function readKeep(sent: RestorePoints | undefined): Keep | undefined {
   if (!sent) return undefined;
   for (const rule of KEEP_RULES) if (sent[rule] < 0) refuse(`keep.${rule}`, "must not be negative");

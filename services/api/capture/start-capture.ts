@@ -19,11 +19,12 @@ export const startCapture =
     on.mutations.enter();
     await admitLongLists(on, asked, signal);
     await admitNames(on.history, [asked.path], signal);
-    // If the volume hung, the call has already been answered with an error, so the job must not start.
+    // If the volume hung during the steps above, the caller has already received an error. Do not start the job then.
     signal.throwIfAborted();
     const request = { ...asked, exclude, excludeWarnings, identity: caller.identity };
     const view = await on.captureJobs.start(
-      // Idempotency uses the path as sent, not the resolved release, so that a retry finds its job even after a deploy.
+      // `asked` identifies a retry, so it has the path as the caller sent it. That path may be a symlink to the current
+      // release, and after a deploy it would resolve to a different directory.
       { request, asked: { ...asked, path: canonicalDirectory(sent.path) }, requestId, traceId, groups: caller.groups },
       rights.permit(caller),
     );

@@ -5,19 +5,21 @@ import { isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 
 /**
- * From this fraction of changed and deleted entries on, the difference is not routine. It equals the default alarm
- * threshold.
+ * The fraction of changed and deleted entries at which a tree is reported as INCOMPLETE, and not merely as PENDING its
+ * next scheduled capture. It equals the default threshold of the alarm for mass changes.
  */
 const LOST_SHARE = 1 / 5;
 
-/** Decides whether a tree is safe, from all entries that differ from their history. */
+/**
+ * Decides whether GetStatus reports a tree as safe. `add` is called for each live entry that differs from the history.
+ */
 export class SafetyVerdict {
   private hasFiles = false;
   private hasUnscheduled = false;
 
   constructor(
     private readonly tree: string,
-    /** Undefined if it could not be read. */
+    /** The capture schedules that cover the tree, and their problems. Undefined if they could not be read. */
     private readonly coverage: readonly TreeCoverage[] | undefined,
   ) {}
 
@@ -29,7 +31,7 @@ export class SafetyVerdict {
     this.hasUnscheduled ||= !this.coverage?.some((each) => each.schedule && isWithin(path, each.path));
   }
 
-  /** The fields of the summary. */
+  /** Computes the verdict fields of the GetStatus summary. */
   of(counts: StatusCounts, isGone: boolean, snapshots: readonly Snapshot[]) {
     const { tree, coverage } = this;
     const protection = isGone ? Protection.GONE : this.protectionOf(counts);

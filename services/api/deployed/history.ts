@@ -8,10 +8,13 @@ import { deploymentOf, inRelease } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { Handler } from "../grpc/services.js";
 
-/** The paths in an error must fit into the trailers of a call. */
+/** The approximate limit on the total length of the paths in an error, which must fit into the gRPC trailers. */
 const NAMES_LENGTH_MAX = 500;
 
-/** The paths in the releases, also in deleted ones, that `path` stands for. Empty unless it is deployed. */
+/**
+ * Maps a deployed path such as `P/a` to `P.releases/N/a` for each release `N`, including deleted releases. Returns an
+ * empty list if `path` is not deployed.
+ */
 export async function releasePathsOf(on: ApiDependencies, path: string, signal: AbortSignal): Promise<FilePath[]> {
   const above = await deploymentOf(on.mutations.files, path);
   if (!above) return [];
@@ -23,14 +26,15 @@ export async function releasePathsOf(on: ApiDependencies, path: string, signal: 
     numbers.add(Number.parseInt(head.path.slice(releases.length + 1), 10));
   }
   const known = new Set(numbers);
-  // Not `isKnown`: that is true for every path while the index is unavailable, so the loop would never end.
+  // `restores.isKnown` cannot be used here. It is true for every path while the index is unavailable, so the loop below
+  // would never end.
   const hasExisted = async (root: FilePath) =>
     (await on.mutations.files.peekAnyway(root)) ?? (await on.revisions.head(root));
   const found: number[] = [];
   for (const release of numbers) {
     signal.throwIfAborted();
     if (!(release > 0 && (known.has(release) || (await hasExisted(`${releases}/${release}` as FilePath))))) continue;
-    // Release numbers are consecutive, so probing the neighbors finds releases that are not compacted yet.
+    // `headsIn` lists only compacted history. Release numbers are consecutive, so probing the neighbors finds the rest.
     numbers.add(release - 1).add(release + 1);
     if (await on.restores.isKnown(inRelease(above, release))) found.push(release);
   }

@@ -16,8 +16,8 @@ interface Read {
 type Reader<Request, Answer> = (request: Request, context: CallContext) => Answer | Promise<Answer>;
 
 /**
- * The errors that a read through a symlink can cause. ARGUMENT_INVALID arises when a page token or snapshot belongs to
- * the release.
+ * The error reasons after which a read is retried in the release, because the symlink may have caused them.
+ * ARGUMENT_INVALID arises when a page token or snapshot belongs to the release's path.
  */
 const LIVE_REASONS = ["PATH_INVALID", "ARGUMENT_INVALID"];
 const PAST_REASONS = [...LIVE_REASONS, "PATH_NOT_FOUND", "BACKUP_VERSION"];
@@ -39,7 +39,9 @@ export function renamed<Answer>(answer: Answer, from: string, to: string, keepsN
   return Object.fromEntries(fields);
 }
 
-/** The request for the release, after `sent` has failed. Throws `error` unless its path is deployed. */
+/**
+ * Rewrites the failed request `sent` to read from the release. Rethrows `error` if the request's path is not deployed.
+ */
 async function afterFailure<Request extends Read>(
   on: ApiDependencies,
   sent: Request,

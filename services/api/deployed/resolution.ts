@@ -13,7 +13,7 @@ import { findSnapshot } from "../grpc/point.js";
 import { entryAt } from "../history/stat-past.js";
 
 export interface PathResolution extends LinkAbove {
-  /** The release that was served at the point. */
+  /** The number of the release that the symlink led to ("served") at the requested point. */
   readonly release?: number | undefined;
   /** The path within that release. Undefined if the point is a snapshot of the link alone. */
   readonly path?: string | undefined;
@@ -68,7 +68,10 @@ interface Paths {
   readonly targetPath?: string;
 }
 
-/** The request with other paths. The policies must allow it, too, and the audit trail gets the paths of both. */
+/**
+ * Returns a copy of `sent` with the paths from `change`. The copy is authorized again, and the audit entry lists both
+ * the original and the new paths.
+ */
 export function redirected<Request extends Paths>(sent: Request, change: Paths, context: CallContext): Request {
   const request = { ...sent, ...change };
   context.audit?.concerns([sent.path, request.path, ...(request.targetPath ? [request.targetPath] : [])]);

@@ -1,3 +1,6 @@
+// Restores of a *deployed path*: a symlink `P` to a release directory `P.releases/N`. The release that the symlink
+// leads to is the *served* release.
+
 import type { Point } from "#gen/common_pb.js";
 import { OverwritePolicy, type StartRestoreRequest } from "#gen/recovery_service_pb.js";
 import { ReleaseDeletedError } from "../../errors/index.js";
@@ -15,7 +18,10 @@ interface ResolvedRestore extends Pick<RestoreRequest, "switchTo" | "missingRele
   readonly warning?: string;
 }
 
-/** As `resolve`, also for a deployed path whose link is gone or leads elsewhere now. */
+/**
+ * Finds the release that `path` led to at `point`. Unlike `resolve`, it also works if the symlink has since been
+ * deleted, or leads elsewhere.
+ */
 async function resolvePast(on: ApiDependencies, path: string, point: Pick<Point, "kind">, context: CallContext) {
   const found = await resolve(on, path, point, context);
   if (found?.current || found?.rest) return found;
@@ -29,7 +35,7 @@ async function resolvePast(on: ApiDependencies, path: string, point: Pick<Point,
   return await releaseAt(on, found ?? gone, point, context).catch(() => undefined);
 }
 
-/** Turns the restore of a deployed path into one of the release that was served at its point. */
+/** Rewrites the restore of a deployed path into a restore of the release that was served at the requested point. */
 export async function resolveRestore(
   on: ApiDependencies,
   sent: StartRestoreRequest,

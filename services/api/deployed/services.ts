@@ -26,11 +26,11 @@ export function withDeployedPaths(on: ApiDependencies, services: Services): Serv
     async (sent: Request, context: CallContext): Promise<Awaited<Answer>> =>
       await handler(await inServedRelease(on, sent, context), context);
   /**
-   * Redirects a path below the link to the served release, unless it has its own revisions from before the first
-   * deploy.
+   * Redirects a path below the symlink to the served (current) release. A path that has its own revisions, from before
+   * the first deploy, is not redirected.
    */
   const belowLink = async <Request extends { readonly path: string }>(sent: Request, context: CallContext) => {
-    // The handler reports a path that the replica cannot reach.
+    // Ignore errors here. If the path is inaccessible, the wrapped handler reports that.
     const { path, rest } = (await resolve(on, sent.path, undefined, context).catch(() => undefined)) ?? {};
     if (!path || !rest || (await on.restores.isKnown(sent.path as FilePath))) return sent;
     return redirected(sent, { path }, context);

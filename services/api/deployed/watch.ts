@@ -6,8 +6,8 @@ import type { WatchEvent } from "../../read/watch/watcher.js";
 import type { ApiDependencies } from "../dependencies.js";
 
 /**
- * Changes that are filtered out here still suppress the underlying watch's heartbeats, so send substitutes at this
- * interval.
+ * The interval of the heartbeats that `asDeployed` sends while it drops events. The underlying watch sends no heartbeat
+ * while it has events, so the client would otherwise hear nothing.
  */
 const HEARTBEAT_MS = 1_000;
 
@@ -24,8 +24,9 @@ export const withReleases = (scope: WatchScope): WatchScope => ({
 });
 
 /**
- * Translates the events of a widened watch. A switch of releases becomes a gap, changes in the served release appear
- * under the watched path, and the other added events are dropped.
+ * Translates the events of a watch that `withReleases` has widened. A switch to another release becomes a gap event,
+ * which tells the client to read the tree again. Changes in the current release appear under the watched path. All
+ * other events that the widening added are dropped.
  */
 export async function* asDeployed(
   on: ApiDependencies,
@@ -55,7 +56,8 @@ export async function* asDeployed(
           (!isOwn && !served && (await hasReleases(on, path)))
         ) {
           served = release ? `${path}.releases/${release}${scope.path.slice(path.length)}` : undefined;
-          // A watch that resumes from the gap must still get the change of the link.
+          // If the symlink's own change follows, position the gap just before it. A watch that resumes from the gap
+          // then still gets that change.
           due.push({
             kind: "gap",
             position: { ...position, sequence: Math.max(0, position.sequence - Number(isOwn)) },
@@ -73,7 +75,8 @@ export async function* asDeployed(
 }
 
 /**
- * Whether `path` has a releases directory. A resumed watch has no other sign that a removed entry was a deploy link.
+ * Whether `<path>.releases` exists. A watch that resumes after `path` was removed has no other way to tell that `path`
+ * was a symlink to a release.
  */
 const hasReleases = ({ mutations }: ApiDependencies, path: FilePath): Promise<boolean> =>
   mutations.files.peekAnyway(`${path}.releases` as FilePath).then(Boolean, () => false);

@@ -25,7 +25,7 @@ import { type Mutations, UNCONDITIONAL } from "../mutations.js";
 import { copiedFrom } from "./copies.js";
 import { moveFile } from "./move-file.js";
 
-/** An entry without a history, and the path that it gets. */
+/** A directory entry that has no history because its name is not a valid path, and the valid path to rename it to. */
 interface Adoption {
   /** The entry's escaped path, which may exceed the length limit. It is used for errors and for locking. */
   readonly shown: FilePath;
@@ -36,13 +36,13 @@ interface Adoption {
 }
 
 /**
- * Renames an entry whose name needs escaping (such as invalid UTF-8), or whose path is too long. If the entry may have
- * a history, this is an ordinary move. Otherwise no journal record may contain the old name, which keeps the RPC
- * compatible with older replicas.
+ * Renames an entry whose name needs escaping (such as invalid UTF-8), or whose path is too long. If the volume's format
+ * can record the old name, this is an ordinary move.
  *
- * In that case, an operation first creates the file or directory at the new path, which must not exist. The old name is
- * removed only after the commit, so the data is always reachable. After a crash in between, both names exist, and the
- * next call for the entry removes the old one.
+ * Otherwise the old name must stay out of the journal, because older replicas could not read it. An operation then
+ * creates the file or directory at the new path, which must not exist. The old name is removed only after the commit,
+ * so the data is always reachable. After a crash in between, both names exist, and the next call for the entry removes
+ * the old name.
  */
 export class AdoptFile {
   constructor(
@@ -104,8 +104,8 @@ export class AdoptFile {
       }
     };
     if (!found) {
-      // This may be a retry of a call that succeeded. Submit anyway: the pipeline looks up the request id before it
-      // opens the missing source.
+      // The entry is gone, so this may be a retry of a call that succeeded. Submit anyway: the pipeline looks up the
+      // request id before it opens the missing source.
       const source = { from: "copy" as const, path: shown, revision: 0, ...nothingAt(shown) };
       return await make({ kind: "COPY", source, mode: undefined }).catch((error: unknown) => {
         throw error instanceof AlreadyExistsError ? new PathNotFoundError({ path: shown }) : error;
@@ -132,8 +132,9 @@ export class AdoptFile {
   }
 
   /**
-   * The result of an earlier call for the same entry, even with another request id, whose replica died before it
-   * removed the old name. Undefined when the target is not what such a call left.
+   * Detects an interrupted adoption: an earlier call created the target, but its replica died before removing the old
+   * name. Returns the result of that call, even if it had another request id. Undefined if the target has another
+   * origin.
    */
   private async begun(
     { target, asked, entry }: Adoption,

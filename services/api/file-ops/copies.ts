@@ -30,10 +30,11 @@ export class CopySources {
     const live = await this.files.peek(path);
     checkCondition({ path, precondition }, live);
     if (revision > 0) return this.revision(path, revision);
-    // Throws the error for a symlink in the way, if there is one.
+    // The source was not found. If the cause is a symlink in its path, `stat` throws a more specific error.
     if (!live) await this.files.stat(path);
     if (!live) throw new PathNotFoundError({ path });
-    // The attributes of a live link are read when its copy is staged.
+    // The source is a symlink. Its extended attributes are omitted here, because they are read when the copy is
+    // prepared.
     if (live.link && live.owner)
       return {
         content: undefined,
@@ -50,12 +51,15 @@ export class CopySources {
     return { content, revision, attributes: content, read: () => empty() };
   }
 
-  /** Reads a file that another program changed. With one descriptor for all, the bytes are those of one file. */
+  /**
+   * Reads a live file that another program changed. Attributes and bytes are read through one descriptor, so they
+   * belong together even if the file is replaced meanwhile.
+   */
   private async read(path: FilePath, precondition: Precondition): Promise<Copied> {
     const { handle, info } = await this.files.open(path);
     return await copiedFrom(handle, async () => {
       checkCondition({ path, precondition }, info);
-      // The file may have been recorded as a revision since `stored` checked.
+      // Without `metadata`, the file was recorded as a revision since `stored` checked. Use that revision's attributes.
       return info.metadata ?? (await this.revision(path, info.revision)).attributes;
     });
   }

@@ -6,7 +6,7 @@ import type { Handler } from "../grpc/services.js";
 import { plain } from "../mutations.js";
 import { fromEdit } from "./edits.js";
 
-/** Deletes a file; or a directory, by one operation for all that is in it, with the tree locked. */
+/** Handles DeleteFile. A recursive delete locks the directory's tree, and removes all its entries in one operation. */
 export const deleteFile =
   ({ mutations, trees, outcomes }: Pick<ApiDependencies, "mutations" | "trees" | "outcomes">): Handler<"deleteFile"> =>
   async (request, context) => {
@@ -18,7 +18,8 @@ export const deleteFile =
     const isDirectory = async (): Promise<boolean> => (await mutations.files.peek(path))?.type === "directory";
     const removeAll = async (standing: Lease | undefined) => {
       const entries = (await isDirectory()) ? await trees.all(path) : [];
-      // The directory is gone. If an earlier call with this request id removed it, the delete below finds that out.
+      // The directory is gone, perhaps because this call is a retry. Fall back to the single-path delete below, which
+      // recognizes a repeated request id.
       if (entries !== "large" && entries.length === 0) return undefined;
       refuseConditions(precondition, "options.precondition");
       const change = changeOfTree({ action: "delete", path, precondition }, entries);

@@ -5,7 +5,7 @@ import type { FilePath } from "../../model/path.js";
 import { canonicalPath, checkVolume, fromOptions, type Options, refuse } from "../grpc/fields.js";
 import type { Mutations } from "../mutations.js";
 
-/** A change of one path, without what the request's options contain. */
+/** A change of one path, without the path itself and the precondition. `fromEdit` parses those two. */
 export type Asked = Omit<Intent, "path" | "precondition">;
 
 /** The path and options of a request that changes one path. */

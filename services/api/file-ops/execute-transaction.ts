@@ -41,7 +41,10 @@ import { fromAttributes } from "./set-attributes.js";
 
 const OPERATIONS_MAX = 1000;
 
-/** One operation of a transaction, as intents and checks. */
+/**
+ * One operation of a transaction. `intents` are the changes that it makes, one per path. `checks` are its preconditions
+ * on paths that it does not change.
+ */
 interface Step {
   readonly intents: readonly Intent[];
   readonly checks: readonly Check[];
@@ -55,7 +58,10 @@ function distinct(checks: readonly Check[]): Check[] {
   return [...new Map(checks.map((check) => [key(check), check])).values()];
 }
 
-/** Steps that each drop some fields of an item, in the order that the proto documents for `abridged`. */
+/**
+ * The steps that shrink an oversized response. Each drops some fields from a result item. The order is the one that the
+ * API documents for the field `abridged`.
+ */
 const SPARED: readonly ((item: TransactionItem) => void)[] = [
   ({ revision }) => {
     if (revision) revision.labels = {};
@@ -69,9 +75,9 @@ const SPARED: readonly ((item: TransactionItem) => void)[] = [
 ];
 
 /**
- * Shortens an answer until every client accepts it. Otherwise the caller could never learn that the transaction was
- * committed, because each repeated call gets the same answer. What is left always fits: 1,000 times the longest path
- * and about 500 bytes.
+ * Shrinks a response until it fits the default message limit of gRPC clients. Otherwise the caller could never learn
+ * that the transaction committed, because each retry gets the same response. After the last step it always fits: each
+ * of at most 1,000 items has only one path and about 500 other bytes.
  */
 async function deliverable(response: ExecuteTransactionResponse): Promise<ExecuteTransactionResponse> {
   for (const spare of SPARED) {
@@ -112,7 +118,7 @@ export class ExecuteTransaction {
     const finished = await withRecordedParents(this.mutations.files, this.revisions, intents, (all) =>
       this.mutations.finish({ intents: all, checks }, options, context),
     );
-    // Without a path, since each one has its own item.
+    // The overall result describes no path, because each operation gets its own result item below.
     const result = await this.mutations.resultOf(undefined, finished, context);
     const { record } = finished.receipt;
     const items = await mapInSlices(steps, (step) => this.itemOf(step, record));
@@ -200,7 +206,8 @@ export class ExecuteTransaction {
   private async rollback(path: FilePath, wanted: bigint, field: string) {
     const revision = checkPosition(wanted, field);
     if (revision === 0) refuse(field, "must name the revision to go back to, from 1");
-    // The revision is checked now, but its content is read when it is needed: a thousand would fill the memory (I14).
+    // Validate the revision now, but load its content again when it is needed. Holding the contents of up to 1,000
+    // rollbacks could exhaust memory (I14).
     const find = async (): Promise<Content> => {
       const { content } = await this.revisions.find(path, revision);
       return content ?? refuse(field, `${revision} has no content`, "content");

@@ -12,7 +12,7 @@ import { refuseToken } from "../grpc/page-token.js";
 import type { Handler } from "../grpc/services.js";
 import { VisibleListing } from "./visible-listing.js";
 
-/** Stands between the path and the id of the listing in a page token. No name has a NUL. */
+/** The separator between the path and the listing id in a page token. It is unambiguous, since names contain no NUL. */
 const BEFORE_ID = "/\0";
 /** How many files are verified at once. Each holds one chunk in memory. */
 const VERIFIED_PARALLEL = 8;
@@ -47,15 +47,19 @@ export const listFiles =
   };
 
 /**
- * Encodes `<after>/\0<id>`. Version 0.2.0 parses the suffix as the first possible child of `after`, and so resumes
- * correctly. It would reject a child of an invalid path, so the id is omitted in that case.
+ * Encodes a page token as `<after>/\0<id>`. Version 0.2.0 knows no ids: it reads the suffix as the first possible child
+ * of `after`, and so still resumes correctly. If `after` is not a valid path, that version would reject such a child,
+ * so the id is omitted.
  */
 function toListingToken(after: Uint8Array, id: string): string {
   const isPath = !problemOfPath(Buffer.from(after).toString());
   return Buffer.concat([after, Buffer.from(isPath ? BEFORE_ID + id : "")]).toString("base64url");
 }
 
-/** Reads the path after which the page begins. In the token of an older replica, its last name may not be UTF-8. */
+/**
+ * Decodes a page token. `after` is the path after which the page begins. It is returned as bytes, because in a token
+ * from an older replica its last component may not be UTF-8.
+ */
 function fromListingToken(token: string, directory: string): { after: Uint8Array; id?: string | undefined } {
   const bytes = Buffer.from(token, "base64url");
   if (bytes.toString("base64url") !== token) refuseToken();

@@ -1,3 +1,6 @@
+// A directory is moved in one of two ways. An *ordinary move* writes one journal record with all entries. A *large
+// transaction* commits the whole tree by updating the manifest.
+
 import { AlreadyExistsError } from "../../errors/index.js";
 import { hasContent } from "../../model/link.js";
 import type { Intent, Lease, Precondition } from "../../model/operation-request.js";
@@ -14,13 +17,14 @@ import type { Handler } from "../grpc/services.js";
 type MoveDependencies = Pick<ApiDependencies, "mutations" | "trees" | "outcomes" | "large">;
 
 /**
- * Above this many entries a large transaction is faster, despite its fixed cost of manifest updates and volume flushes.
+ * The number of entries above which a large transaction is faster, despite its fixed cost of manifest updates and
+ * volume flushes.
  */
 const ORDINARY_ENTRIES_MAX = 64;
 /** The most content objects that an ordinary move may create. Each costs a copy, an fsync and later compaction. */
 const OBJECTS_MAX = 64;
 
-/** Moves a file; or a directory, by one operation for all that is in it, with both trees locked. */
+/** Handles MoveFile. For a directory, it locks the source and target trees, and moves all entries in one operation. */
 export const moveFile = (dependencies: MoveDependencies): Handler<"moveFile"> => {
   const { mutations } = dependencies;
   return async (request, context) => {
@@ -38,7 +42,8 @@ export const moveFile = (dependencies: MoveDependencies): Handler<"moveFile"> =>
       const entries = await treeToMove(dependencies, source, target);
       if (!entries) return undefined;
       refuseConditions(precondition, "options.precondition");
-      // Check this first: the paths below an existing file would fail with a less helpful error.
+      // Reject an existing file at the target now. Later, creating paths below that file would give a less helpful
+      // error.
       if (hasContent((await mutations.files.peek(target))?.type)) throw new AlreadyExistsError({ path: target });
       const whole = { action: "move" as const, path: source, precondition, target, overwrite, targetPrecondition };
       return await mutations.finish({ ...changeOfTree(whole, entries), asked, standing }, options, context);
@@ -99,26 +104,26 @@ async function treeToMove(
   if (found && found.type !== "directory") return undefined;
   const entries = found ? await entriesToMove(dependencies, source, target) : [];
   if (entries === "large" || entries.length > 0) return entries;
-  // The source is gone. An earlier call with this request id may have moved it to the directory at the target. A change
-  // of the source alone lets the pipeline find that out (I5).
+  // The source is gone. If the target is a directory, this call may be the retry of a completed move. Return a
+  // placeholder entry, so that the move is submitted and the write pipeline recognizes the request id (I5).
   const isMoved = (await files.peek(target))?.type === "directory";
   return isMoved ? [{ path: source, type: "directory", mode: 0, sizeBytes: 0 }] : undefined;
 }
 
-/** All entries of the directory `source`, unless a large transaction is to move it. */
+/** Lists all entries of the directory `source` for an ordinary move. Returns "large" to choose a large transaction. */
 async function entriesToMove(
   { mutations, trees, large }: MoveDependencies,
   source: FilePath,
   target: FilePath,
 ): Promise<TreeEntry[] | "large"> {
-  // A large transaction would upgrade an older format, which a small move must not do.
+  // On a volume with an older format, prefer an ordinary move, because a large transaction would upgrade the format.
   if (!(await large.isReady())) return await trees.all(source);
   const few = await trees.all(source, ORDINARY_ENTRIES_MAX);
   if (few !== "large") return few;
   const paths = await trees.paths(source);
   const withTarget = (path: FilePath) => [path, `${target}${path.slice(source.length)}` as FilePath];
-  // If a path is hot (it still has a baton, its ownership record), a large transaction waits for every replica, and
-  // fails while one hangs. An ordinary move needs no other replica.
+  // Choose a large transaction if all paths are cold, that is, have no baton (per-path ownership record). With a baton,
+  // a large transaction must wait for every replica, and fails if one hangs. An ordinary move needs no other replica.
   if (paths === "large" || (await large.areCold(paths.flatMap(withTarget)))) return "large";
   const entries = await trees.all(source);
   return entries !== "large" && objectsFor(entries, mutations.limits) > OBJECTS_MAX ? "large" : entries;

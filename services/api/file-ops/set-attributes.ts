@@ -5,7 +5,7 @@ import type { Handler } from "../grpc/services.js";
 import { type Asked, fromEdit } from "./edits.js";
 
 const XATTR_BYTES_MAX = 64 * 1024;
-/** Linux: 255 bytes, with "user." in front. */
+/** The longest name of an extended attribute. Linux allows 255 bytes, of which the prefix "user." takes 5. */
 const XATTR_NAME_BYTES_MAX = 250;
 
 export const setAttributes =

@@ -3,7 +3,9 @@ import type { Asker } from "../../write/content-rules/parsers.js";
 import type { PathRules } from "../../write/content-rules/path-rules.js";
 import type { Scan } from "../../write/content-rules/scan.js";
 
-/** Applies content rules to an upload while it arrives, so that it ends as soon as it cannot pass any more. */
+/**
+ * Checks an upload against the configured content rules while it arrives, so that a violation ends the upload early.
+ */
 export class UploadCheck {
   private readonly scan: Scan;
   private isOver = false;
@@ -25,7 +27,7 @@ export class UploadCheck {
     });
   }
 
-  /** Checks the bytes that an earlier stream uploaded, since the rules may have changed in the meantime. */
+  /** For a resumed upload, checks the bytes that an earlier stream sent. The rules may have changed since then. */
   held(read: () => AsyncIterable<Uint8Array>): Promise<void> {
     return this.step(() => this.scan.read(read));
   }

@@ -132,7 +132,8 @@ export class UploadFile {
     const identity = { volume: this.mutations.volumeName, path, uploadId };
     const message = await this.next(messages, signal);
     const first = message && this.checkChunk(message, undefined, path);
-    // Checked before the upload is taken over: a call that only asks how far it got must not end the stream that sends.
+    // Check the offset before `resume`, which takes the upload away from any other stream. A call that only queries the
+    // upload's progress ends here, and so does not interrupt a stream that is still sending.
     const refusal = refusalOf(wanted, first, await uploads.heldBytes(identity));
     if (refusal) return await this.earlier(wanted, refusal);
     return await uploads.resume(identity, context.rights.permit(context.caller), signal, async (upload) => {
@@ -144,7 +145,8 @@ export class UploadFile {
         if (first) await this.receive(messages, first, upload, wanted, signal);
         return await this.commit(upload, wanted);
       } catch (error) {
-        // Kept bytes would make the corrected content fail, because it differs from them.
+        // Discard the rejected bytes. Otherwise a retry with corrected content would fail, because it differs from
+        // them.
         if (error instanceof ContentRejectedError) upload.drop();
         throw error;
       }
@@ -169,7 +171,8 @@ export class UploadFile {
       const message = await this.next(messages, signal);
       chunk = message && this.checkChunk(message, upload.nextOffset, path);
     }
-    // Without a declared size, nothing tells whether kept bytes beyond the end of this stream belong to the file.
+    // The stream ended before the end of the stored bytes. Without a declared size, it is unclear whether the extra
+    // bytes belong to the file, so fail.
     if (header.sizeBytes === undefined && (upload.nextOffset ?? 0) < upload.sizeBytes)
       throw upload.gap(upload.nextOffset ?? 0);
   }
@@ -187,8 +190,8 @@ export class UploadFile {
     }
     await wanted.check?.end(source.sha256);
     const intent = writeOf(wanted, source);
-    // The pipeline consumes the uploaded file even if it rejects the change. Checking first keeps the bytes for a
-    // retry.
+    // The pipeline consumes the uploaded file even if it rejects the change. Checking the precondition first keeps the
+    // bytes for a retry.
     const refusal = await this.refusalByPrecondition(wanted);
     if (refusal) {
       const earlier = await this.earlier(wanted, refusal, source.sha256);
@@ -216,8 +219,9 @@ export class UploadFile {
   }
 
   /**
-   * The result of an earlier call with this request id whose answer was lost. Its bytes are gone, and need not be sent
-   * again. Throws `refusal` if there was no such call. `sha256` is the digest of the content, if it is known.
+   * Returns the result of an earlier call with this request id that committed, but whose response was lost. The client
+   * then need not send the content again. Throws `refusal` if there was no such call. `sha256` is the content's digest,
+   * if known.
    */
   private async earlier(wanted: UploadRequest, refusal: unknown, sha256?: Uint8Array): Promise<MutationResult> {
     const { header, path, options, context } = wanted;
@@ -283,7 +287,7 @@ function refusalOf(
       ? new UploadOffsetError({ path, offset: checkPosition(first.offset, "chunk.offset"), uploadOffset: heldBytes })
       : undefined;
   if (sizeBytes === undefined)
-    // A stream without chunks makes an empty file, unless part of a file is kept.
+    // A stream with no chunks and no size means an empty file. That contradicts any bytes that are already stored.
     return heldBytes > 0 ? new UploadOffsetError({ path, offset: 0, uploadOffset: heldBytes }) : undefined;
   return sizeBytes > BigInt(heldBytes)
     ? new UploadIncompleteError({

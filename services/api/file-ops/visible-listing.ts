@@ -20,15 +20,19 @@ const SLASH = "/".charCodeAt(0);
 const NOTHING = new Uint8Array();
 
 type Shown = FileInfo | LeftOut;
-/** What an entry adds to the listing: itself, and what lies in it. */
+/**
+ * What an entry contributes to the listing. `shown` is set if it is listed, and `enter` if it is a directory to descend
+ * into.
+ */
 interface Visibility {
   readonly shown?: Shown;
   readonly enter?: FilePath;
 }
 
 /**
- * Lists a directory for a caller that may not read everything. What it may not read is neither listed nor counted: a
- * page is as long as if it were not there. Directories in which the caller can read nothing are not even opened.
+ * Lists a directory for a caller that may not read everything. Unreadable entries are not listed, and do not count
+ * toward the page size, so the length of a page does not reveal them. Directories in which the caller can read nothing
+ * are not even opened.
  */
 export class VisibleListing {
   constructor(
@@ -36,7 +40,7 @@ export class VisibleListing {
     private readonly files: Files,
     private readonly rights: Rights,
     private readonly isRecursive: boolean,
-    /** As in `Listing.page`. */
+    /** The id that all pages of one listing share. It is passed on to `Listing`. */
     private readonly id?: string,
   ) {}
 
@@ -63,7 +67,7 @@ export class VisibleListing {
     const rest = directory === "" ? after : after.subarray(Buffer.byteLength(directory) + 1);
     const end = rest.indexOf(SLASH);
     const first = end < 0 ? rest : rest.subarray(0, end);
-    // The last page ended at this entry, or in it.
+    // The previous page ended at or below the entry `first`. Finish that entry's subtree before its siblings.
     if (first.length > 0) yield* this.inside(within(directory, first).toString(), end < 0 ? NOTHING : after);
     const entries = this.listing.entriesBelow(
       directory,
@@ -88,7 +92,7 @@ export class VisibleListing {
           yield* unreadableAfter(path as FilePath, after.subarray(Buffer.byteLength(path) + 1));
         return;
       }
-      // It is no directory, or has gone meanwhile.
+      // Ignore a path that is not a directory, or was removed meanwhile.
       if (!(error instanceof PathNotFoundError || error instanceof PathNotPlainError)) throw error;
     }
   }

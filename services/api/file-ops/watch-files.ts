@@ -20,7 +20,8 @@ export const watchFiles = (on: ApiDependencies): Handler<"watchFiles"> =>
     const scope = { path, recursive: request.recursive, isShown: (changed: string) => rights.mayRead(changed) };
     const followsReleases = request.followReleases;
     const events = watches.watch(followsReleases ? withReleases(scope) : scope, from, signal);
-    // The rights may have changed while a change waited to be sent.
+    // Check read access again just before sending, because the caller's rights may have changed while the event was
+    // queued.
     for await (const event of followsReleases ? asDeployed(on, scope, events) : events)
       if (event.kind !== "change" || [event.revision.path, event.shownPath ?? []].flat().every(scope.isShown))
         yield { ...messageOf(volumeName, event, rights), followsReleases };

@@ -3,7 +3,9 @@ import { checkMode, checkSha256, checkUpdateTime, refuse, sha256Of } from "../gr
 import type { Handler } from "../grpc/services.js";
 import { fromEdit } from "./edits.js";
 
-/** Writes a file. Large contents go through `uploads/` like those of UploadFile, so that they do not stay in memory. */
+/**
+ * Handles WriteFile. Large contents are first written to a temporary upload file, so that they do not stay in memory.
+ */
 export const writeFile =
   ({ mutations }: Pick<ApiDependencies, "mutations">): Handler<"writeFile"> =>
   async (request, context) => {

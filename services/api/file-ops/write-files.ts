@@ -15,12 +15,16 @@ import { shownError, withoutUnread } from "../grpc/shown.js";
 import { toSafeOperationError, toStatus } from "../grpc/status.js";
 import { writeFile } from "./write-file.js";
 
-/** So many answers fit into a message even with the longest paths and the most extended attributes. */
+/**
+ * The most write results in one response message. This many fit even with the longest paths and the most extended
+ * attributes.
+ */
 const ANSWERS_MAX = 32;
 
 function* writesIn({ write, writes }: WriteFilesRequest): Generator<WriteFileRequest | undefined> {
   if (writes.length === 0) return yield write;
-  // Decoded bytes are a view of their message, all of which one cached record would keep in memory (I14).
+  // Copy each write's data. Decoded bytes are a view into the whole request message, so caching one write's record
+  // would otherwise keep that whole message in memory (I14).
   for (const each of write ? [write, ...writes] : writes) yield { ...each, data: Buffer.from(each.data) };
 }
 
@@ -35,7 +39,9 @@ export class WriteFiles {
   constructor(
     private readonly write: Handler<"writeFile">,
     private readonly limits: Config,
-    /** Aborted when this replica gives up the changes that have not reached the journal. */
+    /**
+     * Aborted when the time for draining is over, and the replica cancels the changes that are not yet in the journal.
+     */
     private readonly aborting: AbortSignal,
   ) {}
 
@@ -81,7 +87,7 @@ export class WriteFiles {
       }
     };
     const read = async (): Promise<void> => {
-      // No `for await`: when such a loop throws, it ends the whole call before the status is sent.
+      // Iterate by hand. An exception in a `for await` loop would destroy the stream before the error status is sent.
       const messages = requests[Symbol.asyncIterator]();
       for (let next = await messages.next(); !next.done; next = await messages.next()) {
         isGrouped ||= next.value.groupedAnswers;
@@ -99,7 +105,8 @@ export class WriteFiles {
 
     while (isOpen || inFlight.size > 0 || answers.length > 0) {
       if (answers.length > 0) {
-        // Writes of one group commit finish in the same event loop turn. Wait for it, to batch their answers.
+        // The writes of one group commit finish in the same event loop turn. Wait for the end of the turn, so that
+        // their answers share a message.
         if (isGrouped && inFlight.size > 0) await new Promise(setImmediate);
         const ready = answers.splice(0, isGrouped ? ANSWERS_MAX : 1);
         yield isGrouped ? create(WriteFilesResponseSchema, { answers: ready }) : (ready[0] as WriteFilesResponse);

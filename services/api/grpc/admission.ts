@@ -26,7 +26,10 @@ export class Admission {
     this.policiesVersion = policies?.version;
   }
 
-  /** Calls `stop` when `rights` are lost before their `release`. Throws when the credentials have ended already. */
+  /**
+   * Registers a part of the call. `stop` is called if `rights` are revoked before `release`. Throws if the credentials
+   * are already invalid.
+   */
   hold(rights: Rights, stop: Stop): void {
     if (this.ending !== undefined) throw this.ending;
     this.parts.set(rights, stop);
@@ -36,7 +39,10 @@ export class Admission {
     this.parts.delete(rights);
   }
 
-  /** Stops what is no longer allowed, and never fails. Returns a promise only while a signature is verified again. */
+  /**
+   * Reauthorizes the call, and stops the parts that are no longer allowed. Never throws. It is synchronous, unless the
+   * signature of the credentials must be verified again; then it returns a promise.
+   */
   check(): Promise<void> | undefined {
     if (this.ending !== undefined || this.verifying) return this.verifying;
     try {

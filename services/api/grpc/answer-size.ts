@@ -1,9 +1,9 @@
-/** How much fits into one answer. */
+/** Keeps responses with lists of items within the gRPC message size limit. */
 import { create, type DescMessage, type MessageInitShape, type MessageShape, toBinary } from "@bufbuild/protobuf";
 
 /** The default limit of gRPC clients, in all languages, for one message. */
 export const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
-/** Kept free for the token of the next page and other fields beside the items. */
+/** The bytes of a response that are reserved for the page token and other fields besides the items. */
 const BESIDE_BYTES = 64 * 1024;
 /** What the encoding adds to each item: its field number and length. */
 const ITEM_BYTES = 6;
@@ -11,7 +11,7 @@ const ITEM_BYTES = 6;
 export const sizeOf = <Desc extends DescMessage>(schema: Desc, message: MessageShape<Desc>): number =>
   toBinary(schema, message).length;
 
-/** No encoding of `value` is larger. Each field or entry takes at most 24 bytes beside its name and content. */
+/** A cheap upper bound on the encoded size of `value`. It allows 24 bytes of overhead for each field or entry. */
 function boundOf(value: unknown): number {
   if (typeof value === "string") return 3 * value.length;
   if (typeof value !== "object" || value === null) return 0;
@@ -25,15 +25,18 @@ function boundOf(value: unknown): number {
 export class AnswerBudget {
   private isEmpty = true;
   /**
-   * Deferred measurements of items that fit even by their upper bounds. Most responses are far below the limit, so this
-   * avoids encoding them twice.
+   * Functions that compute the exact sizes of the added items. They run only once the sum of the upper bounds exceeds
+   * the remaining space. Most responses are far below the limit, so their items are never encoded just to be measured.
    */
   private readonly unmeasured: (() => number)[] = [];
   private boundBytes = 0;
 
   constructor(private leftBytes = ANSWER_BYTES_MAX - BESIDE_BYTES) {}
 
-  /** Whether `message` still fits. The first always does, or a listing could never get past it. */
+  /**
+   * Adds `message`, and returns whether it fits. The first message always counts as fitting, so that paging makes
+   * progress.
+   */
   takes<Desc extends DescMessage>(schema: Desc, message: MessageShape<Desc>): boolean {
     this.unmeasured.push(() => sizeOf(schema, message) + ITEM_BYTES);
     this.boundBytes += boundOf(message) + ITEM_BYTES;

@@ -6,7 +6,7 @@ import type { Allowance } from "./caller-limits.js";
 import type { Ended } from "./ended.js";
 import type { Wire } from "./wire.js";
 
-/** A stream of messages; or, as an array, a few that are complete and are sent in one write. */
+/** The messages of a streamed response. An array means that all are available already, and are sent in one write. */
 export type Several<T> = AsyncIterable<T> | readonly [T, ...T[]];
 
 const isComplete = <T>(messages: Several<T>): messages is readonly [T, ...T[]] => Array.isArray(messages);

@@ -21,18 +21,23 @@ export interface Auditing {
   readonly auditReads: boolean;
 }
 
-/** RPCs that change nothing. All others are always recorded, so a new RPC cannot be forgotten. */
+/** Matches the RPCs that change nothing. All other RPCs are always audited, so a new RPC is audited by default. */
 const READ = /^(Check|Stat|List|Read|Get|Diff|Export|Watch|Verify|RenewLock$)/;
-/** RPCs that free space on a full volume, or mirror its data. Their audit entries may use the reserved space (I20). */
+/**
+ * RPCs that free space on a full volume, or mirror its data. They must work when the disk is full, so their audit
+ * entries may use the space that is reserved for emergencies (I20).
+ */
 const FREEING = /^(SetRetention|ApplyRetention|PurgeRevisions|WaitForMirror|PruneMirror)$/;
 /**
- * Limits on the paths in the entry of a call that changed no file, so that an unauthorized caller cannot fill the
- * trail.
+ * The most paths, and their total length, in the audit entry of a call that changed no file. The limits keep an
+ * unauthorized caller from filling the audit trail.
  */
 const PATHS_MAX = 100;
 const PATH_LENGTHS_MAX = 4_096;
 const DENIED = "PERMISSION_DENIED";
-/** How long DrainReplica waits for its entry. */
+/**
+ * How long DrainReplica waits for its audit entry to be flushed. It then proceeds, since it must work on a hung volume.
+ */
 const FLUSH_MS_MAX = 1_000;
 
 /** The response fields that are copied into an audit entry. */
@@ -133,8 +138,9 @@ export class AuditedCall {
   }
 
   /**
-   * Called once the call is authorized. Records the start of a watch or an administrative action. The action must await
-   * the returned flush, because its entry cannot be recovered from a journal.
+   * Called once the call is authorized. Records the start of a watch or an administrative action. An action must await
+   * the returned flush. Unlike a file change, it leaves no journal record from which its entry could be recovered after
+   * a crash.
    */
   begin(): Promise<void> | undefined {
     this.isAdmitted = true;
@@ -163,7 +169,9 @@ export class AuditedCall {
     });
   }
 
-  /** A stream has no `answer`. */
+  /**
+   * Records a successful call, if it still needs an entry. `answer` is the response; undefined if that was streamed.
+   */
   succeeded(answer?: object): void {
     if (this.hasCommitted || !this.isRecorded || (hasManyChanges(this.method) && !answer)) return;
     if (this.request?.isValidateOnly && !this.auditing.auditReads) return;
@@ -182,8 +190,8 @@ export class AuditedCall {
   }
 
   /**
-   * Whether this failure is over the caller's limit of single entries. It is then only counted, so its request need not
-   * be decoded.
+   * Whether the caller has failed so often that this failure is only counted, and gets no entry of its own. The request
+   * then need not be decoded.
    */
   onlyCounts({ reason }: SafeOperationError): boolean {
     return this.auditing.trail.failures.isSpent({ identity: this.identity, reason }, this.peer.host);
@@ -196,7 +204,8 @@ export class AuditedCall {
     const isAnonymous = reason === "UNAUTHENTICATED" && this.identity === "";
     const lengthsMax = isAnonymous ? TEXT_LENGTH_MAX : PATH_LENGTHS_MAX;
     let short = this.shortEntry(lengthsMax);
-    // Lock errors write the volume's root as "/".
+    // List the paths that caused the failure first, so that truncation keeps them. Skip "/", which lock errors use for
+    // the volume's root.
     const causes = [...pathsIn(metadata), ...(this.concealed ?? [])].filter((path) => path !== "/");
     if (causes.some((path) => !short.paths.includes(path))) {
       this.paths = [...causes, ...this.paths];
@@ -213,7 +222,10 @@ export class AuditedCall {
     else trail.failures.add(entry, this.peer.host);
   }
 
-  /** Whether this is an ownership check that failed in the handler, or RenewLock. Neither discloses content. */
+  /**
+   * Whether the call named a lock, job or snapshot that is hidden from the caller, or is RenewLock. Neither kind of
+   * call can have disclosed file content.
+   */
   private get isAboutOwn(): boolean {
     return this.isConcealed || this.method.name === "RenewLock";
   }

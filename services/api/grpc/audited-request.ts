@@ -38,11 +38,14 @@ export interface AuditedRequest {
 export const shortened = (text: string | undefined, lengthMax = TEXT_LENGTH_MAX): string | undefined =>
   text?.slice(0, lengthMax).toWellFormed() || undefined;
 
-/** The paths of a request that needs no right for them, or only `administer`. */
+/** Reads the paths directly from a request's fields. It is the fallback for RPCs whose required rights name no path. */
 export const pathsIn = ({ path, targetPath, policies = [], removePaths = [] }: Said): string[] =>
   [path, targetPath, ...policies.map((policy) => policy.path), ...removePaths].flatMap((each) => each || []);
 
-/** Builds the entry's note for RPCs whose parameters no revision records. */
+/**
+ * For each RPC, a function that describes its parameters for the audit entry's note. These parameters are recorded in
+ * no file revision.
+ */
 const NOTES: Readonly<Record<string, (request: Said) => string | undefined>> = {
   PurgeRevisions: ({ revision, recursive, keepLive }) =>
     [revision ? `revision ${revision}` : "all revisions", recursive && "recursive", keepLive && "live files stay"]

@@ -7,9 +7,11 @@ const ATTRIBUTES = Object.entries({
   captureId: "safefile.job.id",
   jobId: "safefile.job.id",
 } as const);
-/** Nested messages that may contain such ids. */
+/** The fields with nested messages that may also contain the ids in `ATTRIBUTES`. */
 const NESTED = ["options", "lock", "capture", "job"];
-/** A request is not validated yet, so an id in it may have any length. */
+/**
+ * The length to which an id is truncated in a span. The request is not validated yet, so its ids may have any length.
+ */
 const ID_CHARS_MAX = 128;
 
 /** Copies the request, lock and job ids of a request or an answer to the span of its call. */

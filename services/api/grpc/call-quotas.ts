@@ -4,7 +4,10 @@ import { type LimitOf, QUOTAS, type Quota, type QuotaName } from "../../access/q
 import { Shares } from "../../access/shares.js";
 import type { Rights } from "./rights.js";
 
-/** The names of the quotas that list RPCs in `QUOTAS`. */
+/**
+ * The names of those quotas in `QUOTAS` that apply to specific RPCs. A quota limits concurrent calls, and each call
+ * takes one *slot* of it.
+ */
 type RpcQuota = {
   [Name in QuotaName]: (typeof QUOTAS)[Name] extends { rpcs: object } ? Name : never;
 }[QuotaName];
@@ -12,7 +15,10 @@ export type CallQuotaLimits = LimitOf<RpcQuota | "calls" | "newStreams">;
 
 /** The quota slots that one call holds until it ends. */
 export interface CallHoldings extends Disposable {
-  /** Takes the RPC's slots if the call is authorized by now. Until then it holds a slot of `newStreams`. */
+  /**
+   * Takes the slots of the RPC's quotas, if the call is authorized. A stream is authorized only once its messages
+   * arrive. Until then it holds a slot of the quota `newStreams` instead.
+   */
   take(rights: Rights): void;
   readonly isTaken: boolean;
 }
@@ -51,7 +57,8 @@ export class CallQuotas {
         else for (const each of quotas) held.push(each.take(rights.permit(caller)));
       },
       [Symbol.dispose]: () => {
-        // A message that arrives after the end of its call must take nothing.
+        // Disable `take`. A message that arrives after the call has ended would otherwise take slots that are never
+        // released.
         holdings.isTaken = true;
         release();
       },

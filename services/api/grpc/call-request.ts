@@ -1,4 +1,7 @@
-/** Decodes the one request of a call: once, as late as possible, and in slices if it has many fields. */
+/**
+ * Decodes the request of a call that has a single request message. Decoding happens once, and as late as possible. A
+ * request with many fields is decoded in slices, which yield to the event loop.
+ */
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { AuditedCall } from "./audited-call.js";
 import { readBeginning, readInSlices, readRequest, UndecodableRequest, Undecoded } from "./definition.js";
@@ -6,7 +9,10 @@ import type { Ended } from "./ended.js";
 import { streamsRequests } from "./method-kind.js";
 import type { Wire } from "./wire.js";
 
-/** The most fields that are decoded synchronously before admission: for rate limits, or to audit a rejected call. */
+/**
+ * The most fields that are decoded before a call has passed the rate limits. Early decoding is needed to count the
+ * call's content bytes, and to audit a rejected call.
+ */
 const EARLY_FIELDS_MAX = 5_000;
 
 interface Call {
@@ -24,7 +30,8 @@ function decodeUpTo({ method, wire, audit }: Call, fieldsMax?: number): object |
   if (streamsRequests(method)) return undefined;
   if (wire.request instanceof Undecoded) wire.request = readRequest(method.input, wire.request.bytes, fieldsMax);
   if (wire.request instanceof UndecodableRequest) return undefined;
-  // Too many fields to decode now: charge the whole message against the byte rate limit.
+  // The request has too many fields to decode now. Return its raw bytes as `data`, so that the byte rate limit counts
+  // the whole message as file content.
   if (wire.request instanceof Undecoded) return { data: wire.request.bytes };
   audit?.note(wire.request);
   return wire.request;
@@ -45,7 +52,10 @@ export function noteFailed(call: Call): void {
   if (!(beginning instanceof UndecodableRequest)) audit.note(beginning);
 }
 
-/** Returns a promise only for a request of many fields. That rejects when the call ends meanwhile. */
+/**
+ * Decodes the whole request. A small request is decoded synchronously. For a request with many fields, it returns a
+ * promise, which rejects if the call ends meanwhile.
+ */
 export function decode(call: Call): Promise<void> | undefined {
   const { method, wire, ended } = call;
   decodeUpTo(call);

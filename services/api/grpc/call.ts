@@ -37,7 +37,7 @@ import type { UnaryCallback, Wire } from "./wire.js";
 /** What a handler knows of its call, besides the request. */
 export interface CallContext {
   readonly caller: Caller;
-  /** What the caller may do and see. The request is admitted already. */
+  /** What the caller may do and see. The request itself is already authorized. */
   readonly rights: Rights;
   /** Undefined when the replica keeps no audit trail. */
   readonly audit?: AuditedCall | undefined;
@@ -45,9 +45,9 @@ export interface CallContext {
   readonly admission?: Admission | undefined;
   /** Aborted when the caller has gone or lost its rights, or its deadline has passed. */
   readonly signal: AbortSignal;
-  /** 32 hex digits. */
+  /** The id of the call's trace, as 32 hex digits. */
   readonly traceId: string;
-  /** 16 hex digits; empty when tracing is off. */
+  /** The id of the call's span, as 16 hex digits; empty when tracing is off. */
   readonly spanId: string;
   /**
    * Metadata for any error of this call, such as the path and the request id. Once it has `operation_id`, a change has
@@ -82,25 +82,22 @@ export interface CallLimits extends CallerLimitSettings, CallQuotaLimits {
   readonly connectionAgeMsMax: number;
 }
 
-/** The replica, as far as calls report to it and depend on its state. */
+/** The part of the replica's interface that `Calls` uses. */
 export interface CallsDependencies {
-  /** Called for a broken assumption of the code, which the caller sees as INTERNAL. */
+  /** Called for an unexpected error (a bug), which the caller sees as INTERNAL. */
   error(error: unknown, method: string): void;
   /** Called for every failed call. */
   failed(failure: SafeOperationError, traceId: string): void;
   readonly scheduler: Scheduler;
   /** Authenticates callers. Undefined when all callers are anonymous. */
   readonly callers: Callers | undefined;
-  /** Undefined when every caller may do everything. */
+  /** The access policies. Undefined when every caller may do everything. */
   readonly policies: Policies | undefined;
   /** Undefined when the replica keeps no audit trail. */
   readonly auditing: Auditing | undefined;
-  /** While this is false, calls that need the volume are refused, because they would hang. */
+  /** Whether the volume responds. If not, calls that need it are refused, because they would hang. */
   readonly volumeAnswers: boolean;
-  /**
-   * The error for a call that must be refused although the volume responds, because it might not see acknowledged
-   * changes.
-   */
+  /** Returns an error if the call must be refused because it might not see changes that were already acknowledged. */
   refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined;
 }
 
@@ -123,7 +120,7 @@ export class Calls {
     return [...this.open].filter(({ method }) => method.methodKind !== "unary").length;
   }
 
-  /** Ends watches, and streams of requests that still arrive, so that they go on at another replica. */
+  /** Ends all watches and all unfinished request streams, so that their clients resume at another replica. */
   endStreams(reason: SafeOperationError): void {
     for (const each of this.open) {
       each.drained?.abort(reason);
@@ -146,7 +143,7 @@ export class Calls {
 
   /**
    * Answers all open calls at once, because what they wait for may never come. Calls that have begun a change get the
-   * outcome UNKNOWN, all others `refusal`. A change that still waits for its lease stops there.
+   * outcome UNKNOWN, all others `refusal`. A change that is still waiting for its lease is cancelled.
    */
   answerAll(refusal: SafeOperationError): void {
     for (const each of this.open) {
@@ -244,7 +241,8 @@ export class Calls {
       withdrawal: undefined,
     };
     this.open.add(call);
-    // grpc-js emits this at the end of every call, also when it was answered.
+    // grpc-js emits "cancelled" at the end of every call, even a successful one. So abort only calls that are still
+    // open.
     wire.on("cancelled", () => this.open.has(call) && call.ended.abort(new CallEndedError(isWatch(method))));
     return call;
   }
@@ -253,7 +251,8 @@ export class Calls {
   private admit(call: OpenCall, host: string): void {
     const { method, audit, caller, ended } = call;
     if (audit) audit.identity = caller.identity;
-    // The call may have been answered meanwhile. A change that began after that would contradict the answer.
+    // The call may have been answered with an error during authentication. Stop here, because starting a change now
+    // would contradict that answer.
     if (ended.reason !== undefined) throw ended.reason;
     call.holdings = this.quotas.enter(caller, method);
     if (this.callerLimits.isSet)
@@ -269,7 +268,7 @@ export class Calls {
     if (!streamsRequests(call.method)) call.rights.admit(readableOne(call.wire.request));
   }
 
-  /** From here on the call ends when its caller may no longer make it. */
+  /** Arranges for the call to be aborted if its credentials expire or its rights are revoked. */
   private keepAuthorized(call: OpenCall, identify: (() => Caller | Promise<Caller>) | undefined): void {
     const { policies } = this.dependencies;
     if (!identify && !policies) return;
@@ -277,7 +276,8 @@ export class Calls {
     call.admission.hold(call.rights, (reason) => {
       call.withdrawal = reason;
       call.drained?.abort(reason);
-      // WriteFiles stops its writes one by one, and the stream must stay open for their answers.
+      // Do not abort WriteFiles as a whole. Its writes are stopped one by one, and the stream must stay open for their
+      // answers.
       if (!hasManyChanges(call.method)) call.ended.abort(reason);
     });
   }
@@ -289,7 +289,7 @@ export class Calls {
       throw new VolumeUnavailableError(new Error("the volume has answered no call for volumeSilentMs"));
   }
 
-  /** Ends the watch of a caller with a name after a time, so that its credentials are checked again. */
+  /** Ends an authenticated watch after `connectionAgeMsMax`, so that the client must present its credentials again. */
   private scheduleRenewal({ method, caller, drained, ended }: OpenCall): NodeJS.Timeout | undefined {
     if (!isWatch(method) || caller === NO_NAME) return undefined;
     return setTimeout(() => {
@@ -320,7 +320,7 @@ export class Calls {
     if (!this.open.delete(call)) return;
     const { span, facts } = call;
     call.ended.abort(error);
-    // A call that has begun no change has changed nothing, whatever went wrong.
+    // If the call has not begun a change, `toClientError` reports that nothing was committed, whatever went wrong.
     const failure = toSafeOperationError(isChange(call) ? error : toClientError(error));
     if (failure.reason === "INTERNAL") this.dependencies.error(error, call.method.name);
     this.dependencies.failed(failure, span.traceId);
@@ -354,8 +354,8 @@ const contextOf = (
 });
 
 /**
- * Node's timers, events and streams throw an error of their own when a signal stops them. Its cause is the signal's
- * reason.
+ * Unwraps an AbortError. Node's timers, events and streams throw it when a signal stops them, with the signal's reason
+ * as its `cause`.
  */
 const behindAbort = (error: unknown): unknown =>
   error instanceof Error && "code" in error && error.code === "ABORT_ERR" ? (error.cause ?? error) : error;

@@ -9,26 +9,29 @@ import { CallerTally } from "../../model/tally.js";
 import { hasManyChanges } from "./method-kind.js";
 
 export interface CallerLimitSettings {
-  /** 0 is no limit, for these three. */
+  /** The limits per caller. For each of the three, 0 means no limit. */
   readonly callerCallsPerSecondMax: number;
   readonly callerBytesPerSecondMax: number;
   readonly callerStreamsMax: number;
 }
 
-/** What an admitted call holds until its end. */
+/** A call's permission to run within the limits. Dispose of it when the call ends. */
 export interface Allowance extends Disposable {
   /** How long the start of the call is delayed, to smooth a burst. */
   readonly waitMs: number;
   /** Waits until a message of a stream is within the rates. Undefined when the call is not slowed. */
   readonly pace: ((message: object, signal: AbortSignal) => Promise<void>) | undefined;
-  /** Counts the content in the one answer of a call. */
+  /** Counts the content of a unary response (a diff) against the caller's byte rate. */
   charge(answer: object): void;
 }
 
 const rateOf = (what: string, limit: number, setting: string): Rate | undefined =>
   limit > 0 ? new Rate({ what, limit, setting }) : undefined;
 
-/** These have limits apart from all other calls, so that a busy caller does not lose its locks. */
+/**
+ * The RPCs that maintain locks. They are counted separately from all other calls, so that a caller at its rate limit
+ * can still renew its locks.
+ */
 const KEEPING_LOCKS: ReadonlySet<string> = new Set(["RenewLock", "ReleaseLock"]);
 const TRANSFERS: ReadonlySet<string> = new Set([
   "ReadFile",
@@ -61,7 +64,8 @@ export class CallerLimits {
   }
 
   /**
-   * Finds the caller. Credentials that are refused, or whose signature has to be checked, count against the address.
+   * Authenticates the caller. Rejected credentials, and each signature verification, count against the call rate of the
+   * client's IP address.
    */
   identify(callers: Callers, credentials: Credentials, host: string): Caller | Promise<Caller> {
     const count = (): void => this.calls?.take(`credentials ${host}`, 1);
@@ -73,7 +77,10 @@ export class CallerLimits {
     }
   }
 
-  /** Throws CallerLimitError when the call is one too many. `request` decodes it, and gives undefined for a stream. */
+  /**
+   * Counts a call against its caller's limits, and throws CallerLimitError if one is exceeded. `request` returns the
+   * decoded request, or undefined for a request stream.
+   */
   admit({ identity }: Caller, host: string, method: DescMethod, request: () => object | undefined): Allowance {
     const key = `${KEEPING_LOCKS.has(method.name) ? "locks" : "calls"} ${identity || `address ${host}`}`;
     const isCounted = this.streamsMax > 0 && method.methodKind !== "unary";
@@ -91,7 +98,8 @@ export class CallerLimits {
       let amount = 0;
       await forEachInSlices(contentPartsIn(message), (each) => (amount += contentBytesOf(each)));
       if (amount > 0) await this.bytes?.pace(key, amount, signal);
-      // Otherwise a stream of empty chunks would pass both rates.
+      // Count an empty chunk as a call. Otherwise a flood of empty chunks would escape both the byte and the call
+      // limit.
       else if (isEmptyChunk(message)) await this.calls?.pace(key, 1, signal);
     };
     return {
@@ -108,7 +116,7 @@ export class CallerLimits {
 const writesIn = ({ write, writes = [] }: { write?: object; writes?: readonly object[] }): number =>
   writes.length + (write ? 1 : 0);
 
-/** The parts of a message of a stream that may have content. A list of operations has none. */
+/** The parts of a stream message that may carry file content. An "operations" message of ChangeTree carries none. */
 const contentPartsIn = ({ writes = [], ...rest }: { part?: { case?: string }; writes?: object[] }) =>
   rest.part?.case === "operations" ? [] : [rest, ...writes];
 

@@ -32,7 +32,8 @@ export function encoderOf(schema: DescMessage): (message: object) => EncodedMess
 function encodeChunk(field: number, { data, offset, crc32c }: ContentChunk): EncodedMessage {
   const inner = new BinaryWriter().tag(OFFSET, WireType.Varint).int64(offset);
   if (crc32c !== undefined) inner.tag(CRC32C, WireType.Bit32).fixed32(crc32c);
-  // Protobuf allows any order of fields. With the data last, the other fields are one piece before it.
+  // Protobuf allows any order of fields. Put `data` last, so that it can follow the encoded fields without being
+  // copied.
   const rest = inner.tag(DATA, WireType.LengthDelimited).uint32(data.length).finish();
   const head = new BinaryWriter()
     .tag(field, WireType.LengthDelimited)

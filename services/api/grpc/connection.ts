@@ -5,7 +5,7 @@ import { FORWARDED_HEADER } from "../../access/forwarded.js";
 import { CallEndedError } from "../../errors/index.js";
 import type { Session, Wire } from "./wire.js";
 
-/** Cached per session, because Node takes 60 µs to read a certificate. */
+/** A cache of the connection details of each HTTP/2 session. Reading a certificate takes Node 60 µs. */
 const known = new WeakMap<Session, Connection>();
 
 /** When each socket was accepted. Neither grpc-js nor TLS keeps that, and the first call may come much later. */
@@ -22,10 +22,10 @@ export function credentialsOf(call: Wire): Credentials {
   };
 }
 
-/** Where a call comes from. Both are empty for a Unix socket. */
+/** The network address of a caller. Both fields are empty for a Unix socket. */
 export interface Peer {
   readonly host: string;
-  /** With the port. */
+  /** The address as `host:port`. */
   readonly address: string;
 }
 
@@ -44,7 +44,10 @@ function readPeer({ socket: { remoteAddress: host, remotePort } }: Session): Pee
   return host ? { host, address: `${host.includes(":") ? `[${host}]` : host}:${remotePort}` } : NO_PEER;
 }
 
-/** Reads a private field: grpc-js exposes neither the connection nor the reason why a certificate was not trusted. */
+/**
+ * Returns the call's HTTP/2 session. It reads a private field of grpc-js, whose public API exposes neither the
+ * connection nor the reason why a certificate was not trusted.
+ */
 const sessionOf = (call: Wire) =>
   call.session ?? (call as Wire & { call: { stream: { session?: Session } } }).call.stream.session;
 
@@ -62,12 +65,12 @@ function read(session: Session): Connection {
     isTls: Boolean(session.encrypted),
     certificate: undefined,
     distrust: undefined,
-    // A socket of TLS wraps the one that was accepted.
+    // `accepted` is keyed by the TCP socket, which a TLS socket keeps in `_parent`.
     acceptedMs: accepted.get(socket._parent ?? socket) ?? 0,
     close: () => session.close(),
   };
   const certificate = plain.isTls ? socket.getPeerCertificate() : undefined;
-  // Without a certificate, this is an object without fields.
+  // If the client sent no certificate, `getPeerCertificate` returns an empty object.
   if (!certificate?.raw) return plain;
   return socket.authorized ? { ...plain, certificate } : { ...plain, distrust: String(socket.authorizationError) };
 }

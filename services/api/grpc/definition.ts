@@ -17,7 +17,7 @@ import { decodeInSlices, firstFields, hasMoreFields, STEP_FIELDS_MAX } from "./r
 
 export type Request<M extends DescMethod> = MessageShape<M["input"]>;
 
-/** What `create` takes: a message, which it returns as it is, or the fields for one. */
+/** The argument of protobuf-es's `create`: either a complete message, or a plain object with its fields. */
 type Init = MessageInitShape<DescMessage>;
 
 /** Stands for a request that cannot be decoded. If decoding threw, grpc-js would answer INTERNAL. */
@@ -33,7 +33,7 @@ export class Undecoded {
   constructor(readonly bytes: Uint8Array) {}
 }
 
-/** A request of more than `fieldsMax` fields stays undecoded. */
+/** Decodes a request. Returns `Undecoded` instead if it has more than `fieldsMax` fields. */
 export function readRequest(schema: DescMessage, bytes: Uint8Array, fieldsMax = STEP_FIELDS_MAX): object {
   try {
     return hasMoreFields(schema, bytes, fieldsMax) ? new Undecoded(bytes) : fromBinary(schema, bytes);
@@ -42,7 +42,7 @@ export function readRequest(schema: DescMessage, bytes: Uint8Array, fieldsMax = 
   }
 }
 
-/** A request with only the first `fieldsMax` of its fields. */
+/** Decodes only the first `fieldsMax` fields of a request. */
 export function readBeginning(
   schema: DescMessage,
   { bytes }: Undecoded,

@@ -27,7 +27,7 @@ export class DirectCall implements Wire {
     timeoutMs: number | undefined,
   ) {
     this.session = stream.session as Session;
-    // Every error is followed by "close".
+    // Ignore stream errors. Each is followed by a "close" event, which cancels the call.
     stream.on("error", () => undefined);
     stream.on("close", () => this.cancel());
     if (timeoutMs !== undefined)
@@ -43,8 +43,8 @@ export class DirectCall implements Wire {
   }
 
   /**
-   * Calls `onRequest` once the caller has sent exactly one message. Any other call gets the status that grpc-js gives
-   * it.
+   * Reads the request, and calls `onRequest` if it is exactly one message. A missing, second or oversized message ends
+   * the call with the same status as in grpc-js.
    */
   receive(bytesMax: number, onRequest: (bytes: Buffer) => void): void {
     const pieces: Buffer[] = [];
@@ -62,7 +62,8 @@ export class DirectCall implements Wire {
     });
     this.stream.on("end", () => {
       if (this.isOver) return;
-      // Copy even a single piece: it is a view that would keep the whole socket read buffer alive.
+      // `Buffer.concat` copies even a single chunk. That is intended: a chunk is a view that would keep the socket's
+      // whole read buffer alive.
       if (receivedBytes === sizeBytes) onRequest(Buffer.concat(pieces.splice(0)).subarray(HEAD_BYTES));
       else this.refuse(Code.UNIMPLEMENTED, "Received no request message");
     });

@@ -1,6 +1,7 @@
 /**
- * The direct path: the most frequent small calls go from their HTTP/2 stream to `Calls`, past the layers of grpc-js.
- * Connections, TLS and every unusual call, such as a compressed one, stay with grpc-js.
+ * The direct path, a fast path for the most frequent small RPCs. It passes their HTTP/2 streams straight to the
+ * dispatcher `Calls`, bypassing the layers of grpc-js. grpc-js still handles connections, TLS, and every unusual call,
+ * such as a compressed one.
  */
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import type { DescMethod } from "@bufbuild/protobuf";
@@ -15,12 +16,12 @@ import type { UnaryCallback } from "./wire.js";
 const DIRECT: ReadonlySet<string> = new Set(["WriteFile", "ReadFile", "StatFile"]);
 const TYPES: ReadonlySet<unknown> = new Set(["application/grpc", "application/grpc+proto"]);
 const UNITS_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 };
-/** A timer of Node with a longer time fires at once. */
+/** The longest delay that Node's timers support. A timer with a longer delay fires at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 type OnStream = (interceptors: unknown, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
 
-/** NaN for a header that is not well-formed. */
+/** Parses the `grpc-timeout` header. Returns undefined if it is absent, and NaN if it is malformed. */
 function timeoutMsOf(header: unknown): number | undefined {
   if (header === undefined) return undefined;
   const [, count, unit = ""] = /^(\d{1,8})(\w)$/.exec(String(header)) ?? [];
@@ -40,8 +41,8 @@ const answerTo =
   };
 
 /**
- * Call this before `server` is bound. grpc-js has no hook for streams, so this wraps a private method of the pinned
- * version.
+ * Installs the direct path. Call this before `server` is bound. grpc-js has no hook for streams, so this wraps a
+ * private method of the pinned version.
  */
 export function serveDirectly(
   server: grpc.Server,

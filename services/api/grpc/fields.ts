@@ -53,7 +53,7 @@ export function fromOptions(options: v1.MutationOptions | undefined, limits: Con
 
 export function checkLockWait(wait: Duration | undefined, limits: Config, field: string): number {
   const lockWaitMs = wait ? durationMs(wait) : limits.lockWaitMs;
-  // A negative time of less than a millisecond is zero milliseconds, but still negative.
+  // Check `nanos` too, because a tiny negative duration rounds to 0 ms.
   const isNegative = lockWaitMs < 0 || (wait?.nanos ?? 0) < 0;
   if (isNegative || lockWaitMs > limits.lockWaitMsMax) refuse(field, `must be from 0 to ${limits.lockWaitMsMax} ms`);
   return lockWaitMs;
@@ -108,7 +108,7 @@ export function checkMode(mode: number | undefined, field = "mode"): number | un
   return mode;
 }
 
-/** A Timestamp holds the years 1 to 9999. */
+/** The range of a protobuf Timestamp, the years 1 to 9999, in seconds since 1970. */
 export const SECONDS_MIN = -62_135_596_800n;
 export const SECONDS_MAX = 253_402_300_799n;
 
@@ -131,7 +131,10 @@ export function checkVolume(wanted: string, served: string): void {
   if (wanted !== "" && wanted !== served) throw new VolumeUnknownError({ volume: wanted });
 }
 
-/** Reads a count or position, which is an int64 in protobuf. No file or history is too long for a double. */
+/**
+ * Converts an int64 count or offset to a number. It clamps to the largest safe integer, which no real file size or
+ * revision number reaches.
+ */
 export function checkPosition(value: bigint, field: string): number {
   if (value < 0n) refuse(field, "must not be negative");
   return Math.min(Number(value), Number.MAX_SAFE_INTEGER);
@@ -151,7 +154,10 @@ export function refuseConditions(precondition: Precondition, field: string): voi
   if (isConditional(precondition)) refuse(field, "must be unset: a directory has no etag and no revision to compare");
 }
 
-/** Checks that `text` is a path in its one spelling (I13); anything else is refused, never converted. */
+/**
+ * Checks that `text` is a path in canonical form, so that each file has exactly one path (I13). Any other form is
+ * rejected, and never normalized.
+ */
 export function canonicalPath(text: string, field = "path"): FilePath {
   const problem = problemOfPath(text);
   if (problem) throw new PathInvalidError({ field, problem, spelling: spellingOf(text) });
@@ -164,10 +170,10 @@ export const canonicalDirectory = (text: string, field = "path"): FilePath | "" 
 
 const GLOBS_MAX = 100;
 const GLOB_LENGTH_MAX = 1024;
-/** Longer lines of a .gitignore are stored compressed. */
+/** The total size of .gitignore patterns above which they are stored compressed. */
 const GITIGNORE_BYTES_MAX = 16 * 1024;
 
-/** Returns the entries as they are stored. */
+/** Validates a list of include or exclude patterns. Returns them in their stored form, which may be compressed. */
 export async function checkGlobs(globs: readonly string[], field: string): Promise<readonly string[]> {
   if (globs.length > GLOBS_MAX) refuse(field, `must have at most ${GLOBS_MAX} globs`);
   const bytesOf = (entries: readonly string[]): number => Buffer.byteLength(entries.join(""));

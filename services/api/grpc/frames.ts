@@ -1,4 +1,4 @@
-/** An encoded message, in pieces that follow each other. */
+/** An encoded message, as a list of buffers ("pieces") to be concatenated. */
 export type EncodedMessage = readonly Uint8Array[];
 
 /** The prefix that gRPC puts before each message: a flag, 0 for "not compressed", and the length. */
@@ -8,8 +8,8 @@ export const HEAD_BYTES = 5;
  * One or several encoded messages that leave in one write. With a write for each, HTTP/2 would spend a turn of the
  * event loop on each message, which costs more than the content of a small file.
  *
- * grpc-js takes this for a Buffer. It only reads the length, and calls `copy` to get the bytes behind the prefix that
- * it has written. So the pieces are copied once, and are not joined before.
+ * This object is passed to grpc-js in place of a Buffer. That works because grpc-js only reads `byteLength`, writes its
+ * prefix, and calls `copy`. So each piece is copied only once.
  */
 export class Frames {
   readonly byteLength: number;

@@ -2,7 +2,10 @@ import type * as grpc from "@grpc/grpc-js";
 import { HealthImplementation } from "grpc-health-check";
 import { SERVICES } from "./services.js";
 
-/** What health checks can ask, and by which service names. docs/monitoring.md says when each is SERVING. */
+/**
+ * Maps each health condition to the service names under which health checks query it. docs/monitoring.md says when each
+ * is SERVING.
+ */
 const NAMES = {
   serving: ["", ...SERVICES.map((service) => service.typeName)],
   takesChanges: ["safefile.changes"],
@@ -24,7 +27,7 @@ export class Health {
     this.set({ serving: false, takesChanges: false, storeReads: false, published: true });
   }
 
-  /** Watchers get a message only for what has changed. */
+  /** Updates the health conditions. Unchanged values are skipped, so that watchers get no duplicate messages. */
   set(facts: Partial<HealthFacts>): void {
     for (const [fact, value] of Object.entries(facts) as [keyof HealthFacts, boolean][]) {
       if (this.facts[fact] === value) continue;
@@ -45,7 +48,7 @@ export class Health {
     });
   }
 
-  /** The watch of a balancer never ends by itself, and would hold up the shutdown. */
+  /** Ends all health watches. A load balancer never ends its watch, which would delay the shutdown. */
   endWatches(): void {
     for (const call of this.watches) call.end();
   }

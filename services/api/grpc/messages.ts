@@ -59,7 +59,10 @@ export const toFileInfo = (volume: string, info: FileInfo): v1.FileInfo =>
     ...info.owner,
   });
 
-/** The nanoseconds of a Timestamp count forward, also before 1970. A time beyond its years shows as the nearest one. */
+/**
+ * Converts nanoseconds since 1970 to a Timestamp. `nanos` must not be negative, even before 1970. Times outside the
+ * years 1 to 9999 are clamped.
+ */
 function timestampFromNs(ns: bigint): Timestamp {
   const nanos = ((ns % 1_000_000_000n) + 1_000_000_000n) % 1_000_000_000n;
   const exact = (ns - nanos) / 1_000_000_000n;
@@ -67,7 +70,9 @@ function timestampFromNs(ns: bigint): Timestamp {
   return create(TimestampSchema, { seconds, nanos: Number(nanos) });
 }
 
-/** Keeps fractions of a millisecond, which the library's `durationFromMs` does not take. */
+/**
+ * Converts milliseconds to a Duration. Unlike the library's `durationFromMs`, it accepts fractions of a millisecond.
+ */
 export const toDuration = (ms: number): Duration =>
   create(DurationSchema, { seconds: BigInt(Math.floor(ms / 1000)), nanos: Math.trunc((ms % 1000) * 1e6) });
 
@@ -79,7 +84,7 @@ export function toRevision(volume: string, info: RevisionInfo, rights?: Pick<Rig
   const { record } = info;
   const link = info.content?.link;
   // An EXTERNAL revision (another program's write) is stored in the record of the change that detected it, and must not
-  // inherit that change's labels and source.
+  // inherit that change's labels and source. For such a revision, `made` is undefined.
   const made = record.changes.find(({ path, revision }) => path === info.path && revision === info.revision);
   const etag = info.kind === "EXTERNAL" && !info.isCaptured ? externalEtagOf(info.operation) : etagOf(info.operation);
   return create(v1.RevisionSchema, {
@@ -89,7 +94,8 @@ export function toRevision(volume: string, info: RevisionInfo, rights?: Pick<Rig
     operationId: info.operation === UNKNOWN_OPERATION ? "" : info.operation,
     kind: v1.RevisionKind[info.kind],
     baseRevision: BigInt(info.revision - 1),
-    // A client that knows no links must not take one for a file with the target as its bytes.
+    // Report no size or digest for a symlink. A client without symlink support would otherwise mistake it for a file
+    // that contains the link's target.
     sizeBytes: BigInt(link ? 0 : info.sizeBytes),
     sha256: (!link && info.sha256) || NO_BYTES,
     linkTarget: link ?? NO_BYTES,
@@ -121,7 +127,10 @@ export const toMoveEnds = (
 const toMoveEnd = ({ path, revision }: MoveEnd, rights: Pick<Rights, "mayRead">): v1.MoveEnd =>
   create(v1.MoveEndSchema, rights.mayRead(path) ? { path, revision: BigInt(revision) } : {});
 
-/** What `record` left at `path`: file, revision and backup. Undefined when it did not change the path. */
+/**
+ * The response fields for the change that `record` made to `path`: the resulting file, its revision, and the number of
+ * the backup revision. Undefined if the record did not change the path.
+ */
 export function toMade(volume: string, record: OperationRecord, path: FilePath) {
   const change = changeOf(record, path);
   return change && { ...changed(volume, record, change), backupRevision: BigInt(change.backupRevision) };
@@ -180,7 +189,10 @@ export function toResult(
 
 export const toStage = (stage: StageName): v1.Stage => STAGES[stage === "prepare" ? "lock" : stage];
 
-/** The API names six stages. `prepare` begins the work of `execute`, so its time counts there. */
+/**
+ * Converts the timings of the write pipeline's stages. The API has no stage `prepare`, so its time is added to
+ * `execute`, whose work it begins.
+ */
 function toStageTimings(timings: readonly StageTiming[]) {
   const prepareMs = timings.find(({ stage }) => stage === "prepare")?.durationMs ?? 0;
   return timings.flatMap(({ stage, durationMs }) =>

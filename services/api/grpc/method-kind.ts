@@ -16,5 +16,5 @@ export const worksWithoutVolume = ({ name }: DescMethod): boolean => name === "D
  */
 export const hasManyChanges = ({ name }: DescMethod): boolean => name === "WriteFiles";
 
-/** Such as "FileOpsService/WriteFile". */
+/** The RPC's name without its package, such as "FileOpsService/WriteFile". */
 export const shortNameOf = ({ parent, name }: DescMethod): string => `${parent.name}/${name}`;

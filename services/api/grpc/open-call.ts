@@ -22,8 +22,8 @@ export interface OpenCall {
   readonly facts: Map<string, string>;
   readonly ended: Ended;
   /**
-   * Aborted when the replica drains, or the caller loses its rights. It ends watches, and streams of requests that
-   * still arrive; a change that was received goes on. Undefined for all other calls.
+   * Set only for watches and request streams, and aborted to end them when the replica drains or the caller loses its
+   * rights. A change that was already received in full is not affected.
    */
   readonly drained: AbortController | undefined;
   caller: Caller;
@@ -31,7 +31,7 @@ export interface OpenCall {
   holdings: CallHoldings | undefined;
   rights: Rights;
   admission: Admission | undefined;
-  /** Why the caller may no longer make the call. */
+  /** The error to report once the caller's credentials or rights were revoked during the call. */
   withdrawal: unknown;
   isRepeatable?: true;
 }
@@ -43,13 +43,16 @@ export async function turnOf({ ended: { signal } }: OpenCall, waitMs: number): P
 }
 
 /**
- * Why the replica ended the call, if it did. This replaces whatever the aborted handler throws, except after a change
- * has begun: that error carries the commit outcome.
+ * Why the replica ended the call, if it did. This reason is reported in place of the aborted handler's error. Once a
+ * change has begun, the result is undefined, because only the handler's error says whether the change committed.
  */
 export function endReasonOf(call: OpenCall): unknown {
   if (isWatch(call.method) && call.drained?.signal.aborted) return call.drained.signal.reason;
   return isChange(call) ? undefined : call.withdrawal;
 }
 
-/** Whether the call has begun a change: `Mutations` then puts the operation into its facts. */
+/**
+ * Whether the call has begun a change. At that moment, `Mutations` adds the operation id to `facts`, the call's error
+ * metadata.
+ */
 export const isChange = ({ facts }: OpenCall): boolean => facts.has("operation_id");

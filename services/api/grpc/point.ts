@@ -12,7 +12,7 @@ import type { Restores } from "../../restore/restores.js";
 import { refuse, SECONDS_MIN } from "./fields.js";
 import type { Rights } from "./rights.js";
 
-/** The clocks of callers and replicas differ a little. A time further ahead than this is a mistake. */
+/** How far in the future a requested time may be. This allows for clock skew between callers and replicas. */
 const FUTURE_MS_MAX = 60_000;
 const SNAPSHOT_NAME = /^[A-Za-z0-9][A-Za-z0-9._:+@-]{0,127}$/;
 
@@ -70,7 +70,10 @@ export async function readSnapshot(
   return snapshot;
 }
 
-/** To a caller that may neither read anything in its tree nor delete it, a snapshot is unknown. */
+/**
+ * Finds a snapshot by name. It is reported as not found unless the caller may read something in the snapshot's tree, or
+ * may delete that tree.
+ */
 export async function findSnapshot(name: string, field: string, rights: Rights, history: PointParts["history"]) {
   checkSnapshotName(name, field);
   const snapshot = (await history.snapshots()).find((each) => each.name === name);

@@ -3,22 +3,28 @@ interface Call {
   once(event: "close", listener: () => void): unknown;
 }
 
-/** Messages that all uploads together decode before their handlers ask. By default each stream may have 16. */
+/**
+ * The read-ahead budget of all uploads together: how many messages are decoded before the handlers ask for them. Node's
+ * default would be 16 for each stream.
+ */
 const MESSAGES_MAX = 8;
 
-/** Node has no setter for this, and grpc-js no option. */
+/** The private state of a Node stream. Neither Node nor grpc-js has a public way to change `highWaterMark`. */
 interface Buffered {
   readonly _readableState: { highWaterMark: number };
 }
 
 const streams = new Set<Call>();
 
-/** One upload's share of the read-ahead. Without a share, its bytes wait in the flow-control window. */
+/**
+ * Gives one upload an equal share of the read-ahead budget. With many uploads the share is 0, and the bytes wait
+ * undecoded in the HTTP/2 flow-control window.
+ */
 export class ReadAhead {
   constructor(private readonly call: Call) {
     if (call.destroyed) return;
     streams.add(call);
-    // grpc-js destroys the stream at the end of every call, also when its handler has stopped reading.
+    // "close" always fires: grpc-js destroys the stream at the end of every call, even if the handler stopped reading.
     call.once("close", () => streams.delete(call));
   }
 

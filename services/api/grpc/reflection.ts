@@ -10,8 +10,8 @@ const PATHS = ["v1", "v1alpha"].map((version) => `/grpc.reflection.${version}.Se
 type Method = grpc.MethodDefinition<unknown, unknown> & { readonly handle: grpc.UntypedHandleCall };
 
 /**
- * Server reflection, which describes Safefile's services to tools such as grpcurl. The first call builds it, because
- * that would take a tenth of a replica's start.
+ * Server reflection, which describes Safefile's services to tools such as grpcurl. It is built on first use, because
+ * building it would take a tenth of a replica's startup time.
  */
 export function addReflection(server: grpc.Server): void {
   let methods: ReadonlyMap<string, Method> | undefined;

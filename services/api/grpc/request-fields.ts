@@ -6,21 +6,28 @@ import { yieldIfDue } from "../../model/event-loop.js";
 import { Serial } from "../../model/serial.js";
 
 /**
- * The most fields in a request, nested ones included. A list entry of two bytes on the wire takes hundreds in memory.
+ * The most fields in a request, including nested ones. A size limit is not enough, because a list entry of two bytes on
+ * the wire takes hundreds of bytes once decoded.
  */
 const FIELDS_MAX = 200_000;
 /**
- * The most map entries and scalar values in one message. Handlers process them without yielding. No file has this many
- * extended attributes.
+ * The most map entries and scalar values in one message, limited because handlers process them without yielding to the
+ * event loop. It is still more than the number of extended attributes that a file can have.
  */
 const ENTRIES_MAX = 20_000;
 /** How many fields are decoded between two chances to yield to the event loop. */
 export const STEP_FIELDS_MAX = 500;
-/** Requests with more fields are decoded one at a time. Concurrently they could exhaust memory before authorization. */
+/**
+ * The number of fields above which requests are decoded one at a time. Decoding precedes authorization, so concurrent
+ * large requests would let an unauthorized caller exhaust memory.
+ */
 const SIDE_BY_SIDE_FIELDS_MAX = 5_000;
 const large = new Serial();
 
-/** Counts without decoding, and skips contents. Throws for bytes that are no message. */
+/**
+ * Whether the encoded message has more than `fieldsMax` fields. It counts them without decoding their values. Throws
+ * for malformed bytes.
+ */
 export const hasMoreFields = (schema: DescMessage, bytes: Uint8Array, fieldsMax: number): boolean =>
   bytes.length > 2 * fieldsMax && leftAfter(schema, bytes, fieldsMax) < 0;
 
@@ -51,7 +58,10 @@ export function firstFields(schema: DescMessage, bytes: Uint8Array, fieldsMax: n
   return cut(schema, bytes);
 }
 
-/** `inner` is set for a field that holds a message. No request holds one of its own type, so the depth is small. */
+/**
+ * Advances `reader` past one field. If the field holds a message, `inner` has its schema and bytes. Callers may safely
+ * recurse into it, because no request type is recursive.
+ */
 function nextField(schema: DescMessage, reader: BinaryReader) {
   const [number, type] = reader.tag();
   const field = schema.fields.find((each) => each.number === number);
@@ -72,7 +82,10 @@ export async function decodeInSlices(schema: DescMessage, bytes: Uint8Array): Pr
   return request.message;
 }
 
-/** Protobuf lets a message be decoded in pieces that end between two fields: each is merged into the ones before. */
+/**
+ * Decodes `bytes` into `target` in slices, and yields to the event loop between them. This works because a protobuf
+ * message can be split between any two fields, and the parts merged.
+ */
 async function merge(target: ReflectMessage, bytes: Uint8Array, counts: { fields: number }): Promise<void> {
   const { desc, message } = target;
   const reader = new BinaryReader(bytes);
@@ -97,7 +110,10 @@ async function merge(target: ReflectMessage, bytes: Uint8Array, counts: { fields
   }
 }
 
-/** The message that the next occurrence of `field` would fill. */
+/**
+ * Creates or finds the nested message into which the next occurrence of `field` is decoded. For a repeated field, it
+ * appends a new element.
+ */
 function opened(target: ReflectMessage, field: DescField): ReflectMessage {
   const empty = new BinaryWriter().tag(field.number, WireType.LengthDelimited).uint32(0).finish();
   mergeFromBinary(target.desc, target.message, empty);

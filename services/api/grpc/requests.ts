@@ -27,10 +27,14 @@ export async function* readable(
   admit: (message: object) => Promise<void> | undefined,
 ): AsyncGenerator<object> {
   const messages = (call as AsyncIterable<object>)[Symbol.asyncIterator]();
-  // On an error, a pending iterator would destroy the stream. A status queued behind an unsent response would be lost,
-  // and the client would hang. grpc-js destroys the stream itself when the call is over.
+  // Turn off `autoDestroy` on an error, or a pending iterator would destroy the stream. A status queued behind an
+  // unsent response would then be lost, and the client would hang. grpc-js destroys the stream itself when the call is
+  // over.
   call.once("error", () => Object.assign(Reflect.get(call, "_readableState"), { autoDestroy: false }));
-  /** Ends the current wait. One promise for all waits would keep every message of a long upload in memory. */
+  /**
+   * `leave` rejects the current wait for a message. Racing each wait against one shared abort promise would leak: that
+   * promise would keep every message of a long upload in memory.
+   */
   let leave = (): void => undefined;
   const end = (): void => leave();
   drained.addEventListener("abort", end, { once: true });
@@ -57,11 +61,11 @@ export async function* readable(
   } finally {
     drained.removeEventListener("abort", end);
   }
-  // A Node client cancels with a half-close and then a reset, possibly in a later packet. A PING round trip waits for
-  // it.
+  // Make sure that the upload was finished, and not cancelled. A Node client cancels with a half-close, which looks
+  // like a normal end, and then a reset. After a PING round trip, any such reset has arrived.
   if (needsTrueEnd) await roundTrip(call);
-  // The requests of a cancelled call end like those of a finished one, and grpc-js reports the cancellation only later.
-  // Sending the headers makes it check at once.
+  // The request stream of a cancelled call ends normally, and grpc-js sets `cancelled` only later. Sending the response
+  // headers makes grpc-js check for a cancellation at once.
   call.sendMetadata(new grpc.Metadata());
   await new Promise((resolve) => setImmediate(resolve));
   if (call.cancelled) throw new CallEndedError();

@@ -15,14 +15,19 @@ import { streamsRequests } from "./method-kind.js";
  * every caller may do everything; `CallerRights` asks the policies.
  */
 export class Rights {
-  /** False when everything is allowed. Then no handler has to leave anything out. */
+  /** Whether access policies apply. If not, handlers need not filter their responses. */
   readonly isLimited: boolean = false;
   /** The rules that have permitted the call, for the audit trail. */
   readonly rules: string[] = [];
-  /** The tree of a snapshot that the request names and the caller must not know, for the audit trail. */
+  /**
+   * Set when the request names a snapshot that is hidden from the caller. It has the snapshot's path, for the audit
+   * trail.
+   */
   concealed: readonly string[] | undefined;
 
-  /** Whether the call has been authorized. For a stream, that takes a message that requires some right. */
+  /**
+   * Whether the call has been authorized. A request stream is authorized by its first message that requires a right.
+   */
   get wereAsked(): boolean {
     return true;
   }
@@ -44,7 +49,10 @@ export class Rights {
   /** Like `admit`, for rights that only the handler can determine, such as those on the paths of a lock. */
   admitNeeds(_needs: readonly Need[], _labels: Labels): void {}
 
-  /** Like `admit`, for further rights that a large transaction needs. Uses the labels of its header. */
+  /**
+   * Like `admit`, for further rights that a large transaction (ChangeTree) needs. The policies are evaluated with the
+   * labels from the transaction's header message.
+   */
   admitMore(_needs: readonly Need[]): void {}
 
   /**
@@ -64,8 +72,8 @@ export class Rights {
   confirmTrees(): void {}
 
   /**
-   * Throws unless the caller may do `action` to the whole subtree. The path does not count as sent, so errors may hide
-   * it.
+   * Throws unless the caller may do `action` to the whole subtree. The path is not recorded for `hasSent`, so it is
+   * redacted from errors if the caller may not read it.
    */
   demandTree(_action: Need["action"], _path: string): void {}
 
@@ -106,7 +114,7 @@ export class Rights {
     return true;
   }
 
-  /** The first `count` topmost paths that the caller may read, sorted. */
+  /** The first `count` paths, in sorted order, that the caller may read and that are not below another such path. */
   async readablePaths(_count: number): Promise<string[]> {
     return [""];
   }
@@ -146,7 +154,10 @@ export function rowOf({ parent, localName, name }: DescMethod): RpcRow<object> {
   return row;
 }
 
-/** The rights of a caller by the policies. They are asked anew each time, because they may change during a call. */
+/**
+ * The rights of a caller under the access policies. Decisions are not cached here, because the policies may change
+ * during a call.
+ */
 export class CallerRights extends Rights {
   override readonly isLimited = true;
   private needs: readonly Need[] = [];
@@ -261,7 +272,8 @@ export class CallerRights extends Rights {
 
   override async readablePaths(count: number): Promise<string[]> {
     const found: string[] = [];
-    // Ancestors sort first. Yield between slices, since a large policy file needs many evaluations.
+    // The paths are sorted, so an ancestor is found before its descendants. Yield to the event loop now and then,
+    // because a large policy file needs many evaluations.
     await forEachInSlices(["", ...this.policies.paths], (path) => {
       if (found.length < count && !found.some((above) => isWithin(path, above)) && this.mayRead(path)) found.push(path);
     });

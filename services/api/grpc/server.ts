@@ -18,7 +18,7 @@ import { SERVICE_BY_KEY, type Services } from "./services.js";
 import { TlsCredentials } from "./tls-credentials.js";
 import { widenWindows } from "./windows.js";
 
-/** How long the last answers get to be sent. */
+/** How long a shutdown waits for the final responses to be sent before it cuts the connections. */
 const DISCONNECT_MS = 50;
 const KEEPALIVE_MS = 30_000;
 const KEEPALIVE_TIMEOUT_MS = 10_000;
@@ -27,13 +27,13 @@ const SESSION_MEGABYTES_MAX = 64;
 
 const PLAIN = grpc.ServerCredentials.createInsecure();
 
-/** The gRPC server: the services, health and reflection. The console opens and closes with it. */
+/** The gRPC server, with the API services, health checks and reflection. It also starts and stops the web console. */
 export class Server {
   private readonly console: ConsoleServer;
   private readonly server: grpc.Server;
   /** Answers health checks at an address of their own. */
   private readonly healthServer = new grpc.Server({ "grpc.enable_channelz": 0 });
-  /** Used for TCP addresses. Unix sockets rely on file permissions instead. */
+  /** The TLS or plaintext credentials for TCP addresses. Unix sockets rely on file permissions instead. */
   private readonly credentials: grpc.ServerCredentials;
   private readonly narrowWindows: () => void;
   readonly health = new Health();
@@ -57,9 +57,10 @@ export class Server {
       "grpc.keepalive_time_ms": KEEPALIVE_MS,
       "grpc.keepalive_timeout_ms": KEEPALIVE_TIMEOUT_MS,
       "grpc-node.max_session_memory": SESSION_MEGABYTES_MAX,
-      // Channelz counts every call and message for a service that this server does not offer.
+      // Disable channelz. It would count every call and message, but this server does not expose those statistics.
       "grpc.enable_channelz": 0,
-      // Clients then connect again, by themselves. Calls under way may finish.
+      // Limit the age of TLS connections, so that certificates are checked again. Clients reconnect automatically, and
+      // calls in progress may finish.
       ...(tls ? { "grpc.max_connection_age_ms": limits.connectionAgeMsMax } : {}),
     });
     const routes: Route[] = [];
@@ -109,7 +110,8 @@ export class Server {
     this.health.endWatches();
     if (!(await waitFor(closed, ms))) {
       this.calls.answerAll(new DrainingError());
-      // An immediate shutdown would drop these answers. No wait follows it: a proxy may never close its end.
+      // Give these error responses a moment to be sent, and then cut the connections. Do not wait for the peers to
+      // close, because a proxy may never do so.
       if (!(await waitFor(closed, DISCONNECT_MS))) this.disconnect();
     }
     this.healthServer.forceShutdown();

@@ -9,7 +9,10 @@ import { SnapshotService } from "#gen/snapshot_service_pb.js";
 import { TreeService } from "#gen/tree_service_pb.js";
 import type { Handlers } from "./call.js";
 
-/** The services of the API. The server, health, reflection and the console's port all follow this list. */
+/**
+ * The services of the API. The gRPC server, health checks, reflection and the web console are all set up from this
+ * list.
+ */
 export const SERVICE_BY_KEY = {
   fileOps: FileOpsService,
   trees: TreeService,

@@ -21,12 +21,13 @@ const LONG_BYTES = 256;
 const SHORT_BYTES = 160;
 
 /**
- * The ways to try, from none to the strongest. The first one shortens values only where a text repeats them, the later
- * ones also the metadata and the texts as a whole. With the last one every error fits.
+ * Yields ever stronger ways to shorten an error whose metadata has `values`. The first changes nothing. The second
+ * shortens long values where a text quotes them. The rest also truncate the metadata and the whole texts. With the
+ * last, every error fits.
  */
 export function* shortenings(values: Iterable<string>): Generator<Shortening> {
   yield WHOLE;
-  // The longest first, because a path may be part of another one.
+  // Replace the longest values first, because one path may contain another.
   const long = [...new Set(values)].filter((value) => Buffer.byteLength(value) > LONG_BYTES);
   long.sort((left, right) => right.length - left.length);
   const named = (text: string): string =>
@@ -38,7 +39,9 @@ export function* shortenings(values: Iterable<string>): Generator<Shortening> {
 
 const GAP = "...";
 
-/** Cuts `text` to `bytesMax` bytes. Its beginning and end stay: of a path they tell the most. */
+/**
+ * Cuts the middle out of `text`, to leave at most `bytesMax` bytes. The two ends of a path are the most informative.
+ */
 function shortened(text: string, bytesMax: number): string {
   const bytes = Buffer.from(text);
   if (bytes.length <= bytesMax) return text;

@@ -2,7 +2,9 @@ import { type FileInfo, type Revision, RevisionKind } from "#gen/common_pb.js";
 import { HiddenPathError, LockDeadlockError, LockTimeoutError, type SafeOperationError } from "../../errors/index.js";
 import type { Rights } from "./rights.js";
 
-/** What a change left at a path, as results and items of transactions have it. */
+/**
+ * The file and revision that a change produced, as they appear in a result or in an item of a transaction's response.
+ */
 interface Made {
   readonly file?: FileInfo | undefined;
   readonly revision?: Revision | undefined;
@@ -25,7 +27,7 @@ export function withoutUnread<T extends object>(answer: T, rights: Rights): T {
 
 export function hide({ file, revision }: Made, rights: Rights): void {
   const path = file?.path || revision?.path;
-  // An abridged item has no path.
+  // An item may have lost its path when an oversized response was shortened. Such an item is redacted too.
   if (path && rights.mayRead(path)) return;
   const isKnown = revision !== undefined && KNOWN.has(revision.kind);
   for (const each of [file, revision]) {
@@ -69,11 +71,12 @@ function withoutHidden(error: SafeOperationError, rights: Rights): SafeOperation
   const isHidden = (each: string): boolean => !rights.mayRead(each);
   if (error instanceof LockDeadlockError) return rights.mayReadAll("") ? error : error.without(isHidden);
   if (path !== "" && !rights.hasSent(path) && isHidden(path)) return hidden(error);
-  // The conflicting lock may be on any path of the request or below one, so naming its holder requires read access to
-  // all.
+  // Omit the lock's holder unless the caller may read everything at and below the request's paths. The conflicting lock
+  // could be on any of those paths.
   if (error instanceof LockTimeoutError && holder !== undefined && (isHidden(path) || !rights.mayReadAllSent()))
     return new LockTimeoutError({ path: named, waitedMs: Number(waitedMs) });
-  // `name` is an entry without a valid path, found in a tree that was to be moved or deleted.
+  // The error names a directory entry that has no valid path, found during a move or delete of a tree. Hide the error
+  // unless the caller may read such entries.
   if (error.metadata.name !== undefined && !rights.mayReadUnnamed(path)) return hidden(error);
   return error;
 }

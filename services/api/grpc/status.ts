@@ -61,7 +61,10 @@ export function toStatus(
   return create(StatusSchema, { code: grpc.status[error.status], message: text(error.message), details });
 }
 
-/** The status of an incomplete job. It has no commit outcome, since each path has its own. */
+/**
+ * Builds the status of a job that did not finish all its work. It has no `outcome`, because each path of a job commits
+ * or fails separately.
+ */
 export function toIncompleteStatus(message: string, metadata: Record<string, string>): Status {
   const details = [pack(ErrorInfoSchema, { reason: "JOB_INCOMPLETE", domain: DOMAIN, metadata })];
   return create(StatusSchema, { code: grpc.status.FAILED_PRECONDITION, message, details });
@@ -85,7 +88,10 @@ export function toServiceError(
 
 type Trailers = ReturnType<typeof trailersOf>;
 
-/** Capacity of the cache of encoded rate limit errors: about one per limit and retry delay in milliseconds. */
+/**
+ * The capacity of the cache of encoded rate limit errors. Each combination of a limit and a retry delay takes one
+ * entry.
+ */
 const REFUSALS_MAX = 1_000;
 const NO_TRACE_ID = "-".repeat(32);
 const refusals = new LRUCache<string, Trailers>(entriesAtMost(REFUSALS_MAX));
@@ -106,7 +112,7 @@ function refusalTrailersOf(error: SafeOperationError, known: ReadonlyMap<string,
   return { message: blank.message, details };
 }
 
-/** Message and details, shortened only as far as all clients need it. */
+/** Encodes an error's message and details, shortened just enough to fit the trailer size that all clients accept. */
 function trailersOf(error: SafeOperationError, known: ReadonlyMap<string, string>) {
   let trailers = { message: "", details: Buffer.alloc(0) };
   for (const shortening of shortenings(metadataOf(error, known).values())) {

@@ -18,12 +18,13 @@ export class TlsCredentials extends grpc.ServerCredentials {
 }
 
 /**
- * Requests a client certificate but never fails the handshake: clients would see UNAVAILABLE and retry in vain.
- * `Callers` rejects the call instead, with an explanation.
+ * TLS options that request a client certificate, but accept the handshake even without a valid one. After a failed
+ * handshake, clients would see only UNAVAILABLE and retry in vain. Authentication (`Callers`) rejects the call instead,
+ * with an explanation.
  */
 export const clientCertificates = ({ ca }: TlsFiles) => ({ requestCert: ca !== undefined, rejectUnauthorized: false });
 
-/** Adds a server to those that get each new certificate. */
+/** Calls `renew` with the new TLS context each time the certificate files are reloaded. */
 export function followRenewals(files: Reloaded<TlsFiles>, renew: (context: SecureContextOptions) => void): void {
   files.renewed.subscribe((value) => renew(contextOf(value)));
 }
@@ -32,7 +33,7 @@ export const contextOf = ({ cert, key, ca }: TlsFiles): SecureContextOptions => 
   cert,
   key,
   ...(ca ? { ca: trusting(ca) } : {}),
-  // A resumed session would keep the trust in a client whose authority was removed.
-  // Node verifies a client at the first handshake only, so a second one could bring an unverified certificate.
+  // Disable session tickets, because a resumed session would still trust a client whose CA has been removed. Disable
+  // renegotiation, because Node verifies the client's certificate only in the first handshake.
   secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
 });

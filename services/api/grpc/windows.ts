@@ -4,18 +4,18 @@ import type { ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 /** The channel on which Node reports every stream that a client opens, before its content is read. */
 const CREATED = "http2.server.stream.created";
 /**
- * The connection's flow-control window, as a multiple of a stream's. It bounds no memory, because Node reads sockets
- * eagerly.
+ * The connection's flow-control window, as a multiple of a stream's. Only the stream windows limit memory use, because
+ * Node reads the socket eagerly.
  */
 const STREAMS_AT_ONCE = 4;
 
 /**
  * Lets clients send `streamBytes` of each call before the service has read any of it. By default HTTP/2 allows 64 KiB.
- * That is less than one chunk, so client and server would take turns. grpc-js offers this setting for clients only
- * ("grpc-node.flow_control_window").
+ * That is less than one chunk of an upload, so the client would stall on every chunk. grpc-js offers this setting for
+ * clients only ("grpc-node.flow_control_window").
  *
  * Unread bytes stay in memory, up to `streamBytes` for each call. Node before 24.2 does not report streams, so the
- * windows keep their size there. Call the returned function to end this.
+ * windows keep their size there. The returned function stops the widening for new connections.
  */
 export function widenWindows(streamBytes: number): () => void {
   const wide = new WeakSet<ServerHttp2Session>();

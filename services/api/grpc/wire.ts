@@ -3,7 +3,7 @@ import type * as grpc from "@grpc/grpc-js";
 
 export type WireStatus = Pick<grpc.StatusObject, "code" | "details" | "metadata">;
 
-/** A connection with its calls: a session of HTTP/2, or a socket of the console. */
+/** A client connection: an HTTP/2 session, or an HTTP/1.1 socket of the web console. */
 export interface Session {
   readonly destroyed: boolean;
   readonly encrypted?: boolean | undefined;
@@ -12,14 +12,17 @@ export interface Session {
   close(): void;
 }
 
-/** What `Calls` needs of a call's transport. A call of grpc-js has it, and so has one of the console. */
+/**
+ * The transport of one call, as the dispatcher `Calls` uses it. Both grpc-js calls and the web console's calls
+ * implement this interface.
+ */
 export interface Wire {
-  /** `Calls` replaces an `Undecoded` by its message. */
+  /** The request. It starts as raw bytes (`Undecoded`), which `Calls` replaces by the decoded message. */
   request: object;
   readonly metadata: { get(name: string): readonly (string | Buffer)[] };
-  /** Unset for grpc-js, which keeps it elsewhere. */
+  /** The call's connection. Undefined for a grpc-js call, which keeps its session in a private field. */
   readonly session?: Session;
-  /** Sends one message, or an array of them. After `false`, the next one waits for "drain". */
+  /** Sends one message, or an array of messages. If it returns false, wait for "drain" before writing again. */
   write(messages: object): boolean;
   end(): unknown;
   emit(event: "error", status: WireStatus): unknown;

@@ -5,7 +5,10 @@ import type { CapturedTree } from "../../model/captured-state.js";
 import { isWithin } from "../../model/path.js";
 import { type Deletion, deletedBefore } from "../../past/last-deletion.js";
 
-/** Finds the point before the deletion of `path`. `entries` are all that is gone at and below it. */
+/**
+ * Finds the time to restore from in order to undo the deletion of `path`. `entries` are the deleted entries at and
+ * below `path`. `captured` has the results of captures, the scans that record other programs' changes.
+ */
 export async function summaryOf(
   path: string,
   entries: AsyncIterable<{ readonly entry: DeletedEntry | undefined }>,
@@ -31,7 +34,7 @@ export async function summaryOf(
     deletions.set(key, { firstMs: Math.min(firstMs, ms), lastMs: Math.max(lastMs, ms), files: counted, isOutside });
   }
   const newestFirst = [...deletions.values()].sort((left, right) => right.lastMs - left.lastMs);
-  // The name may have been a file and a directory in turn.
+  // `path` may have been a file at one time and a directory at another. Report the file if it was deleted last.
   const fileMs = file?.deletion?.createTime ? timestampMs(file.deletion.createTime) : Number.POSITIVE_INFINITY;
   if (file && !isUncaptured && fileMs >= (newestFirst[0]?.lastMs ?? 0)) return { file };
   // If no capture has recorded the deletion, the history still has the directory, so restore from the present.

@@ -10,7 +10,10 @@ import type { Handler } from "../grpc/services.js";
 import { checkContextLines } from "../recovery/diff-revisions.js";
 import { sentenceOf, toListedEntry } from "./messages.js";
 
-/** A message is sent once it holds this many bytes of the patch. Its last piece adds at most a megabyte. */
+/**
+ * The amount of patch data at which a message is sent. The data is added in pieces of up to a megabyte, so a message
+ * can exceed this by that much.
+ */
 const DATA_BYTES = 256 * 1024;
 
 export const diffTree = (dependencies: ApiDependencies): Handler<"diffTree"> =>

@@ -5,7 +5,7 @@ import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 
-/** So many rows fit into a message, also with the longest paths. */
+/** The number of usage rows per response message. This many fit even with the longest paths. */
 const ROWS = 500;
 
 export const getUsage = ({ volumeName, past }: ApiDependencies): Handler<"getUsage"> =>

@@ -1,3 +1,6 @@
+// ListPast lists a directory as it was at a *point* in history: a time, an operation or a snapshot. Files that other
+// programs wrote are known only from *captures*, the scans that record a tree. A capture may miss some paths.
+
 import { randomBytes } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { type ListPastRequest, ListPastResponseSchema, PathNoteSchema } from "#gen/history_service_pb.js";
@@ -16,14 +19,20 @@ import { sentenceOf, toListedEntry } from "./messages.js";
 import { checkPagePosition, fromToken, PAGE_MS_MAX, toToken } from "./page.js";
 import { requiredPoint } from "./stat-past.js";
 
-/** A page token: the listing's id, the point's time, and the `ListingPosition` (two depths and a path, as Latin-1). */
+/**
+ * The form of a page token: the listing's id, the point's time, and the cursor at which to resume. The cursor is a
+ * `ListingPosition`: two depths, and a path's bytes as Latin-1.
+ */
 const TOKEN = /^([\w-]{16}) (-?\d{1,16}) (\d{1,5}) (-?\d{1,5}) ([\0-\xff]+)$/;
 
 const uncapturedBy = ({ snapshot }: Point): string =>
   `${snapshot ? "The snapshot has not captured it, so it" : "The capture has left it out, so that state"} may lack what other programs had written there.`;
 const moreLeftOut = (count: number): string =>
   `The capture has left out ${count} more of its paths. Those that are gone by now may be missing here.`;
-/** This many notes fit beside a full page, even with the longest paths. */
+/**
+ * The most missed paths that each list of a response names. This many fit beside a full page, even with the longest
+ * paths.
+ */
 const NOTES_MAX = 20;
 
 export const listPast =
@@ -46,8 +55,8 @@ export const listPast =
     const page = create(ListPastResponseSchema);
     const budget = new AnswerBudget();
     const uncaptured = (await uncapturedIn(path, point)).filter((each) => context.rights.mayRead(each));
-    // Paths that the capture missed make the listing incomplete, as in an export. If the snapshot was deliberately made
-    // without a capture, they are only notes.
+    // Paths that the capture missed make the listing incomplete, so they are reported in `unknown`. If the snapshot was
+    // deliberately made without a capture, they are reported only in `notes`.
     const lacking = uncaptured.filter(
       (each) =>
         point.snapshot?.hasCapture !== false &&
@@ -61,7 +70,7 @@ export const listPast =
     if (!after && lacking.length > NOTES_MAX)
       page.unknown.push(create(PathNoteSchema, { path, note: moreLeftOut(lacking.length - NOTES_MAX) }));
     if (!after) page.pointNote = noteOn(point);
-    /** The entries since the last position at which a page may end. */
+    /** A page may end only at a step that has a `position`. `added` buffers the entries since the last such step. */
     let added = create(ListPastResponseSchema);
     let last: ListingPosition | undefined;
     const take = (): void => {
@@ -95,7 +104,10 @@ export const listPast =
     return page;
   };
 
-/** Resolves the point. Computing an operation's time visits all its paths, so later pages take it from their token. */
+/**
+ * Resolves the requested point. For an operation, computing the time means visiting all its paths. So only the first
+ * page does that, and later pages take `timeMs` from their page token.
+ */
 async function pointOf(
   on: ApiDependencies,
   path: FilePath | "",

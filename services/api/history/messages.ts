@@ -9,5 +9,5 @@ export function toListedEntry(volume: string, { file, isDated }: PastEntry): Fil
   return message;
 }
 
-/** Turns a predicate about a path into a sentence. */
+/** Builds the sentence `It <why>.` from a phrase that describes a problem with a path. */
 export const sentenceOf = (why: string): string => `It ${why}.`;

@@ -5,7 +5,7 @@ import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
 /** A page ends after this time even if it is not full, so that a call meets its deadline in a tree of any size. */
 export const PAGE_MS_MAX = 2_000;
 
-/** A token is a few words, of which only the last may have a space. */
+/** Builds a page token by joining `words` with spaces. Only the last word may itself contain a space. */
 export const toToken = (words: readonly (string | number)[]): string => toPageToken(words.join(" "));
 
 /** Parses a token into the capture groups of `form`. Undefined for the first page. */
@@ -13,7 +13,9 @@ export function fromToken(token: string, form: RegExp): string[] | undefined {
   return token === "" ? undefined : (form.exec(fromPageToken(token))?.slice(1) ?? refuseToken());
 }
 
-/** Rejects a cursor that is not below `tree`. Its last component may be invalid or empty. */
+/**
+ * Checks that the path from a page token is below `tree`. The path's last component is not validated, and may be empty.
+ */
 export function checkPagePosition(position: Buffer, tree: string): Buffer {
   const end = position.lastIndexOf("/");
   const directory = position.subarray(0, Math.max(0, end)).toString();

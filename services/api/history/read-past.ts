@@ -22,8 +22,8 @@ export const readPast = (dependencies: ApiDependencies): Handler<"readPast"> =>
       if (part.case === "header" && entry.note) part.value.warnings = [entry.note];
       if (part.case === "header" && revision === 0 && part.value.file?.etag !== etag)
         throw new OvertakenReadError(range.path);
-      // The live file was read in place of a revision, which is valid only if its ctime is unchanged. `sideOf` throws
-      // otherwise.
+      // The file has no revision, so the live file was read instead. That is correct only if its ctime is still
+      // unchanged after the read. `sideOf` throws otherwise, before the trailer confirms the download.
       if (part.case === "trailer" && revision === 0) await sideOf(past, entry);
       yield message;
     }

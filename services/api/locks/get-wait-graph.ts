@@ -26,8 +26,8 @@ export const getWaitGraph =
   };
 
 /**
- * As much of the graph as fits into one answer: deadlock cycles first, then the waits in them, then all other waits.
- * Each wait comes with both of its parties.
+ * Converts as much of the wait graph as fits into one response. Deadlock cycles have priority, then the edges within
+ * them, then all other edges. Each edge is sent together with its two nodes ("parties").
  */
 export function toGraph({ parties, edges, cycles: found }: WaitGraph) {
   const budget = new AnswerBudget();

@@ -11,7 +11,7 @@ import { includesLock, toLock, toWaiter } from "./messages.js";
 import { seenRecord, seenRows } from "./seen.js";
 
 const WAITERS_MAX = 100;
-/** Limit for the waiters of one lock. Together with the lock's own paths they fit into one answer. */
+/** The size limit for the listed waiters of one lock. It ensures that a lock and its waiters fit into one response. */
 const WAITERS_BYTES_MAX = 1024 * 1024;
 /** How many files of locks are read at once. */
 const RECORDS_PARALLEL = 16;
@@ -38,7 +38,7 @@ export const listLocks =
     };
   };
 
-/** The first of `all`, as many as fit into one answer. */
+/** Converts as many leading locks of `all` as fit into one response. */
 async function pageOf(all: readonly ListedLock[], on: ApiDependencies, rights: Rights): Promise<LockEntry[]> {
   const budget = new AnswerBudget();
   const locks: LockEntry[] = [];

@@ -44,7 +44,10 @@ function fromTarget({ path, scope, mode }: v1.LockTarget, at: number): Target {
   };
 }
 
-/** Looks for the directories above each target in a map. To compare all pairs would take too long for many targets. */
+/**
+ * Throws if two targets overlap. It looks up each target's ancestors in a map, because comparing all pairs would be too
+ * slow for many targets.
+ */
 function checkOverlaps(targets: readonly Target[]): void {
   const scopes = new Map<string, Target["scope"]>();
   for (const [at, { path, scope }] of targets.entries()) {
@@ -56,7 +59,7 @@ function checkOverlaps(targets: readonly Target[]): void {
       if (scopes.get(above) === "subtree") refuse(`targets[${at}]`, "lies below another target, which covers it");
 }
 
-/** Unset or zero is the server's default; more than its limit is the limit. */
+/** Parses a lock's time to live. Unset or zero gives the server's default, and a value above the maximum is clamped. */
 export function fromTtl(ttl: Duration | undefined, { lockTtlMs, lockTtlMsMax }: Config): number {
   if (!ttl) return lockTtlMs;
   if (ttl.seconds < 0n || ttl.nanos < 0) refuse("ttl", "must not be negative");
@@ -64,18 +67,23 @@ export function fromTtl(ttl: Duration | undefined, { lockTtlMs, lockTtlMsMax }: 
   return ttl.seconds === 0n && ttl.nanos === 0 ? lockTtlMs : Math.min(Math.max(1, Math.ceil(ttlMs)), lockTtlMsMax);
 }
 
-/** Text for people: no control characters, and no more than `lengthMax` characters. */
+/**
+ * Validates a text that is displayed to people. It must have no control characters, and at most `lengthMax` characters.
+ */
 export function checkName(text: string, lengthMax: number, field: string): string {
   if (text.length > lengthMax) refuse(field, `must have at most ${lengthMax} characters`);
   if (/\p{Cc}/u.test(text)) refuse(field, "must not have control characters");
   return text;
 }
 
-/** Limits for the paths that are listed of one lease. A transaction may have locked more of them. */
+/**
+ * The most bytes of paths that a response lists for one lock, and for one waiter. A transaction may lock more paths
+ * than that; the rest are only counted.
+ */
 const LOCK_PATHS_BYTES_MAX = 2 * 1024 * 1024;
 const WAITER_PATHS_BYTES_MAX = 1024 * 1024;
 
-/** The first of `targets`, up to `bytesMax` bytes of paths, as messages; and how many were left out. */
+/** Converts the leading `targets` whose paths fit into `bytesMax` bytes, and counts the omitted targets. */
 function firstOf<T>(targets: readonly Target[], bytesMax: number, toMessage: (target: Target, at: number) => T) {
   let left = bytesMax;
   const end = targets.findIndex(({ path }) => {
@@ -96,7 +104,10 @@ export const toOwner = ({ name, incarnation, operation, traceId }: Owner, operat
 export const toHeldLock = (volume: string, { record, remainingMs }: HeldLock): v1.Lock =>
   toLock(volume, { entry: record.entry, state: "holding", remainingMs }, record);
 
-/** A lock or lease. `record` is the lock's file on the volume, `operation` the one that acts under it. */
+/**
+ * Converts a lock or lease to its API message. `record` is a client lock's file on the volume. `operation` is the id of
+ * the operation that runs under the lock.
+ */
 export function toLock(
   volume: string,
   { entry, remainingMs }: LockRow,

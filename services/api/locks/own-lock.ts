@@ -24,7 +24,7 @@ export const renewLock =
     const lockId = checkLockId(request.lockId);
     const ttlMs = fromTtl(request.ttl, limits);
     const own = await ownLock(clientLocks.records, lockId, context);
-    // Otherwise a caller that has lost the right could keep others out for ever.
+    // Authorize each renewal. Otherwise a caller whose right to lock was revoked could keep its lock forever.
     if (own) context.rights.admitNeeds(own.entry.targets.map(needOf), own.labels);
     const lock = await acrossMove(limits.lockWaitMs, context.signal, () =>
       clientLocks.renew(lockId, ttlMs, context.caller.identity),
@@ -45,8 +45,9 @@ export const releaseLock =
   };
 
 /**
- * The caller's lock with this id, if policies or the audit trail need it. The trail learns its paths, and that the call
- * is refused when the lock is another's.
+ * Returns the lock's record if the caller owns the lock. It also adds the lock's paths to the audit entry, and marks
+ * the call as denied if another caller owns the lock. Without policies and auditing, nothing needs the record, so it
+ * returns undefined.
  */
 async function ownLock(
   records: LockRecords,

@@ -2,7 +2,9 @@ import type { LockRecord } from "../../locks/client-locks/record.js";
 import type { LockRow } from "../../locks/leases/server.js";
 import type { Rights } from "../grpc/rights.js";
 
-/** A lock, lease or waiting request with the targets that the caller may read. Undefined when there are none. */
+/**
+ * Removes the paths that the caller may not read from a lock, lease or waiting request. Undefined if no path is left.
+ */
 export function seenRow(row: LockRow, rights: Rights): LockRow | undefined {
   if (!rights.isLimited) return row;
   const targets = row.entry.targets.filter(({ path }) => rights.mayRead(path));

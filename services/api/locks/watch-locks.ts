@@ -22,7 +22,7 @@ export const watchLocks = ({ volumeName, lockFeed }: ApiDependencies): Handler<"
     for await (const event of lockFeed.watch(resumeToken !== "", signal, isReported)) {
       const { line, record } = event;
       const seen = line && seenRow(line, rights);
-      // The rights may have changed since the event was chosen.
+      // Skip an event that the caller may no longer see. Its rights may have changed while the event was queued.
       if (line && !seen) continue;
       // Show only the victim of a deadlock: the other parties may hold paths that the caller may not read.
       const parties = event.parties && !rights.mayReadAll("") && { parties: event.parties.slice(0, 1) };

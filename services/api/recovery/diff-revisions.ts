@@ -22,7 +22,7 @@ export const checkContextLines = (lines = CONTEXT_LINES): number =>
 interface Side {
   readonly revision?: RevisionInfo | undefined;
   readonly link?: Uint8Array | undefined;
-  /** Undefined where there is no file. */
+  /** The content of this side. Undefined if the side is not a regular file. */
   readonly file?: {
     readonly sizeBytes: number;
     sha256(): Promise<Uint8Array>;

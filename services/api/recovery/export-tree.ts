@@ -20,8 +20,8 @@ export function exportTree(dependencies: ApiDependencies): Handler<"exportTree">
     const point = await readPoint(...pointOf(request), path, rights, dependencies);
     const hold = incarnation.nextOperation();
     try {
-      // A hold protects the revisions from retention. Export even if it cannot be written, as on a full volume: the
-      // export then fails only if a revision is actually removed.
+      // Place a hold, which keeps retention from removing the revisions during the export. If the hold cannot be
+      // written, as on a full volume, export anyway. The export then fails only if a revision really is removed.
       if (point)
         await history.hold(hold, path, point.snapshot ?? point.timeMs).catch((error: unknown) => {
           if (error instanceof SnapshotNotFoundError) throw error;

@@ -19,7 +19,7 @@ const Cursors = z
   )
   .max(CURSORS_MAX);
 
-/** One page of ListRevisions with `follow`. */
+/** Returns one page of ListRevisions with the option `follow`, which follows a file's history across moves. */
 export async function followedRevisions(
   { mutations, revisions: history, moveEnds, history: store }: ApiDependencies,
   request: ListRevisionsRequest,
@@ -29,7 +29,7 @@ export async function followedRevisions(
   const size = checkPageSize(request.pageSize);
   const cursors = request.pageToken ? cursorsOf(request.pageToken) : [{ path, before: 0, scope: "all" as const }];
   const log = new FollowedLog(history, moveEnds, (each) => rights.mayRead(each), cursors);
-  // The token may have many long paths.
+  // Use only half of the response size for revisions, because the page token may contain many long paths.
   const budget = new AnswerBudget(ANSWER_BYTES_MAX / 2);
   const revisions: Revision[] = [];
   let next = await log.peek();

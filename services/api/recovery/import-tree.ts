@@ -58,8 +58,8 @@ async function start(
   drawn.resize(0);
   let isNeeded = false;
   try {
-    // This digest distinguishes a retry from a reused request id, so it also covers the options applied while spooling
-    // the archive.
+    // This digest tells a retry from a different request with the same id. It includes the two options that were
+    // already applied while receiving the archive, because the job's request does not contain them.
     const sha256 = hash("sha256", JSON.stringify([stream.sha256, stripComponents, allowIncomplete]));
     const shown = { path, tree: true, keepTimes: true, dryRun: header.dryRun, priority, labels };
     const asked = create(StartRestoreRequestSchema, { ...shown, overwritePolicy, volume: mutations.volumeName });
@@ -137,7 +137,10 @@ class ImportStream {
     this.verified = sha256.toString("hex");
   }
 
-  /** Undefined at the end. Throws when no message comes in time, so that every import ends. */
+  /**
+   * Returns the next message, or undefined at the end of the stream. Throws after `idleMsMax`, so that a stalled import
+   * ends.
+   */
   private async next(): Promise<ImportTreeRequest["part"] | undefined> {
     return (await nextMessage(this.messages, this.idleMsMax))?.part;
   }

@@ -21,7 +21,8 @@ export const listIncidents =
     if (token !== "" && !PAGE.test(token)) refuseToken();
     if (token !== "" && !token.startsWith(filter)) refuse("page_token", "belongs to another value of unresolved_only");
     const isAdministrator = rights.mayAdminister();
-    // An alarm's counts reveal information about its whole tree.
+    // An alarm (an incident about mass deletion or rewriting) has file counts for a whole tree. So it is shown only to
+    // callers that may read that whole tree.
     const maySee = (incident: Incident): boolean =>
       incident.alarm ? rights.mayReadAll(incident.path) : isOfOnePath(incident) && rights.mayRead(incident.path);
     const all = (await incidents.ledger.all()).filter(

@@ -12,7 +12,7 @@ import type { Handler } from "../grpc/services.js";
 import { followedRevisions } from "./followed-revisions.js";
 import { markPinned } from "./pins.js";
 
-/** How many records are read at the same time. Each may have a megabyte. */
+/** How many journal records are read concurrently. It is limited, because each may take a megabyte of memory. */
 const READ_PARALLEL = 16;
 
 export const listRevisions =

@@ -20,7 +20,9 @@ import { toCompletion, toJobFields, toShownError } from "../jobs.js";
 export const askedOf = ({ asked }: RestoreJob): v1.StartRestoreRequest =>
   fromJson(StartRestoreRequestSchema, asked as JsonValue, { ignoreUnknownFields: true });
 
-/** What the caller may not read is left out, also in `toProgress`. */
+/**
+ * Converts a restore job to its API message. Paths that the caller may not read are omitted, here and in `toProgress`.
+ */
 export async function toRestore(view: RestoreView, restores: Restores, rights: Rights): Promise<v1.Restore> {
   const { job } = view;
   return create(RestoreSchema, {

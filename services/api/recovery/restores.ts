@@ -11,8 +11,9 @@ import { followedBy, jobPage } from "../jobs.js";
 import { toItem, toProgress, toRestore } from "./messages.js";
 
 /**
- * A cursor is `log entry number * POSITIONS + position in the entry`; the progress event takes the last position. An
- * entry always has fewer items: one bulk transaction, plus the unlogged steps before it.
+ * The number of cursor values for each entry of a restore's job log. A WatchRestore cursor is
+ * `entry number * POSITIONS + index of the item`, and the entry's progress event takes the last index. An entry always
+ * has fewer items than this: it covers one bulk transaction, plus the steps since the previous entry.
  */
 const POSITIONS = 10_000;
 

@@ -1,4 +1,4 @@
-/** Retention policies, and what they remove, in requests and answers. */
+/** Converts retention policies, and the ranges of removed revisions, from and to their API messages. */
 import { create } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { type RetentionPolicy, RetentionPolicySchema } from "#gen/recovery_service_pb.js";
@@ -10,7 +10,7 @@ import { canonicalDirectory, checkPosition, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
 
 const POLICIES_MAX = 1000;
-/** Ten thousand years, where Duration ends. */
+/** The longest retention period: 10,000 years, the maximum of a protobuf Duration. */
 const WITHIN_MS_MAX = 315_576_000_000_000;
 
 export function fromPolicies(sent: readonly RetentionPolicy[]): Policy[] {
@@ -38,7 +38,8 @@ function fromPolicy(policy: RetentionPolicy, field: string): Policy {
   const deletedMs = Math.min(count(policy.keepDeleted ? durationMs(policy.keepDeleted) : 0, "deleted"), WITHIN_MS_MAX);
   if (!policy.keepAll && !hasRule && deletedMs > 0)
     refuse(`${field}.keep_deleted`, "needs a rule for the files that are not deleted, such as keep_all");
-  // An empty message must not remove a history.
+  // Reject a policy without rules. It would keep almost nothing, so an empty message sent by mistake would delete
+  // history.
   if (!policy.keepAll && !hasRule) refuse(field, "needs a rule that is not zero; keep_last 2 keeps the least");
   return { path, keepAll: policy.keepAll, ...rules, ...(deletedMs > 0 && { deletedMs }) };
 }

@@ -68,7 +68,7 @@ export const retentionHandlers = (on: ApiDependencies): Services["recovery"] => 
     for (const [at, policy] of tried.entries()) await refuseGlob(policy.path, `policies[${at}].path`, restores);
     const inReleases = await releasePathsOf(on, path, signal);
     const trees = path === "" || (await restores.isKnown(path)) ? [path, ...inReleases] : inReleases;
-    // A mistyped path must not pass for one that has nothing to remove.
+    // Fail for an unknown path. Otherwise a typo would look like a successful run with nothing to remove.
     if (trees.length === 0) throw new PathNotFoundError({ path });
     if (inReleases.length > 0) audit?.concerns([path, ...inReleases]);
     const policies = tried.length > 0 ? changedPolicies(await history.policies(), tried) : undefined;

@@ -51,7 +51,9 @@ export const startRestore =
     const { caller, traceId, rights } = context;
     checkVolume(sent.volume, mutations.volumeName);
     const requestId = checkRequestId(sent.requestId, "request_id");
-    // The job stores the request as sent, so that a retry still matches after a deploy has switched the symlink.
+    // `read` is the parsed request, in which a *deployed path* (a symlink to the current release) is resolved. `shown`
+    // is the unresolved request. Retries are compared with `shown`, so they still match after a deploy has switched the
+    // symlink.
     const { shown, read } =
       sent.point.case === "planId"
         ? await readPlan(sent, sent.point.value, restores, context)
@@ -60,9 +62,10 @@ export const startRestore =
     const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
     mutations.enter();
     if (!request.undo && !request.planId) await restores.check(request);
-    // Also for a dry run: its job is stored, and any replica may take it over.
+    // Make sure that all replicas support these path names. A dry run needs this too, because its job is stored, and
+    // any replica may take it over.
     await admitNames(history, [request.path, request.target], context.signal);
-    // If the volume hung, the call has already been answered with an error, so the job must not start.
+    // If the volume hung during the steps above, the caller has already received an error. Do not start the job then.
     context.signal.throwIfAborted();
     const asked = toJson(StartRestoreRequestSchema, {
       ...shown,
@@ -96,13 +99,15 @@ async function readResolved(on: ApiDependencies, sent: StartRestoreRequest, cont
   warnings.push(...(await on.excludeCheck.warningsOfText(read.path, read.exclude)));
   if (snapshot && (await suspectsFor(on, context.rights))(snapshot))
     warnings.push(`The snapshot ${snapshot.name} may hold the damage of an alarm.`);
-  // A "good state" snapshot precedes an alarm. If only the link was lost, restoring it suffices, so the release is not
-  // reported as missing.
+  // `missingRelease` reports that a snapshot has only the symlink, and not its release. Omit it for a "good state"
+  // snapshot, which holds the state before an alarm about lost files. There only the symlink was lost, so restoring the
+  // symlink is enough.
   return { ...read, switchTo, warnings, hostRoot, ...(snapshot?.role?.is !== "good state" && { missingRelease }) };
 }
 
 async function readPlan(sent: StartRestoreRequest, planId: string, restores: Restores, context: CallContext) {
-  // Clients send ALWAYS as their default.
+  // The fields that may accompany `plan_id`. The overwrite policy ALWAYS is tolerated, because clients send it by
+  // default.
   const allowed = [
     "volume",
     "request_id",

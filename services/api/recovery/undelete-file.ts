@@ -10,7 +10,10 @@ import { checkPosition } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 import { rollbackTo } from "./rollback-file.js";
 
-/** The content is nearly always in one of the two newest revisions. */
+/**
+ * How many revisions are read at a time in the search for a deleted file's last content. It is nearly always in the
+ * newest two.
+ */
 const PAGE = 2;
 
 export const undeleteFile =
@@ -26,8 +29,8 @@ export const undeleteFile =
     }
     const { precondition } = options;
     const intents = [{ ...rollbackTo(path, info), createOnly: true, precondition }];
-    // On a retry, the newest revision is the one that the first call created. So identify the request by its arguments,
-    // which keeps it idempotent (I5).
+    // Identify the request by its arguments, and not by the revision that was found. A retry finds a different newest
+    // revision, the one that the first call created, but must count as the same request (I5).
     const asked = ["undelete", path, wanted, precondition];
     const result = await withRecordedParents(mutations.files, revisions, intents, (all) =>
       mutations.runAbout(path, { intents: all, asked }, options, context),

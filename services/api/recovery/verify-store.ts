@@ -16,7 +16,7 @@ export const verifyStore = ({ volumeName, verifier }: ApiDependencies): Handler<
     if (resume && (dryRun || tree !== "")) refuse("resume", "cannot go with path or dry_run");
     const startMs = performance.now();
     for await (const event of verifier.verify({ tree, dryRun, resume, bytesPerSecond, signal })) {
-      // A mistyped path must not pass for a sound one.
+      // Fail if the path has nothing to verify. Otherwise a mistyped path would be reported as intact.
       if ("summary" in event && tree !== "" && event.summary.revisions + event.summary.findings === 0)
         throw new PathNotFoundError({ path: tree });
       yield toResponse(event, startMs);

@@ -16,8 +16,8 @@ const ROLES = {
 type IsSuspect = (snapshot: Snapshot) => boolean;
 
 /**
- * Returns a test for snapshots that may contain the damage behind an alarm (mass deletion or rewriting). Only alarms in
- * trees where the caller may read something count.
+ * Returns a test for whether a snapshot may contain damage (mass deletion or rewriting) that raised an alarm. An alarm
+ * is ignored if the caller may read nothing in its tree.
  */
 export async function suspectsFor({ alarms }: ApiDependencies, rights: Rights): Promise<IsSuspect> {
   const ids = new Set((await alarms.suspects()).flatMap((each) => (rights.mayReadIn(each.tree) ? each.snapshots : [])));
@@ -50,7 +50,10 @@ export function toSnapshot(
   };
 }
 
-/** The captured states, oldest first. States without counts are omitted: they were merged from many captures. */
+/**
+ * Lists the tree states that captures (scans of the live files) have recorded, oldest first. A state without `counts`
+ * is omitted, because it was merged from many captures.
+ */
 export const toCapturedStates = (trees: readonly CapturedTree[]): MessageInitShape<typeof CapturedStateSchema>[] =>
   trees
     .flatMap(({ path, states }) =>

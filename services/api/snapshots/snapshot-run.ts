@@ -12,7 +12,10 @@ import type { Snapshot } from "../../model/snapshot.js";
 import type { ApiDependencies } from "../dependencies.js";
 
 const LEFT_OUT_MAX = 100;
-/** All captures of a process share its scanner. With several at once, a small tree need not wait for a large one. */
+/**
+ * Limits the concurrent captures (scans that record a live tree) for snapshots. They share the process's one scanner,
+ * but running several at once keeps a small tree from waiting for a large one.
+ */
 const CAPTURES = new CallerQueues(4);
 
 /**
@@ -21,7 +24,7 @@ const CAPTURES = new CallerQueues(4);
  */
 export class SnapshotRun {
   readonly progress = create(SnapshotProgressSchema);
-  /** The first entries that the capture has left out. */
+  /** The first `LEFT_OUT_MAX` entries that the capture failed to record, each with the reason. */
   readonly leftOut: { readonly path: string; readonly problem: string }[] = [];
   /** Set when the capture has ended. */
   summary: (CaptureSummary & CompleteState) | undefined;

@@ -8,7 +8,10 @@ import type { Rights } from "../grpc/rights.js";
 import type { Services } from "../grpc/services.js";
 import { suspectsFor, toCapturedStates, toSnapshot } from "./messages.js";
 
-/** The captures and snapshots at, above and below `path` that the caller may know, with those of its releases. */
+/**
+ * Lists the captures and snapshots at, above and below `path` that the caller may see. If `path` is a symlink to
+ * `<path>.releases/N`, the snapshots of those releases are included.
+ */
 export async function listedAt(on: ApiDependencies, path: string, rights: Rights) {
   // Filtering by path requires read access. Otherwise a caller could discover a snapshot's hidden path by guessing.
   const isAsked = (tree: string): boolean =>
@@ -26,7 +29,8 @@ export const snapshotHandlers = (on: ApiDependencies): Services["snapshots"] => 
   async getSnapshot({ volume, name }, { rights }) {
     checkVolume(volume, on.volumeName);
     const snapshot = await findSnapshot(name, "name", rights, on.history);
-    // Decompress only the first long .gitignore, since more might not fit into the response.
+    // Long .gitignore lists are stored compressed. Decompress only the first, since more might not fit into the
+    // response.
     const long = snapshot.exclude.findIndex(longListOf);
     const exclude = snapshot.exclude.map((entry, at) => (at === long ? plainExclude(entry) : entry));
     return { snapshot: toSnapshot({ ...snapshot, exclude }, rights, await suspectsFor(on, rights)) };
@@ -42,7 +46,7 @@ export const snapshotHandlers = (on: ApiDependencies): Services["snapshots"] => 
     checkVolume(volume, volumeName);
     checkSnapshotName(name, "name");
     // Read the durable manifest: an earlier call may have deleted the snapshot by a compare-and-swap that is not
-    // fsynced yet.
+    // fsynced yet. Reporting the snapshot as gone would then be wrong after a power cut.
     const { snapshots = [] } = (await history.manifests.durable()).manifest;
     const snapshot = snapshots.find((each) => each.name === name && ["", String(each.id)].includes(snapshotId));
     if (snapshot) {

@@ -51,7 +51,8 @@ class TreeCall {
     if (first.value.keepFormat && !(await large.isReady()))
       throw new NotImplementedError({ what: "large transactions on a volume of format 1 or 2" });
     const count = Number(first.value.operationCount);
-    // The header names no path, so only the first operations show whether the caller has any right.
+    // Read the first operations before reserving resources. The header names no path, so the call is not authorized
+    // until they arrive.
     const some = await this.nextOperations(0, count);
     const permit = this.context.rights.permit(this.context.caller);
     using load = large.loads.begin(permit);
@@ -70,11 +71,13 @@ class TreeCall {
     const path = operations.intents[0]?.path ?? "";
     const uploadId = ownedId(identity, `${options.requestId || randomUUID()} ${asked[1]}`);
     const work = async (upload: KeptUpload): Promise<TreeEvent> => {
-      // The upload as a whole needs no digest, since each staged file is verified against its own.
+      // The upload is the concatenation of all files. It needs no digest, since each file is verified against its own
+      // digest.
       upload.skipDigest();
       if (!request.isRepeatable) upload.drop();
       await this.receive(upload, operations.sizeBytes).catch((error: unknown) => {
-        // Free the space, or the volume would stay full even for a client that falls back to single writes.
+        // If the volume is full, delete the partial upload. Otherwise even a client that falls back to single writes
+        // would find no space.
         if (isFull(error)) upload.drop();
         throw error;
       });
@@ -139,7 +142,10 @@ class TreeCall {
     }
   }
 
-  /** Asks for the contents that `upload` lacks, and returns once the caller has sent them and `commit`. */
+  /**
+   * Tells the client from which offset to send the contents, and receives them. Returns when the `commit` message
+   * arrives.
+   */
   private async receive(upload: KeptUpload | undefined, sizeBytes: number): Promise<void> {
     const { reporter } = this;
     const { writeBytesMax } = this.dependencies.mutations.limits;

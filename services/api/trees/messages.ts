@@ -28,7 +28,7 @@ export function toTreeJob(volume: string, { job, status }: TreeJobView, rights: 
       batchesDone: BigInt(batchesDone),
       ownersNotKept: BigInt(ownersNotKept),
       attributesNotKept: BigInt(status.progress.attributesNotKept ?? 0),
-      // Warnings reveal the names of source entries.
+      // Warnings name entries of the source tree, so show them only to a caller that may read all of it.
       warnings: rights.mayReadAll(path) ? new Warnings(status.progress.warnings).sentences : [],
     },
     ...toJobFields({ job, status }, rights),

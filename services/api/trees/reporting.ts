@@ -12,12 +12,13 @@ const PROGRESS_MS = 500;
 /** Lets a handler send events and progress to its client. */
 export interface Reporter {
   send(event: TreeEvent): void;
-  /** Sent periodically. Undefined while the server waits for the client. */
+  /** The current progress, which is sent periodically. Undefined while the server waits for the client. */
   progress: LargeProgress | undefined;
 }
 
 /**
- * The messages of a call: what `work` reports, and last what it returns. A caller that is slow misses only progress.
+ * Runs `work`, and yields the events that it sends, followed by the event that it returns. If the client reads slowly,
+ * progress messages are skipped, but no other events.
  */
 export async function* reporting(work: (reporter: Reporter) => Promise<TreeEvent>): AsyncGenerator<Response> {
   const events: TreeEvent[] = [];

@@ -1,3 +1,6 @@
+// Compact in-memory storage for the many file writes of a large transaction. The metadata of each write is packed into
+// a fixed-size record in a shared buffer, a *slab*.
+
 import type { SentRange, TreeIntent } from "../../model/large-change.js";
 import type { Precondition } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
@@ -11,7 +14,7 @@ const NS = 1_000_000_000n;
 type Fields = Pick<TreeIntent, "path" | "precondition" | "mode" | "replacesType"> &
   Omit<SentRange, "from"> & { readonly mtimeNs: bigint | undefined };
 
-/** A view of one packed write in a slab. Most fields are getters, which an object spread does not copy. */
+/** A view of one packed write in a slab. Do not copy it with an object spread, which would drop the getters. */
 class SentWrite implements TreeIntent {
   constructor(
     readonly path: FilePath,

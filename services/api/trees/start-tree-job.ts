@@ -31,7 +31,7 @@ export const startTreeJob =
     const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
     mutations.enter();
     await admitNames(history, [request.path, request.target], signal);
-    // If the volume hung, the call has already been answered with an error, so the job must not start.
+    // If the volume hung during the steps above, the caller has already received an error. Do not start the job then.
     signal.throwIfAborted();
     const view = await treeJobs.start(
       { request, asked, requestId, traceId, groups: caller.groups },

@@ -22,10 +22,13 @@ import { UNCONDITIONAL } from "../mutations.js";
 import { SentWrites } from "./sent-writes.js";
 
 const SHA256_BYTES = 32;
-/** What the objects of a link, an attribute or a copy of a revision take in memory, besides their texts. */
+/**
+ * The estimated memory overhead of the objects for one link, extended attribute or copy. It is in characters, the unit
+ * in which a transaction's memory is counted.
+ */
 const OBJECT_CHARACTERS = 128;
 
-/** Shared by all new files, to save memory (I14). */
+/** The precondition "the file must not exist". All operations share this one object, to save memory (I14). */
 const IF_MISSING: Precondition = { etag: undefined, ifRevision: 0 };
 
 function conditionOf(given: TreeOperation["precondition"], field: string): Precondition {
@@ -39,7 +42,7 @@ export class TreeOperations {
   readonly wholes: SubtreeIntent[] = [];
   readonly checks: Check[] = [];
   count = 0;
-  /** The size of the joined contents. */
+  /** The total size of the contents of all writes. The client sends them concatenated. */
   sizeBytes = 0;
   private readonly writes = new SentWrites();
   private readonly hash = createHash("sha256");
@@ -64,14 +67,15 @@ export class TreeOperations {
     const more = this.read(operation, path, precondition, field);
     this.load.add(path, more + (precondition.etag?.length ?? 0));
     const { action } = operation;
-    // Some libraries send the entries of a map in another order each time.
+    // Sort the attributes before hashing. Some protobuf libraries send map entries in varying order, and a retry must
+    // have the same digest.
     if (action.case === "attributes")
       action.value.setXattrs = Object.fromEntries(Object.entries(action.value.setXattrs).sort());
     const bytes = toBinary(TreeOperationSchema, operation);
     this.hash.update(`${bytes.length} `).update(bytes);
   }
 
-  /** Returns how many characters the operation keeps in memory besides its path. */
+  /** Validates and stores one operation. Returns how many characters the operation keeps in memory besides its path. */
   private read(
     { action, replaceType }: TreeOperation,
     path: FilePath,
@@ -162,7 +166,7 @@ export class TreeOperations {
       precondition: targetPrecondition,
     });
     if (isConditional(precondition)) this.checks.push({ path, precondition });
-    // Account for the memory of the closures in `source`, without counting another path.
+    // Count the memory of the closures in `source`. `add` also counts `target` as a path, which `remove` undoes.
     this.load.add(target, 2 * OBJECT_CHARACTERS);
     this.load.remove(target);
   }

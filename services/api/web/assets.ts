@@ -3,7 +3,10 @@ import { readFile } from "node:fs/promises";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { gzipSync } from "node:zlib";
 
-/** Beside the compiled services, in a build and in a package. */
+/**
+ * The directory of the web console's static files. It is next to the compiled services, both in a build and in a
+ * package.
+ */
 const DIRECTORY = new URL("../../../console/", import.meta.url);
 
 const TYPES = {
@@ -14,7 +17,7 @@ const TYPES = {
   "licenses.txt": "text/plain",
 };
 
-/** A file of the console, in memory. So no request names a file on the disk. */
+/** A static file of the console. It is served from memory, so a request's URL is never used as a path on disk. */
 export class Asset {
   private readonly etag: string;
   private readonly gzipped: Buffer;
@@ -24,7 +27,8 @@ export class Asset {
     private readonly bytes: Buffer,
   ) {
     this.etag = `W/"${hash("sha256", bytes, "base64url")}"`;
-    // A lower `memLevel` makes shorter blocks, which suits a script that alternates between code and base64.
+    // A `memLevel` below the default makes shorter deflate blocks. That compresses the console's script better, because
+    // it alternates between code and base64.
     this.gzipped = gzipSync(bytes, { level: 9, memLevel: 6 });
   }
 

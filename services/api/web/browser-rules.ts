@@ -12,7 +12,8 @@ const CONTENT_SECURITY_POLICY = [
   "base-uri 'none'",
   "form-action 'none'",
   "frame-ancestors 'none'",
-  // No text can become markup, even by a mistake in the console.
+  // Require Trusted Types but allow no policy. The browser then refuses to parse any string as HTML, even if the
+  // console has a bug.
   "require-trusted-types-for 'script'",
   "trusted-types 'none'",
 ].join("; ");
@@ -27,7 +28,10 @@ export const SAFE_HEADERS = new Map([
   ["cache-control", "no-store"],
 ]);
 
-/** Whether the request is meant for this server. Another site can point a name of its own here (DNS rebinding). */
+/**
+ * Whether the Host header names this server. This defeats DNS rebinding, in which another site points its own host name
+ * at this server's address.
+ */
 export function hasKnownHost({ headers, socket }: IncomingMessage, names: readonly string[]): boolean {
   const [, v6, name = ""] = /^(?:\[(.+)\]|(\w[\w.-]*?)\.?)(?::\d+)?$/.exec(headers.host?.toLowerCase() ?? "") ?? [];
   if (isIP(v6 ?? name) !== 0 || name === "localhost" || names.includes(name)) return true;
@@ -38,6 +42,6 @@ export function hasKnownHost({ headers, socket }: IncomingMessage, names: readon
 export function isSameOrigin({ headers }: IncomingMessage): boolean {
   const site = headers["sec-fetch-site"];
   if (site !== undefined) return site === "same-origin";
-  // Over plain HTTP, browsers send that header to loopback only.
+  // Fall back to Origin, because over plain HTTP, browsers send Sec-Fetch-Site only to loopback addresses.
   return headers.origin === undefined || URL.parse(headers.origin)?.host === headers.host;
 }

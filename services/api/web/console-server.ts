@@ -31,17 +31,26 @@ const OFFERED: ReadonlySet<string> = new Set([
   ...["ListAuditEvents", "GetReport", "GetVersion"],
 ]);
 
-/** Requests are buffered before authentication, so both limits are low. No console request carries file contents. */
+/**
+ * The limits on the size of a request and on open connections. Requests are buffered before authentication, so both
+ * limits are low. No console request carries file contents.
+ */
 const REQUEST_BYTES_MAX = 256 * 1024;
 const CONNECTIONS_MAX = 512;
-/** For the handshake, and for a request to arrive. Answers, such as watches, may take longer. */
+/** The timeout for the TLS handshake, and for receiving a request. Responses, such as watches, may take longer. */
 const REQUEST_MS_MAX = 30_000;
-/** Longer than the 60 s of common proxies. One that sends a request just as the server closes answers it with 502. */
+/**
+ * The timeout for idle connections. It exceeds the 60 s of common proxies, so that the proxy closes first. A proxy that
+ * sends a request just as the server closes would return 502.
+ */
 const IDLE_MS_MAX = 75_000;
-/** Without a suffix, the messages are protobuf, too. */
+/** The content type of a gRPC-Web call. The suffix `+proto` is optional, since protobuf is the default. */
 const CALL_TYPE = /^application\/grpc-web(\+proto)?\s*(;|$)/i;
 
-/** Serves the console's files, and hands its calls to `Calls` as gRPC does. Does nothing without `consoleListen`. */
+/**
+ * The HTTP server of the web console. It serves the static files, and passes gRPC-Web calls to the same dispatcher
+ * (`Calls`) that the gRPC server uses. It does nothing unless `consoleListen` is set.
+ */
 export class ConsoleServer {
   private server: http.Server | undefined;
   private assets: ReadonlyMap<string, Asset> = new Map();
@@ -64,7 +73,7 @@ export class ConsoleServer {
     this.hostNames = (settings.consoleHosts ?? []).map((name) => name.toLowerCase());
   }
 
-  /** Throws ListenError. */
+  /** Starts to listen. Throws ListenError if the address cannot be used. */
   async listen(): Promise<void> {
     const address = this.settings.consoleListen;
     if (address === undefined) return;
@@ -74,7 +83,8 @@ export class ConsoleServer {
     server.maxConnections = CONNECTIONS_MAX;
     server.on("connection", (socket) => this.sockets.add(socket.once("close", () => this.sockets.delete(socket))));
     server.on("request", (request, response) => {
-      // Pipelined requests take turns. Node does not report the end of an answer that never got its socket.
+      // Start a pipelined request only when its response gets the socket. Node emits no "close" for a response that
+      // never got the socket, so a call that started earlier might never be cleaned up.
       if (response.socket) this.begin(request, response);
       else response.once("socket", () => process.nextTick(() => this.begin(request, response)));
     });
@@ -84,7 +94,7 @@ export class ConsoleServer {
     } catch (error) {
       throw new ListenError(`${address} (consoleListen)`, error as Error);
     }
-    // A connection that cannot be accepted must not end the replica.
+    // Ignore errors from accepting a connection. An unhandled "error" event would crash the replica.
     this.server = server.on("error", () => undefined);
     this.onListening(`${this.tls ? "https" : "http"}://${host}:${(server.address() as AddressInfo).port}/`);
   }
@@ -93,7 +103,7 @@ export class ConsoleServer {
   async close(): Promise<void> {
     this.server?.close();
     await Promise.allSettled([...this.answering].map((each) => once(each, "close")));
-    // Browsers keep connections on which they have not sent anything yet.
+    // Cut the remaining connections. Browsers open spare connections in advance, and would keep them open.
     this.disconnect();
   }
 
@@ -110,7 +120,7 @@ export class ConsoleServer {
       keepAlive: true,
       keepAliveInitialDelay: REQUEST_MS_MAX,
     };
-    // An import of node:http would load all of its lazy exports, at every start of a replica.
+    // Load node:http here, and not by an `import`. An import evaluates all its lazy exports, which slows every startup.
     if (!this.tls) return process.getBuiltinModule("node:http").createServer(options);
     const { value } = this.tls;
     const secure = { ...clientCertificates(value), ...contextOf(value), handshakeTimeout: REQUEST_MS_MAX };
@@ -121,7 +131,7 @@ export class ConsoleServer {
 
   private begin(request: http.IncomingMessage, response: http.ServerResponse): void {
     this.answering.add(response.once("close", () => this.answering.delete(response)));
-    // Only a request that was cut off fails here. `Calls` answers the failures of handlers.
+    // `answer` rejects only if the request was cut off, so just drop the connection. `Calls` reports handler errors.
     this.answer(request, response).catch(() => response.destroy());
   }
 
@@ -138,8 +148,8 @@ export class ConsoleServer {
     const route = this.routes.get(path);
     if (!route || request.method !== "POST") return refuse(404, "The console has no such page or call.");
     if (!isSameOrigin(request)) return refuse(403, "Pages of other sites may not call the console.");
-    // An HTML form cannot send this content type, and a cross-origin script needs a CORS preflight, which is refused
-    // above.
+    // Requiring the gRPC-Web content type also blocks cross-site requests. An HTML form cannot send this content type,
+    // and a cross-origin script needs a CORS preflight, which is refused above.
     if (!CALL_TYPE.test(request.headers["content-type"] ?? ""))
       return refuse(415, `A call must have the type ${GRPC_WEB}.`);
     const length = request.headers["content-length"];
@@ -161,7 +171,10 @@ export class ConsoleServer {
     };
   }
 
-  /** An old connection is renewed, so that no browser stays on a certificate whose authority was removed. */
+  /**
+   * Whether the connection has exceeded its maximum age and should be closed. The new handshake then checks the client
+   * certificate again, in case its CA has been removed.
+   */
   private isOld(socket: Socket): boolean {
     const firstUseMs = this.firstUseMs.get(socket) ?? performance.now();
     this.firstUseMs.set(socket, firstUseMs);

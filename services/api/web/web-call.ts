@@ -10,13 +10,19 @@ import type { Session, UnaryCallback, Wire, WireStatus } from "../grpc/wire.js";
 
 export const GRPC_WEB = "application/grpc-web+proto";
 
-/** The flags with which frames begin. */
+/** The flag byte at the start of a gRPC-Web frame, for a message and for the trailers. */
 const MESSAGE = 0;
 const TRAILERS = 0x80;
-/** Grace period for the response in flight before a connection is closed. HTTP/1.1 has only one at a time. */
+/**
+ * How long a connection stays open after `close`, so that the response in flight can be sent. HTTP/1.1 has at most one
+ * response in flight.
+ */
 const CLOSING_MS = 100;
 
-/** One session object per socket, because it is the cache key for certificates and callers. */
+/**
+ * The session object of each socket. It must stay the same object, because caches of certificates and callers use it as
+ * their key.
+ */
 const sessions = new WeakMap<Socket, Session>();
 
 function sessionOf(socket: Socket): Session {
@@ -52,7 +58,7 @@ export class WebCall extends EventEmitter implements Wire {
     this.session = sessionOf(socket);
     this.encode = encoderOf(method.output);
     response.setHeader("content-type", GRPC_WEB);
-    // Otherwise nginx holds back the messages of a watch.
+    // Disable response buffering in nginx, which would delay the messages of a watch.
     response.setHeader("x-accel-buffering", "no");
     response.on("drain", () => this.emit("drain")).on("close", () => this.emit("cancelled"));
     this.on("error", (status: WireStatus) => this.end(status));

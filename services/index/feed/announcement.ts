@@ -20,8 +20,8 @@ export class Announcement {
   constructor(
     private readonly open: OpenOperation,
     /**
-     * Cleared after its call, to free the records that it references: a cached baton (a path's ownership record) may
-     * keep this object alive.
+     * Queues the operation's records for Redis. It is cleared after the call, to free those records, because a cache
+     * may keep this object alive much longer.
      */
     private send: (() => void) | undefined,
   ) {}

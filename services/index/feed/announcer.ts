@@ -11,18 +11,23 @@ const RETRY_MS = 200;
 const BATCH_MAX = 256;
 
 /**
- * Indexes what this replica commits, after the callers were answered. It sends one batch at a time, together with the
- * watermark, up to which this replica's journal is indexed. If Redis misses one, readers find the change on the volume.
+ * Sends this replica's committed records to the index in Redis, after the callers were answered. It sends one batch at
+ * a time, together with the *watermark*: the sequence number up to which this replica's journal is indexed. If Redis
+ * misses a batch, readers still find its changes on the volume.
  */
 export class Announcer {
   private readonly waiting: OperationRecord[] = [];
-  /** How many batches Redis has received. When it reports fewer, it has lost some. */
+  /**
+   * How many batches Redis has acknowledged. Redis keeps the same count, and a lower count there reveals lost batches.
+   */
   private batches = 0;
   /** The last watermark that Redis has taken. */
   private watermark = 0;
   /** When Redis took the last batch. */
   private sentMs = Number.NEGATIVE_INFINITY;
-  /** From which sequence to index this replica's journal again; undefined while Redis has all that it received. */
+  /**
+   * The sequence number from which the journal must be indexed again, because Redis lost batches. Otherwise undefined.
+   */
   private forgottenFrom: number | undefined;
   private sending: Promise<void> | undefined;
   /** Resolved and replaced after each batch. */
@@ -47,19 +52,19 @@ export class Announcer {
   }
 
   /**
-   * Must be called before the last of `records` goes to the journal, so that the watermark cannot pass it. If the
-   * operation commits, they are indexed, oldest first.
+   * Registers an operation, whose `records` are indexed, oldest first, if it commits. Call this before the last record
+   * is appended to the journal. Otherwise the watermark could pass a record that is not indexed.
    */
   begin(records: readonly OperationRecord[]): Announcement {
     for (const { requestId } of records) this.index.recent.add(requestId);
     return new Announcement(this.journal.begin(), () => {
-      // The index needs sizes and digests; a backlog of contents would fill the memory (I14).
+      // Strip the file contents. The index does not need them, and a backlog with contents could exhaust memory (I14).
       this.waiting.push(...records.map(withoutBytes));
       this.sending ??= this.send();
     });
   }
 
-  /** The operation that carried out `request` here, while Redis has not received it yet. */
+  /** Finds the operation for `request` among the committed records that still wait to be sent to Redis. */
   operationOf(request: RequestName): OperationId | undefined {
     return this.waiting.find((record) => isSameRequest(record, request))?.operation;
   }
@@ -78,7 +83,7 @@ export class Announcer {
 
   /** Asks Redis whether it still has all batches. If not, returns from which sequence to index the journal again. */
   async forgotten(): Promise<number | undefined> {
-    // With no record waiting, the watermark may also pass operations that were stopped.
+    // Send an empty batch as a probe. If no record is waiting, it also advances the watermark past aborted operations.
     if (this.forgottenFrom === undefined)
       await this.sendNext([], this.waiting.length > 0 ? 0 : this.journal.end.sequence);
     return this.forgottenFrom;
@@ -122,7 +127,8 @@ export class Announcer {
 
   private async sendNow(batch: readonly OperationRecord[], sequence: number): Promise<void> {
     if (this.forgottenFrom !== undefined) {
-      // The watermark stays until the rest is indexed again. If this replica dies first, another one does that.
+      // Redis has lost earlier batches, so do not advance the watermark until they are indexed again. If this replica
+      // dies first, another replica resumes from the old watermark.
       await this.index.apply(batch);
       return;
     }

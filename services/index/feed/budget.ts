@@ -1,3 +1,7 @@
+// Limits the memory of the index in Redis. A revision is *packed* once compaction has moved it from a journal into a
+// pack file, and only then may Redis drop it. A *trim* evicts packed revisions, and a *refill* loads them again. A trim
+// pages through *chunks*, which are runs of consecutive revisions of one path, oldest first.
+
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { batchesOf } from "../../model/each.js";
@@ -9,11 +13,14 @@ import type { Index } from "../redis/index.js";
 
 const PAGE = 256;
 const RELEASED_MAX = 32;
-/** A trim ends after this many pages without a packed revision: later pages are newer, so hardly packed either. */
+/**
+ * A trim gives up after this many consecutive pages with nothing to evict. Later pages are newer, and so even less
+ * likely to be packed.
+ */
 const EMPTY_PAGES_MAX = 4;
 /** A trim and a refill aim at this share of the budget, so that the next change does not begin another trim. */
 const FILLED_SHARE = 0.9;
-/** The term of the claim to trim or refill. Another replica may take over when it expires. */
+/** How long a replica's claim (its exclusive right to trim or refill) lasts. Another replica may then take over. */
 const CLAIM_MS = 5_000;
 
 /**
@@ -40,7 +47,7 @@ export class IndexBudget {
     return this.limits.indexBytesMax * FILLED_SHARE;
   }
 
-  /** One round in the background. With nothing to do, it is one call to Redis. */
+  /** Runs one round of background maintenance, which refills or trims as needed. An idle round costs one Redis call. */
   async maintain(signal?: AbortSignal): Promise<void> {
     const state = await this.index.bounds.state();
     const { built, sizeBytes, needsRefill } = state;
@@ -49,7 +56,7 @@ export class IndexBudget {
     if (sizeBytes === undefined) return;
     if (needsRefill) {
       const goesOn = async (tookMs: number): Promise<boolean> => {
-        // The pause leaves half of the time to changes.
+        // Sleep as long as the last batch took, so that the refill leaves half of the time to foreground changes.
         if (tookMs > 0) await sleep(tookMs);
         return !signal?.aborted && (await this.claim());
       };
@@ -66,7 +73,9 @@ export class IndexBudget {
     return (sizeBytes !== undefined) !== this.index.coverage.isBounded;
   }
 
-  /** An index from before the volume's format upgrade has no size accounting, so this has it rebuilt. */
+  /**
+   * Triggers a rebuild of an index that was built before the volume's format upgrade, and so does not track its size.
+   */
   private async convert(built: string): Promise<void> {
     await this.packed.refresh();
     const state = await this.index.bounds.state();
@@ -78,9 +87,11 @@ export class IndexBudget {
   private async trim(signal: AbortSignal | undefined): Promise<void> {
     const { bounds, coverage } = this.index;
     if ((await this.packed.refresh()) === this.spent || !(await this.claim())) return;
-    // After a power cut, a path that Redis has dropped must still be in the head tables.
+    // Make the manifest durable before evicting. Otherwise a power cut could undo the compaction, and an evicted path
+    // would be listed neither in Redis nor in the packs.
     const durable = await this.durable();
-    // If a replica indexed a revision after its eviction, watchers would be notified of it twice.
+    // Do not trim while a replica has yet to index revisions that are already packed. It could index a revision again
+    // after the eviction, and watchers would be notified twice.
     if (await coverage.isAnyBehind()) return;
     for (let offset = 0, empty = 0; empty < EMPTY_PAGES_MAX; ) {
       const page = await bounds.oldest(offset, PAGE);
@@ -93,7 +104,7 @@ export class IndexBudget {
       const sizeBytes = (await this.releaseLeftOvers(chunks.filter(({ path }) => !floors.get(path)))) ?? released;
       if (sizeBytes !== undefined && sizeBytes <= this.targetBytes) return;
       empty = sizeBytes === undefined ? empty + 1 : 0;
-      // The chunks that stay are at the front now.
+      // Eviction has shifted the list. Advance the offset only by the chunks of this page that are still there.
       const asked = new Set(page.map(nameOf));
       offset += (await bounds.oldest(offset, page.length)).filter((each) => asked.has(nameOf(each))).length;
     }
@@ -101,9 +112,10 @@ export class IndexBudget {
   }
 
   /**
-   * Evicts the chunks of paths whose history was removed from the volume. They reappear when Redis loses recent writes,
-   * or when a refill reads a pack that is being replaced. They will never be packed, so a few pages of them would end
-   * every trim early. Stops at the first path that still has a history, since later chunks are newer.
+   * Evicts the chunks of paths whose history was removed from the volume. Such chunks can reappear in the index when
+   * Redis loses recent writes, or when a refill reads a pack that is being replaced. They will never be packed, so a
+   * few pages of them would end every trim early. Stops at the first path that still has a history, since later chunks
+   * are newer.
    */
   private async releaseLeftOvers(unpacked: readonly IndexedRange[]): Promise<number | undefined> {
     const { isUnknown } = this;
@@ -136,8 +148,8 @@ export class IndexBudget {
     let startMs = performance.now();
     for await (const batch of batchesOf(this.packed.newest(), PAGE)) {
       if (sizeBytes >= this.targetBytes) break;
-      // Index the packed changes that were never announced first: once `reapply` has indexed a revision, it can no
-      // longer enter the log for watchers.
+      // First index the packed changes that their replicas never sent, which also notifies watchers. `reapply` notifies
+      // nobody, and a revision that is already indexed causes no later notification.
       await coverage.cover();
       await this.index.reapply(batch);
       onBatch(batch);

@@ -28,8 +28,8 @@ export interface RebuiltIndex {
 /** What has been read from the journals. */
 interface Found {
   /**
-   * For each path, one operation with a record in a journal. If such a path has no baton (ownership record), the baton
-   * may be lost.
+   * For each path, one operation that changed it according to a journal. Such a path should have a baton (the ownership
+   * record that names its last operation), so this map helps to detect a lost baton.
    */
   readonly recorded: Map<FilePath, OperationId>;
   /** For each path, the lowest revision of its records. */
@@ -46,16 +46,21 @@ interface Found {
 }
 
 const BATCH = 256;
-/** How long a claim lasts without renewal. Then another replica may take over from one that died. */
+/**
+ * How long a claim (one replica's exclusive right to rebuild) lasts without renewal. After that, another replica may
+ * take over.
+ */
 const CLAIM_MS = 5_000;
 const CLAIM_RETRY_MS = 100;
 
 /**
- * Rebuilds the index from the volume (I8): for each path, the operation that its baton names, and the chain of those
- * before it in the journals; then what the packs have kept. It reads no packed content.
+ * Rebuilds the Redis index from the volume (I8). For each path, it starts at the operation that the baton names, and
+ * follows the chain of earlier operations through the journals. Then it indexes the records that compaction has moved
+ * into packs, without reading file contents. Changes are refused meanwhile.
  *
- * Of the packs, a bounded index needs only the request ids that have not expired. Changes resume once those are
- * indexed, so their pause does not grow with the history. `IndexBudget` brings packed revisions back afterwards.
+ * A *bounded* index (one with a memory budget) needs only the unexpired request ids from the packs. Changes resume once
+ * those are indexed, so their pause does not grow with the history. `IndexBudget` brings packed revisions back
+ * afterwards.
  *
  * The replica that holds the claim `rebuilder` reads all journals, clears the index, and then reads what was appended
  * since. So each change is either read here, or sent by its replica after the clearing. The index is marked ready only
@@ -99,8 +104,8 @@ export class IndexRebuild {
         if (await this.index.isReady()) return undefined;
         const claim = randomUUID();
         if (!(await this.index.claimRebuild(claim, CLAIM_MS))) return undefined;
-        // Another replica may have ended its rebuild since the first check. A second rebuild would refuse changes
-        // again.
+        // Check again, because another replica may have just finished a rebuild. A needless second rebuild would block
+        // changes once more.
         if (await this.index.isReady()) {
           await this.index.renewRebuild(claim, 0);
           return undefined;
@@ -150,13 +155,13 @@ export class IndexRebuild {
     for await (const paths of batchesOf(found.paths, BATCH)) await this.indexPaths(paths, found);
     const { packed } = this.journals;
     const marks = isBounded ? packed.incarnations().map((each) => [each, packed.markOf(each)] as const) : [];
-    // Last, so that it includes what was packed while the journals were read.
+    // Read the packs last, so that records which compaction packed during the journal scan are not missed.
     for await (const batch of batchesOf(await this.packedRecords(isBounded), BATCH)) {
       countPacked(found, batch);
       await this.index.reapply(batch);
     }
-    // Set the watermarks. Otherwise the next scan for unindexed records would read all that a running replica has ever
-    // committed.
+    // Set the watermarks, which say how far each journal is indexed. Otherwise the next scan for unindexed records
+    // would read all that a running replica has ever committed.
     for (const [incarnation, mark] of marks) await this.index.account(incarnation, mark?.at.sequence ?? 0, connection);
     for (const [incarnation, sequence] of ended) await this.index.account(incarnation, sequence, connection);
     return found;
@@ -180,7 +185,7 @@ export class IndexRebuild {
     }
   }
 
-  /** What the index needs of the packs before changes may go on. */
+  /** The packed records that must be indexed before changes may resume. */
   private async packedRecords(isBounded: boolean): Promise<AsyncIterable<OperationRecord>> {
     const { packed } = this.journals;
     return isBounded
@@ -188,7 +193,10 @@ export class IndexRebuild {
       : packed.records();
   }
 
-  /** Indexes the chain of each path, newest first. Batches of older revisions do not move a head back. */
+  /**
+   * Indexes the operations of each path, newest first. That order is safe, because indexing an older revision never
+   * moves the path's indexed head back.
+   */
   private async indexPaths(paths: readonly [FilePath, number][], found: Found): Promise<void> {
     const batch: IndexedRecord[] = [];
     await eachOf(paths, this.parallel, async ([path, lowest]) => {
@@ -200,14 +208,18 @@ export class IndexRebuild {
     if (batch.length > 0) await this.index.reapply(batch);
   }
 
-  /** The committed operations of `path`, newest first. Below revision `lowest`, it ends at a packed one. */
+  /**
+   * Yields the committed operations of `path`, newest first. `lowest` is the path's oldest revision in the journals.
+   * Below that revision, the walk stops at the first operation that may be packed.
+   */
   private async *chain(path: FilePath, lowest: number, found: Found): AsyncGenerator<Announced> {
     const baton = await this.batons.probe(path, () => found.recorded.get(path));
     let operation = baton?.last ?? NO_OPERATION;
-    // The owner of an unfinished baton has committed if its staged name is gone and it was not stopped.
+    // The operation that owns the baton has not finished, but it may already have committed. If so, start the chain at
+    // that operation.
     if (baton && !isFinished(baton) && !isWaiting(baton) && (await this.resolver.hasCommitted(baton.owner))) {
       const record = await this.journals.find(baton.owner).catch(ignoreDamage);
-      // The operation may only have checked this path.
+      // An operation also takes the baton of a path on which it only checks a precondition. Skip it in that case.
       if (record && changeOf(record, path)) operation = baton.owner;
     }
     if (await this.leavesToPacks(path, operation, found)) return;
@@ -222,8 +234,8 @@ export class IndexRebuild {
   }
 
   /**
-   * Whether a compaction has packed `path` up to `operation` since the journals were read. A bounded index does without
-   * those revisions. To read them from the packs one by one would multiply the pause of all changes.
+   * Whether a compaction has packed `path` up to `operation` since the journals were read. A bounded index can skip
+   * those revisions. Reading them from the packs one by one would block changes many times longer.
    */
   private async leavesToPacks(path: FilePath, operation: OperationId, found: Found): Promise<boolean> {
     const { packed } = this.journals;

@@ -5,14 +5,14 @@ import type { Announcer } from "./announcer.js";
 import type { Tails } from "./tails.js";
 
 /**
- * Indexes again what Redis has lost when it restarted or failed over without its last writes, so that the index still
- * looks complete. Each replica resends its own journal from the surviving watermark (the sequence up to which it is
- * indexed). Any replica does so for incarnations that have ended (I8).
+ * Repairs the index after Redis has lost its last writes in a restart or failover. Such an index still looks complete,
+ * so no rebuild starts. Each replica resends its own journal from the surviving watermark (the sequence up to which the
+ * journal is indexed). It also resends the journals of ended incarnations, that is, of past replica processes (I8).
  */
 export class Resender {
   /**
-   * The number of the Redis connection on which ended incarnations were last checked. The replica's start covers
-   * connection 1.
+   * Redis connections are numbered, and each reconnect raises the number. This is the connection on which the ended
+   * incarnations were last checked. It starts at 1, because the replica checks them at startup.
    */
   private checkedOver = 1;
 
@@ -30,8 +30,8 @@ export class Resender {
     if (from === undefined) return await this.checkEnded();
     const run = await this.index.run();
     const builtIn = await this.index.builtIn();
-    // A missing index is rebuilt instead. One that was built since the last restart or failover of Redis has everything
-    // that was sent before.
+    // Two cases need no resending. A missing index is rebuilt instead. An index that was built after the last restart
+    // or failover of Redis (`builtIn === run`) already has everything.
     if (builtIn === undefined) return 0;
     let records = 0;
     if (builtIn !== run) {

@@ -48,8 +48,9 @@ export class Tails {
   }
 
   /**
-   * Indexes the paths that the records of `tail` after `sequence` have changed. For each path it goes from the baton
-   * back to what is indexed, since changes of other replicas may lie between. Returns the number of operations.
+   * Indexes the paths that the records of `tail` after `sequence` have changed. Other replicas' changes may lie between
+   * those records. So each path's history is walked back from its baton (the ownership record that names its last
+   * operation) to the newest indexed revision. Returns the number of operations indexed.
    */
   async indexRecords(tail: Tail, sequence: number): Promise<number> {
     const paths = await pathsOf(this.withRequests(tail), sequence);
@@ -62,8 +63,8 @@ export class Tails {
   }
 
   /**
-   * Passes `tail` through, and indexes the request ids of its packed receipts. Walking the paths would miss an
-   * operation whose revisions were removed (I5).
+   * Yields `tail` unchanged, and meanwhile indexes the request ids of its compacted ("packed") records. The walk by
+   * path would miss an operation whose revisions were removed, and a retry of that request would then run twice (I5).
    */
   private async *withRequests(tail: Tail): Tail {
     const requests: OperationRecord[] = [];
@@ -86,8 +87,8 @@ export class Tails {
       const last = await this.checkpoints.read(incarnation);
       const isNear = last && last.at.sequence <= watermark;
       if (isNear && last.isFinal) return;
-      // Prefer to start at the checkpoint: for a running replica it is seconds old, while the segment with the
-      // watermark may be long.
+      // Start at the journal's checkpoint if possible. For a running replica it is only seconds old. Starting at the
+      // watermark means scanning a journal segment, which may be long.
       const tail = isNear ? this.journals.scan(incarnation, last) : this.journals.scanSince(incarnation, watermark);
       for (const path of await pathsOf(tail, watermark)) found.add(path);
     });
@@ -102,7 +103,7 @@ export class Tails {
     let count = 0;
     for (let reached = 0; ; ) {
       const indexed = await this.index.indexedRevision(path);
-      // Another replica has indexed a newer revision, so its announcements continue from here without a gap.
+      // Another replica has meanwhile indexed a newer revision. The gap is closed, and that replica continues, so stop.
       if (reached > 0 && indexed > reached) return count;
       const chain = await this.chainSince(path, Math.max(indexed, await this.index.coverage.floorOf(path)));
       if (chain.length === 0) return count;

@@ -1,12 +1,22 @@
-/** The scripts that keep a bounded index within its budget. */
+/**
+ * The Lua scripts that keep a *bounded* index within its memory budget in Redis. Such an index evicts revisions that
+ * are *packed*: compaction has stored them in packs on the volume. It tracks them in *chunks*, which are runs of
+ * consecutive revisions of one path. The sorted set `ages` orders the chunks by time.
+ */
 import { BOUNDS, READY_CHECK, SWEEP, script } from "./scripts.js";
 
-/** How many changes the log keeps once no change was made for as long as request ids are kept. */
+/**
+ * The length to which the change log for watchers is trimmed when the volume is idle. The volume counts as idle once
+ * all stored request ids have expired.
+ */
 const CHANGES_AT_REST = 4_000;
-/** Entries of a set that one script call copies at most. */
+/** The largest sorted set, in entries, that RELEASE rewrites to make Redis free its unused memory. */
 const REWRITTEN_MAX = 10_000;
 
-/** Removes what has expired. Returns `ready`, the bytes of a bounded index, and whether it waits for its refill. */
+/**
+ * Removes expired request ids. Returns the id of the index build (`ready`), the size of a bounded index, whether packed
+ * revisions must still be loaded after a rebuild, and the time.
+ */
 export const EXPIRE = script(`${READY_CHECK}${SWEEP}
 local ready, requests, counts = look()
 if sweep() == #requests and counts.bytes then redis.call('XTRIM', P .. 'changes', 'MAXLEN', ${CHANGES_AT_REST}) end
@@ -14,8 +24,8 @@ return { ready, counts.bytes or false, counts.refill or 0, nowMs }`);
 
 /**
  * Evicts revisions, which must be packed durably. ARGV has for each range the hash of its path, the path, and its first
- * and last revision, which lie in one chunk. A path is removed with its last revision. Returns the estimated size of
- * the index.
+ * and last revision, which lie in one chunk. A path is removed once it has no revision left. Returns the estimated size
+ * of the index.
  */
 export const RELEASE = script(`${BOUNDS}
 local P = KEYS[1]
@@ -68,17 +78,19 @@ local age = table.remove(ARGV)
 if tonumber(redis.call('ZSCORE', KEYS[1] .. 'ages', chunkOf(ARGV[3], ARGV[2]))) ~= tonumber(age) then return false end
 ${RELEASE.text}`);
 
-/** ARGV[1] is a generation of the manifest whose request ids are all indexed. Returns 0 while the index is missing. */
+/**
+ * Records that all request ids packed in manifest generation ARGV[1] are indexed. Returns 0 while the index is missing.
+ */
 export const COVER = script(`${READY_CHECK}
 if not look() then return 0 end
 redis.call('HSET', P .. 'counts', 'covered', ARGV[1])
 return 1`);
 
 /**
- * Advances the indexed heads of paths past revisions that are packed, and no longer in the index. ARGV[1] is the
- * generation that was read. Then each change, oldest first, has the hash of its path, its first and last revision, its
- * operation, and the newest packed revision of its path. Returns 0, and does nothing, unless Redis has the request ids
- * of that generation.
+ * Advances the indexed head (newest revision) of paths across a gap of evicted revisions. ARGV[1] is the manifest
+ * generation that the caller read. Five values follow for each change, oldest first: the path's hash, the first and
+ * last revision, the operation, and the path's newest packed revision. Returns 0, and does nothing, unless Redis has
+ * the request ids of that generation.
  */
 export const BRIDGE = script(`
 local P = KEYS[1]

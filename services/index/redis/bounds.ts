@@ -7,9 +7,9 @@ import { CHUNK } from "./scripts.js";
 export interface IndexState {
   /** Names this build of the index; undefined while it is missing. */
   readonly built: string | undefined;
-  /** About how much memory its revisions and paths take; undefined for an index that keeps all of them. */
+  /** The estimated memory use of the index in Redis. Undefined for an index without a budget, which never evicts. */
   readonly sizeBytes: number | undefined;
-  /** Whether packed revisions have yet to be indexed again after a rebuild. */
+  /** Whether packed revisions (those that compaction has moved into packs) must still be loaded after a rebuild. */
   readonly needsRefill: boolean;
   /** The time at Redis, by which request ids expire. */
   readonly nowMs: number;
@@ -27,17 +27,17 @@ export interface Announced {
   readonly change: IndexedChange;
 }
 
-/** Ranges in one script call: Redis serves no other client meanwhile. */
+/** The most ranges per script call. It is limited, because Redis serves no other client while a script runs. */
 const RANGES_MAX = 128;
 
 /**
- * The calls to Redis for an index with a budget. Its revisions are counted in chunks: up to `CHUNK` consecutive
- * revisions of one path, which `ages` sorts by the time of the newest.
+ * The Redis calls that keep the index within its memory budget. Revisions are tracked in *chunks* of up to `CHUNK`
+ * consecutive revisions of one path. The sorted set `ages` orders the chunks by the time of their newest revision.
  */
 export class Bounds {
   constructor(private readonly connection: IndexConnection) {}
 
-  /** Also removes the request ids that have expired. */
+  /** Reads the state of the index. As a side effect, it removes expired request ids. */
   async state(): Promise<IndexState> {
     const [built, bytes, refill, nowMs] = (await this.connection.carryOut(EXPIRE)) as [
       string | null,
@@ -49,7 +49,8 @@ export class Bounds {
   }
 
   /**
-   * The chunks at the ranks from `offset` on, oldest first. Undefined stands for one that this service did not write.
+   * Returns `count` chunks, oldest first, after skipping `offset`. A malformed member of `ages` is returned as
+   * undefined.
    */
   async oldest(offset: number, count: number): Promise<(IndexedRange | undefined)[]> {
     const members = await this.connection.ask((redis, key) =>
@@ -62,7 +63,10 @@ export class Bounds {
     });
   }
 
-  /** Evicts revisions that are packed durably, or removed. Returns the size that is left; undefined for no ranges. */
+  /**
+   * Evicts revisions, which must be durably packed or removed from the history. Returns the remaining size of the
+   * index; undefined if `ranges` is empty.
+   */
   async release(ranges: Iterable<IndexedRange>): Promise<number | undefined> {
     let sizeBytes: number | undefined;
     const args: (string | number)[] = [];
@@ -80,8 +84,8 @@ export class Bounds {
   }
 
   /**
-   * Evicts a whole chunk if `isLeftOver`, unless a change of it is indexed meanwhile. Returns the size that is left;
-   * undefined if the chunk stays.
+   * Evicts a whole chunk if `isLeftOver` returns true and no newer revision is added to the chunk meanwhile. Returns
+   * the remaining size of the index; undefined if the chunk stays.
    */
   async releaseIf(
     { path, first, last }: IndexedRange,
@@ -127,13 +131,13 @@ export class Bounds {
   }
 
   /**
-   * Claims the right to trim or refill the index for `ms`, or renews the claim. It only avoids duplicate work, so Redis
-   * may lose or refuse it.
+   * Takes or renews, for `ms`, the exclusive right to evict or reload revisions. The claim only avoids duplicate work
+   * among replicas, so losing it is harmless.
    */
   async claim(own: string, ms: number): Promise<boolean> {
     const theirs = await this.connection.ask((redis, key) => redis.get(key("tender")));
     if (theirs !== null && theirs !== own) return false;
-    // Ignore a failure: a full Redis refuses the key, and needs the trim most.
+    // Ignore a failure. A Redis that is out of memory refuses this write, and that is when eviction is needed most.
     await this.connection.ask((redis, key) => redis.set(key("tender"), own, "PX", ms).catch(() => undefined));
     return true;
   }

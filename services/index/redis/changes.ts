@@ -6,9 +6,9 @@ import { waitFor } from "../../model/waiting.js";
 import type { IndexConnection } from "./connection.js";
 
 /**
- * A position in the log of changes. Its numbers have no gaps, but are valid only within one build of the index and one
- * life of the Redis process: a rebuild starts a new log, and a Redis that restarts or fails over may have lost its last
- * second and gives the same numbers again.
+ * A position in the log of changes, the Redis stream that watchers read. Sequence numbers have no gaps, but are valid
+ * only within one build of the index (`generation`) and one run of Redis (`run`). A rebuild starts a new log. A restart
+ * or failover may lose the last entries, whose numbers are then reused.
  */
 export interface FeedPosition {
   readonly generation: string;
@@ -16,7 +16,7 @@ export interface FeedPosition {
   readonly sequence: number;
 }
 
-/** A change that was committed according to Redis. Only the volume decides whether it was (I8). */
+/** A change that Redis reports as committed. It is only a hint, because the volume is the source of truth (I8). */
 export interface ChangeHint {
   readonly sequence: number;
   readonly path: FilePath;
@@ -39,8 +39,9 @@ type Pipeline = ReturnType<Redis["pipeline"]>;
 type Reply = [id: string, fields: string[]];
 
 /**
- * Names a period in which Redis has lost no write, from the answer to INFO: the `run_id` of the process. A process may
- * become the primary a second time, with the data of another, so after a promotion its replication id counts too.
+ * Derives an id from the INFO reply that changes whenever Redis may have lost writes. Normally this is the `run_id` of
+ * the process. But one process can be demoted, load another server's data, and be promoted again. So after a promotion
+ * the replication id is hashed in, too.
  */
 export function runOf(info: unknown): string {
   const idOf = (name: string): string => new RegExp(`^${name}:([0-9a-f]{40})\\r?$`, "m").exec(String(info))?.[1] ?? "";
@@ -117,12 +118,15 @@ export class ChangesTail extends ChangesReader {
     super(connection);
   }
 
-  /** Follows the index to another server. */
+  /**
+   * The reader's own connection. It is opened on first use, and reopened when the index has moved to another server.
+   */
   protected override get redis(): Redis {
     if (this.own?.url === this.line.url) return this.own.redis;
     this.close();
     const redis = this.line.openAnother(this.commandTimeoutMs);
-    // A command before the connection is open would fail, and be reported as a Redis that cannot be reached.
+    // Make reads wait until the connection is open. An earlier command would fail, and Redis would wrongly be reported
+    // as unreachable.
     const settled = new Promise((resolve) => redis.once("ready", resolve).once("close", resolve));
     this.tried = waitFor(settled, this.commandTimeoutMs, undefined, false);
     this.own = { url: this.line.url, redis };

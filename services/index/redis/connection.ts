@@ -9,7 +9,7 @@ import type { Script } from "./scripts.js";
 export class IndexConnection {
   redis!: Redis;
   readonly prefix: string;
-  /** How often it has connected. */
+  /** Incremented on each connect and detach. A changed value tells callers that Redis may have lost recent writes. */
   connections = 0;
   /** Whether a failed index will soon be back, on this server or another. Calls then wait for it. */
   expectsRecovery = false;
@@ -29,13 +29,13 @@ export class IndexConnection {
     this.attach(url);
   }
 
-  /** Fails all commands until `attach`, also those under way. */
+  /** Disconnects. Commands in flight fail, and so do all new commands until `attach` is called. */
   detach(): void {
     if (this.isDetached) return;
     this.isDetached = true;
     this.connections += 1;
     this.disconnect();
-    // A frozen server would not answer an orderly close.
+    // Destroy the socket, because a frozen server would never complete an orderly close.
     this.redis.stream?.destroy();
   }
 

@@ -1,3 +1,7 @@
+// Compaction moves journal records into packs, and each compaction starts a new *generation* of the manifest. A
+// *receipt* is the packed record of an operation, with its request id. A *bounded* index in Redis may evict packed
+// revisions. A journal's *watermark* is the sequence number up to which it is indexed.
+
 import { IndexUnavailableError } from "../../errors/index.js";
 import { batchesOf, eachOf } from "../../model/each.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
@@ -9,9 +13,12 @@ import { ignoreDamagedPack, type Packed } from "../../storage/journal/packed.js"
 import type { Announced, Bounds } from "./bounds.js";
 import type { LookUpResult } from "./look-ups.js";
 
-/** Receipts that are sorted by revision and indexed together. A replica has at most about as many waiting. */
+/**
+ * The most receipts that are sorted by revision and indexed in one batch. This is about the largest backlog of
+ * unindexed records that a replica can have.
+ */
 const RECEIPTS_MAX = 10_000;
-/** How often a step is repeated because compaction went on meanwhile. */
+/** The most attempts at a step that a concurrent compaction can invalidate. */
 const ATTEMPTS_MAX = 16;
 const PARALLEL = 8;
 
@@ -30,9 +37,9 @@ interface CoveredIndex {
  * Keeps retries idempotent although a bounded index evicts packed revisions (I5).
  *
  * To detect a repeated request id, a change walks back through its path's records until it reaches the indexed head. If
- * that head was evicted, the walk would read the whole history. Instead it stops at the first packed record, all of
- * whose predecessors are packed too, provided that Redis *covers* the manifest's generation: it has the request id of
- * every record packed in that generation.
+ * that head was evicted, the walk would read the whole history. Instead it stops at the first packed record, since all
+ * older records are packed too. That is safe only if Redis *covers* the manifest's generation, which means that Redis
+ * has the request id of every record packed in it.
  *
  * To cover a generation, a replica indexes the receipts between each journal's watermark and its packed position, and
  * then stores the generation in Redis. Each look-up returns that number, so if Redis loses recent writes, the number is
@@ -40,7 +47,7 @@ interface CoveredIndex {
  */
 export class IndexCoverage {
   private readonly covering = new SingleFlight<number>();
-  /** The paths of a transaction share one second look-up. */
+  /** Maps an outdated look-up to its retry, so that all paths of a transaction share one retry. */
   private readonly repeated = new WeakMap<LookUpResult, Promise<LookUpResult>>();
 
   constructor(
@@ -67,7 +74,8 @@ export class IndexCoverage {
     const generation = await packed.refresh();
     const covered = (await index.bounds.covered()) ?? -1;
     if (covered === generation) return generation;
-    // Large transactions are in no journal, so no watermark shows whether they are indexed.
+    // Large transactions are in no journal, so no watermark shows whether they are indexed. So index all that were
+    // committed after the covered generation.
     for await (const receipt of packed.largeSince(covered > generation ? 0 : covered))
       await index.reapply([{ ...receipt, changes: [] }]);
     await eachOf(packed.incarnations(), PARALLEL, async (incarnation) => {
@@ -83,7 +91,7 @@ export class IndexCoverage {
     return generation;
   }
 
-  /** Whether a replica that may still run has yet to announce what is packed already. */
+  /** Whether a replica that may still be running has packed records that it has not yet sent to the index. */
   async isAnyBehind(): Promise<boolean> {
     for (const incarnation of this.packed.incarnations()) {
       if (this.packed.markOf(incarnation)?.isFinal) continue;
@@ -95,7 +103,7 @@ export class IndexCoverage {
   /** The newest packed revision of each path, in a generation that Redis covers. */
   async floorsOf(paths: Iterable<FilePath>): Promise<{ generation: number; floors: Map<FilePath, number> }> {
     const floors = new Map<FilePath, number>();
-    // An unreadable head table counts as revision 0, which costs only a longer walk.
+    // If a path's packed head cannot be read, use revision 0. That is safe, and only makes the backward walk longer.
     await eachOf(new Set(paths), PARALLEL, async (path) => {
       floors.set(path, (await this.packed.headOf(path).catch(ignoreDamagedPack))?.revision ?? 0);
     });
@@ -142,7 +150,8 @@ export class IndexCoverage {
     const { generation } = packed;
     let answer = known;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      // A covered generation above the volume's is from before a power cut or a restore, and proves nothing.
+      // Reject a covered generation that is newer than the volume's. The volume was then rolled back by a power cut or
+      // a restore, so the number proves nothing.
       const { covered = -1, earlier } = answer;
       if (generation <= covered && covered <= packed.generation) return { earlier };
       const next = this.repeated.get(answer) ?? this.askAgain(request);

@@ -1,13 +1,19 @@
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { ChangeKind, ExternalChange, OperationRecord, PathChange } from "../../model/record.js";
 
-/** What made a revision: a change through the service, one from outside that the service found, or a lost one. */
+/**
+ * What created a revision: a change through the service, or an external change by another program. LOST marks a
+ * revision whose record is lost.
+ */
 export type RevisionKind = RevisionInfo["kind"];
 
 /** One revision, from the record of the operation that made it. */
 export type RevisionEntry = Omit<RevisionInfo, "path" | "record" | "content" | "isCaptured" | "isMinor">;
 
-/** A file change that a capture recorded is shown as an external change. Directories have no external kinds. */
+/**
+ * The kinds to show for changes that a capture (a scan for other programs' changes) recorded. File changes are shown as
+ * external. Directory changes keep their kind, since they have no external variant.
+ */
 const CAPTURED: Partial<Record<ChangeKind, RevisionKind>> = { WRITE: "EXTERNAL", DELETE: "EXTERNAL_DELETE" };
 
 /**
@@ -17,7 +23,10 @@ const CAPTURED: Partial<Record<ChangeKind, RevisionKind>> = { WRITE: "EXTERNAL",
 const externalTimeMs = (external: ExternalChange, foundMs: number): number =>
   external.deleted || external.timeMs === 0 ? foundMs : Math.min(external.timeMs, foundMs);
 
-/** The revisions that `change` made, oldest first: the change from outside that it found, if any, and its own. */
+/**
+ * The revisions that `change` created, oldest first. If another program had modified the file before, that state gets
+ * an external revision first. The revision of the change itself follows.
+ */
 export function entriesOf(record: OperationRecord, change: PathChange): RevisionEntry[] {
   const { operation, timeMs } = record;
   const entries: RevisionEntry[] = [];

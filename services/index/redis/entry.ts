@@ -5,8 +5,9 @@ const SEQUENCE_BYTES = 6;
 const PACKED_BYTES = INCARNATION_BYTES + SEQUENCE_BYTES;
 
 /**
- * Packs what the index keeps of a revision: the operation that made it, in 22 bytes (incarnation 16, sequence u48). All
- * else is in that operation's record, which readers need anyway.
+ * Encodes an operation id in 22 bytes: 16 for the incarnation (the id of a replica's run), and 6 for the sequence
+ * number. This is all that the index stores per revision. The rest is in the operation's record, which readers load
+ * anyway.
  */
 export function packOperation(operation: OperationId): Buffer {
   const packed = Buffer.alloc(PACKED_BYTES);

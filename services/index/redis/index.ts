@@ -33,15 +33,17 @@ export interface IndexLimits {
 const RECOVERY_POLL_MS = 100;
 const DELETE_BATCH = 1000;
 /**
- * The suffix of each heartbeat value and of `ready`. Version 0.2.0 treats a value without it as written by version
- * 0.1.0.
+ * The suffix of each heartbeat value, and of the key `ready`, which marks the index as complete. It is needed for
+ * compatibility: version 0.2.0 takes a value without it for a value of version 0.1.0.
  */
 const LAYOUT_MARK = "/2";
 
-/** How far the journal of `incarnation` is indexed. */
+/** How far the journal of an incarnation (one run of a replica) is indexed. */
 export interface Watermark {
   readonly incarnation: IncarnationId;
-  /** How many batches Redis must have received before this one, and how many including it. */
+  /**
+   * `expected` is the number of earlier batches that Redis must have received. `batch` is the count with this batch.
+   */
   readonly expected: number;
   readonly batch: number;
   /** The sequence up to which the journal is indexed; 0 leaves the watermark unchanged. */
@@ -70,10 +72,10 @@ const NO_WATERMARK = { incarnation: "", expected: 0, batch: 0, sequence: 0 };
 export class Index {
   readonly line: IndexConnection;
   private readonly lookUps = new LookUps((keys) => this.line.carryOut(LOOK_UP, ...keys) as Promise<(string | null)[]>);
-  /** The number of the connection over which a rebuild of this replica has cleared the index. */
+  /** The value of `connection` when a local rebuild cleared the index. `endRebuild` uses it to detect a reconnect. */
   private clearedOver: number | undefined;
   private journals: Journals | undefined;
-  /** A call has found the index missing, so a replica has to rebuild it. */
+  /** Emits when a call finds the index missing, so that a rebuild is started. */
   readonly missing = new Emitter();
   readonly recent = new RecentRequests();
   readonly bounds: Bounds;
@@ -84,7 +86,7 @@ export class Index {
     volumeId: string,
     private readonly limits: IndexLimits,
     onError: (error: Error) => void,
-    /** Simulations pass a Redis of their own. */
+    /** Opens a Redis connection. Simulations replace this with a simulated Redis. */
     connect = (to: string, options: RedisOptions): Redis => new Redis(to, options),
   ) {
     this.line = new IndexConnection(url, volumeId, limits.commandTimeoutMs, onError, connect);
@@ -92,8 +94,8 @@ export class Index {
   }
 
   /**
-   * Attaches the journals and packs, which supply what a bounded index has evicted. They come late, because the index
-   * is opened first to find the volume's id.
+   * Attaches the journals and packs, which supply what a bounded index has evicted. They are not constructor arguments,
+   * because the index is opened before them.
    */
   restOn(journals: Journals): void {
     this.journals = journals;
@@ -101,7 +103,8 @@ export class Index {
   }
 
   /**
-   * Whether the volume has dropped the receipt of an operation. Redis may keep its request id beyond `requestIdKeepMs`.
+   * Whether the volume has dropped the operation's receipt, the record that answers a retry. This must be checked,
+   * because Redis may keep a request id for longer than `requestIdKeepMs`.
    */
   private async hasExpired(operation: OperationId): Promise<boolean> {
     // Ignore a read error: the caller reads the same record next, and gets the error then.
@@ -122,8 +125,8 @@ export class Index {
   }
 
   /**
-   * Repeats a read of the index while the index moves to another server and is rebuilt there. Unlike in `acrossMove`,
-   * the caller may keep its leases meanwhile, since a majority of the lock servers still renews them.
+   * Repeats a read of the index while the index moves to another server and is rebuilt there. The caller may keep its
+   * leases meanwhile, since a majority of the lock servers still renews them.
    */
   withRetries<T>(read: () => Promise<T>, retryLimits?: RetryLimits): Promise<T> {
     if (!this.line.expectsRecovery) return read();
@@ -137,8 +140,9 @@ export class Index {
       this.recent.learn(undefined);
       throw error;
     });
-    // Every answer must update `recent`. A change stops searching for its request id at the head in this answer, and
-    // the next change under the same lease will not search the older records either (I5).
+    // Every answer must update `recent`, which lets later changes skip this look-up. This change searches the path's
+    // records only back to the head in this answer, and the next change under the same lease searches no further. So
+    // `recent` must account for the request ids of all older records, or a retry could run twice (I5).
     this.recent.learn(known?.stamp);
     if (known?.earlier && (await this.hasExpired(known.earlier))) return { ...known, earlier: undefined };
     if (known) return known;
@@ -152,7 +156,7 @@ export class Index {
     return (await this.lookUps.ask("", [path]).catch(() => undefined))?.heads.get(path);
   }
 
-  /** Whether the last look-up failed. Then a change waits for the next one before it touches the volume. */
+  /** Whether the last look-up failed. If so, a change waits for its own look-up before it touches the volume. */
   get isInDoubt(): boolean {
     return this.lookUps.isInDoubt;
   }
@@ -168,8 +172,8 @@ export class Index {
   }
 
   /**
-   * Indexes committed operations, then moves the watermark. If Redis has lost batches that it had received, the
-   * watermark stays, and is returned.
+   * Indexes committed operations, advances the watermark, and returns undefined. If Redis has lost earlier batches, the
+   * watermark is not advanced, and its current value is returned.
    */
   async apply(records: readonly IndexedRecord[], watermark?: Watermark): Promise<number | undefined> {
     const stands = await this.announce(records, this.limits.changesKeptMax, watermark);
@@ -181,7 +185,10 @@ export class Index {
     await this.announce(records, 0, undefined);
   }
 
-  /** Like `apply`, for `IndexCoverage.cover`. It skips `bridge`, which would wait for that very call. */
+  /**
+   * Like `apply`, for use by `IndexCoverage.cover`. It skips `IndexCoverage.bridge`, which waits for `cover` and so
+   * would deadlock.
+   */
   async applyPacked(receipts: readonly IndexedRecord[]): Promise<void> {
     await this.announce(receipts, this.limits.changesKeptMax, undefined, false);
   }
@@ -205,7 +212,7 @@ export class Index {
       const [stands = -1, ...behind] = reply as number[];
       if (bridges && behind.length > 0) await this.coverage.bridge(behind.flatMap((at) => changes[at] ?? []));
       if (isLast) return stands;
-      // After a reconnect, Redis may have restarted and lost what was just written.
+      // Fail after a reconnect, because Redis may have restarted and lost the earlier script calls of this batch.
       if (this.line.connections !== connections) throw new IndexUnavailableError();
     }
   }
@@ -287,7 +294,8 @@ export class Index {
 
   /**
    * Returns up to `count` paths after `after` that start with `prefix`, a directory with its slash, in byte order.
-   * Throws INDEX_UNAVAILABLE when some may be missing. Without `withPacked`, the caller adds the head tables.
+   * Throws INDEX_UNAVAILABLE when some may be missing. If `withPacked` is false, evicted paths are omitted, and the
+   * caller must read them from the packs.
    */
   async paths(prefix: string, after: string, count: number, withPacked = true): Promise<FilePath[]> {
     // Compare bytes, as Redis does. By JavaScript's UTF-16 order, `after` could seem to follow `prefix` although it
@@ -311,9 +319,9 @@ export class Index {
   }
 
   /**
-   * Removes paths from a bounded index, each up to its packed head `revision`. Call it with a durable manifest, before
-   * the manifest update that removes their history. Then it drops nothing that the packs lack, and nothing of a later
-   * file of the same name.
+   * Removes paths from a bounded index, each up to its newest packed `revision`. The manifest must be durable, so that
+   * the packs have every dropped revision. Call this before the manifest update that removes the paths' history. After
+   * that update, a new file of the same name could reuse the revision numbers.
    */
   async drop(heads: readonly { readonly path: FilePath; readonly revision: number }[]): Promise<void> {
     await this.bounds.release(heads.map(({ path, revision }) => ({ path, first: 1, last: revision })));
@@ -335,7 +343,8 @@ export class Index {
    */
   async endRebuild(claim: string): Promise<boolean> {
     const run = await this.run();
-    // A restart or a failover may keep the claim, and lose what was written after it.
+    // Give up if the client has reconnected during the rebuild. A restart or failover may have kept the claim, but lost
+    // index entries that were written later.
     if ((this.clearedOver ?? this.line.connections) !== this.line.connections) {
       await this.renewRebuild(claim, 0);
       return false;
@@ -353,7 +362,7 @@ export class Index {
       (await this.line.carryOut(FORGET, claim, Number(this.coverage.isBounded), ...keys)) === 1;
     if (!(await forget(...["ready", "paths", "ages", "watermarks", "counts"].map((name) => this.line.key(name)))))
       return false;
-    // The keys `r:` are request ids that version 0.1.0 has left.
+    // Delete the per-path hashes (`f:`), and the request id keys (`r:`) that version 0.1.0 may have left.
     let cursor = "0";
     do {
       const [next, keys] = await this.line.ask((redis) =>

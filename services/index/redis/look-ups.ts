@@ -10,11 +10,11 @@ export interface LookUpResult {
   readonly heads: ReadonlyMap<FilePath, OperationId>;
   /** The highest UUIDv7 timestamp of any request id in the index; undefined if unknown. */
   readonly stamp?: number | undefined;
-  /** The generation of the manifest whose request ids were all in the index. */
+  /** A manifest generation for which the index has the request ids of all compacted records; undefined if unknown. */
   readonly covered?: number | undefined;
 }
 
-/** Keys in one command: Redis serves no other client meanwhile. */
+/** The most keys per command. It is limited, because Redis serves no other client while a command runs. */
 const KEYS_MAX = 1_000;
 
 interface Question {
@@ -24,8 +24,8 @@ interface Question {
 }
 
 /**
- * Combines look-ups: those that arrive while a command is under way share the next one, because a command costs Redis
- * and its client several times what its keys do. A look-up that finds no command under way is sent at once.
+ * Batches index look-ups, because the fixed cost of a Redis command is several times the cost of its keys. Look-ups
+ * that arrive while a command is in flight share the next command. If none is in flight, a look-up is sent at once.
  */
 export class LookUps {
   private questions: Question[] = [];
@@ -70,7 +70,7 @@ export class LookUps {
       for (const each of asked) each.answer.resolve(ready ? { ...knownOf(each, answers), stamp, covered } : undefined);
     } catch (error) {
       this.isInDoubt = true;
-      // Look-ups that came meanwhile would only fail later, for the same reason.
+      // Also reject the look-ups that were queued meanwhile. They would only fail later, for the same reason.
       for (const { answer } of [...asked, ...this.questions.splice(0)]) answer.reject(error);
     }
   }

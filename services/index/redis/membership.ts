@@ -1,19 +1,19 @@
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
 import type { IndexConnection } from "./connection.js";
 
-/** Who has used the keys of a volume. */
+/** The replicas that have used a volume's keys in Redis. */
 export interface Users {
   /**
-   * For each incarnation (run of a replica), the boot id, device and inode of its `.safefile`. Version 0.2.0 writes
-   * none.
+   * For each incarnation (run of a replica), the boot id, device and inode of the `.safefile` directory that it used.
+   * Replicas of version 0.2.0 have no entry.
    */
   readonly mounts: ReadonlyMap<IncarnationId, string>;
   readonly watermarks: ReadonlyMap<IncarnationId, number>;
 }
 
 /**
- * The Redis hash `members`, which lists the replicas that use a volume id. A copy of the volume detects by it that the
- * keys belong to the original (I19).
+ * The Redis hash `members`, which lists the replicas that use a volume id. A copy of a volume has the same id. This
+ * list lets a replica on the copy detect that the Redis keys belong to the original (I19).
  */
 export class Membership {
   constructor(private readonly connection: IndexConnection) {}
@@ -32,8 +32,8 @@ export class Membership {
   }
 
   /**
-   * Stores the trusted time. Request ids that are valid at `nowMs` do not expire, even if the clock of Redis jumps
-   * ahead.
+   * Stores a time that the replica knows to be right. The expiry of request ids never runs ahead of this time, so they
+   * do not expire early if the clock of Redis jumps forward.
    */
   async trust(nowMs: number): Promise<void> {
     await this.connection.ask((redis, key) => redis.hset(key("members"), "time", nowMs));

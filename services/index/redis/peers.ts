@@ -13,9 +13,12 @@ const BEATS_MISSED_MAX = 3;
 /** What is known of the other replicas that run. */
 export interface PeerSummary {
   readonly count: number;
-  /** The newest heartbeat of those that reach the index and a majority of the lock servers; 0 if none does. */
+  /**
+   * The time of the newest heartbeat among the peers that reach both the index and a majority of the lock servers; 0 if
+   * no peer does.
+   */
   readonly connectedMs: number;
-  /** One of them is older than version 0.5, and so uses the first Redis server whatever the others do. */
+  /** Whether any peer is older than version 0.5. Such a peer always looks for the index on the first Redis server. */
   readonly isAnyOld: boolean;
 }
 
@@ -39,7 +42,7 @@ export class Peers {
   async summary(): Promise<PeerSummary> {
     const { volume, own } = this;
     const names = await this.names();
-    // Both times are by the clock of the volume.
+    // Use this replica's own heartbeat as the current time, so that all compared times come from the volume's clock.
     const sinceMs = (await beatMs(volume, own)) - BEATS_MISSED_MAX * this.heartbeatMs;
     const summary = { count: 0, connectedMs: 0, isAnyOld: false };
     for (const id of await membersOf(volume)) {
@@ -60,7 +63,9 @@ export class Peers {
     this.isMarked = isConnected;
   }
 
-  /** The newest epoch; "" while the index has never moved. */
+  /**
+   * The newest epoch. Each move of the index to another Redis server starts an epoch; "" means that it has never moved.
+   */
   async epoch(): Promise<string> {
     return (await this.epochs()).at(-1) ?? "";
   }

@@ -2,7 +2,10 @@ import type { OperationRecord } from "../../model/record.js";
 import type { IndexConnection } from "./connection.js";
 import { script } from "./scripts.js";
 
-/** Skips one sequence number in the log of changes, so that its readers report a gap. */
+/**
+ * Skips one sequence number in the log of changes (the Redis stream that watchers read). Watchers then report that they
+ * have missed changes.
+ */
 export const NOTIFY_GAP = script(`
 local last = redis.call('XREVRANGE', KEYS[1] .. 'changes', '+', '-', 'COUNT', 1)
 if not last[1] then return 0 end
@@ -11,9 +14,9 @@ redis.call('XADD', KEYS[1] .. 'changes', 'MAXLEN', '~', ARGV[1], id, 'g', '')
 return 1`);
 
 /**
- * Adds changes to the log without indexing them. ARGV has the length of the log, the operation, the part of its
- * receipt, and then each path with its revision. Several replicas may send the same part, so the set `told` remembers
- * recent parts to drop duplicates.
+ * Appends one part of a large transaction to the log, without indexing its changes. ARGV has the log's maximum length,
+ * the operation id, the part number, and then pairs of path and revision. Several replicas may send the same part, so
+ * the set `told` remembers recent parts to drop duplicates.
  */
 export const NOTIFY = script(`
 local last = redis.call('XREVRANGE', KEYS[1] .. 'changes', '+', '-', 'COUNT', 1)
@@ -51,8 +54,8 @@ export class PendingNotifications {
   }
 
   /**
-   * Notifies watchers of one part of a large transaction. Nothing is indexed, since the head tables on the volume
-   * already have these revisions.
+   * Notifies watchers of one part of a large transaction. Nothing is indexed, since a large transaction writes its
+   * revisions directly to lookup tables on the volume.
    */
   async notify({ operation, large, changes }: OperationRecord): Promise<void> {
     const pairs = changes.flatMap(({ path, revision }) => [path, revision]);

@@ -4,22 +4,24 @@ import type { Announced } from "./bounds.js";
 import { packOperation } from "./entry.js";
 import type { IndexedRecord } from "./indexed-record.js";
 
-/** The limits of one script call: Redis serves no other client meanwhile. */
+/** The most changes and request ids per script call. Redis serves no other client while a script runs. */
 const CHANGES_MAX = 256;
 const REQUESTS_MAX = 1_024;
 
 type Argument = string | number | Buffer;
 
-/** Cuts records into calls of the script ANNOUNCE. */
+/**
+ * Splits a batch of journal records into size-limited calls of ANNOUNCE, the Lua script that adds them to the index.
+ */
 export class Pieces {
   private readonly requests: Argument[][];
   private readonly changes: Announced[];
-  /** Request ids that expire within one period leave Redis together. */
+  /** The width of the time buckets in which Redis stores request ids. All ids of a bucket are deleted together. */
   private readonly periodMs: number;
 
   constructor(records: readonly IndexedRecord[], requestIdKeepMs: number) {
     this.periodMs = Math.max(1, Math.ceil(requestIdKeepMs / 2));
-    // A capture has no request id.
+    // Skip the records of captures (scans for other programs' changes), because they have no request id.
     this.requests = records
       .filter(({ changes }) => !changes[0]?.captured)
       .map(({ identity, requestId, operation, timeMs }) => [
@@ -28,8 +30,8 @@ export class Pieces {
         packOperation(operation),
         timeMs + requestIdKeepMs,
       ]);
-    // Watchers get the changes in this order, so it must be oldest first on each path. Clocks of replicas may differ;
-    // revisions do not.
+    // Watchers get the changes in this order, so each path's changes must be oldest first. Sort by revision and not by
+    // time, because the clocks of replicas may differ.
     this.changes = records
       .flatMap((record) => record.changes.map((change) => ({ record, change })))
       .sort((left, right) => left.change.revision - right.change.revision);
@@ -38,7 +40,8 @@ export class Pieces {
   /** The arguments of the next call, starting with `periodMs`, and the changes that they contain. */
   next(): { changes: Announced[]; args: Argument[]; isLast: boolean } {
     const requests = this.requests.splice(0, REQUESTS_MAX);
-    // Send all request ids before any change: an indexed head implies that the request ids up to it are indexed.
+    // Send all request ids before any change. Readers assume that once a path's revision is indexed, the request ids of
+    // that revision and all earlier ones are indexed too.
     const changes = this.requests.length > 0 ? [] : this.changes.splice(0, CHANGES_MAX);
     const args = [this.periodMs, requests.length, ...requests.flat(), ...changes.flatMap(argumentsOf)];
     return { changes, args, isLast: this.requests.length + this.changes.length === 0 };

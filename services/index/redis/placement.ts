@@ -7,16 +7,25 @@ import type { Peers } from "./peers.js";
 
 /** How often `check` is called. */
 const CHECK_MS = 500;
-/** How long the server of the index must be away before the index moves. A reconnect takes less. */
+/**
+ * How long the index's Redis server must be unreachable before the index moves to another server. This is longer than
+ * an ordinary reconnect.
+ */
 const MOVE_AFTER_MS = 1_500;
 /**
- * How long a replica is without Redis before it counts as cut off. By then the others have noticed the failure if it
- * affects them, too.
+ * How long a replica must be without Redis before it may conclude that it alone is cut off. If the failure affects the
+ * other replicas too, they have reported it by then.
  */
 const CUT_OFF_AFTER_MS = 3_000;
-/** A server whose last probe has failed gets this long, so that a frozen one does not delay each step of a move. */
+/**
+ * The probe timeout for a server whose last probe failed. It is short, so that a frozen server does not delay every
+ * step of a move.
+ */
 const FAILING_WAIT_MS = 100;
-/** The values of an epoch in the hash `placement`: before and after the old index on that server was invalidated. */
+/**
+ * The states of an epoch (one placement of the index on a server) in that server's hash `placement`. An epoch is CHOSEN
+ * first, and becomes ACTIVE once any stale index on the server has been invalidated.
+ */
 const CHOSEN = "chosen";
 const ACTIVE = "active";
 
@@ -39,26 +48,27 @@ export interface PlacementServers {
  * only an old epoch. Without an epoch the index is on the first server, as in all versions before 0.5.
  *
  * A replica begins a new epoch when it has lost the index, reaches a majority of the servers, and no running replica
- * reaches the index. If another one does, this replica is *cut off*, and sends its callers away. If two replicas begin
- * an epoch at once, all end up with the higher one. While an older replica runs, the index moves only to the first
- * server.
+ * reaches the index. If another replica still reaches the index, this replica is *cut off*, and sends its callers to
+ * the others. If two replicas begin an epoch at once, all end up with the higher one. While an older replica runs, the
+ * index moves only to the first server.
  *
- * Invariant (I5): a replica that has used one placement uses the next only after it has stopped using the first, and
- * has then invalidated the next. So a rebuild from the volume begins after all that the replica has sent to the old
- * server or learned from it, however late it follows. Until it follows, its old index only lacks the newest changes of
- * the others. A change finds those, with their request ids, between the baton and the indexed head.
+ * Invariant (I5): a move loses no request id. A replica first stops using the old server, then invalidates the index on
+ * the new server, and only then uses it. So however late a replica switches, the new index is rebuilt from the volume
+ * after that replica's last use of the old index. Until it switches, its old index lacks only the newest changes of
+ * other replicas. A change still finds those on the volume, because it walks its path's records back to the last
+ * indexed revision.
  */
 export class Placement {
   /** Whether this replica reaches the index and a majority of the lock servers. */
   isConnected = false;
   /** Whether this replica has lost Redis while another one still reaches it. */
   isCutOff = false;
-  /** The newest epoch seen, and the one whose server is in use. */
+  /** `epoch` is the newest epoch seen. `attached` is the epoch whose server this replica uses. */
   private epoch = "";
   private attached: string | undefined;
   private readonly failing = new Set<string>();
   private hasUsedIndex = false;
-  /** When this replica lost Redis, and `PeerSummary.connectedMs` of that time. */
+  /** When this replica lost Redis, and the newest heartbeat of a connected peer at that moment. */
   private loss: { readonly sinceMs: number; readonly connectedMs: number } | undefined;
 
   constructor(
@@ -106,7 +116,8 @@ export class Placement {
     this.loss ??= { sinceMs: beganMs, connectedMs };
     const awayMs = beganMs - this.loss.sinceMs;
     const targets = indexUrls.slice(0, isAnyOld ? 1 : undefined).filter((url) => answers.has(url));
-    // Require a heartbeat after the loss: a peer that died together with the server still has its `connected` file.
+    // Count a peer as connected only if it has sent a heartbeat since the loss. A peer that died together with the
+    // server is still marked as connected on the volume.
     this.isCutOff = connectedMs > this.loss.connectedMs && awayMs >= CUT_OFF_AFTER_MS;
     connection.expectsRecovery = isMovable && hasMajority && targets.length > 0 && !this.isCutOff;
     if (connection.expectsRecovery && connectedMs === 0 && awayMs >= MOVE_AFTER_MS) await this.moveTo(targets);
@@ -114,14 +125,14 @@ export class Placement {
 
   private async readEpoch(): Promise<void> {
     const epoch = await this.peers.epoch();
-    // Another program has removed the epoch's file, so write it again.
+    // Epochs only grow. If the volume shows an older epoch, another program has removed the file, so write it again.
     if (epoch < this.epoch) await this.peers.publish(this.epoch);
     if (epoch <= this.epoch) return;
     this.epoch = epoch;
     this.connection.detach();
   }
 
-  /** The servers that answer, each with what it has for the newest epoch. */
+  /** Maps each server that answers to its state for the newest epoch: CHOSEN, ACTIVE, or null if it lacks the epoch. */
   private async probe(): Promise<Map<string, string | null>> {
     const { indexUrls, redisUrls } = this.servers;
     const answers = new Map<string, string | null>();
@@ -165,7 +176,7 @@ export class Placement {
     }
   }
 
-  /** Begins an epoch on the first of `targets` that takes a write. The next check follows it. */
+  /** Begins an epoch on the first of `targets` that accepts a write. The next `check` switches to that server. */
   private async moveTo(targets: readonly string[]): Promise<void> {
     const number = Number(this.epoch.split(".")[1] ?? 0) + 1;
     const epoch = `index.${String(number).padStart(10, "0")}.${randomBytes(8).toString("hex")}`;

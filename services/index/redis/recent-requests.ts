@@ -1,6 +1,9 @@
-/** Request ids in each of the two generations that a replica remembers. */
+/** The capacity of each of the two sets of recent request ids. When the young set is full, the old set is dropped. */
 const GENERATION = 8_192;
-/** How old the index's last answer may be. An id that another replica has used on other paths since is not seen. */
+/**
+ * How long the last answer of the Redis index is trusted. Within this time, the replica may miss that another replica
+ * has used the same request id on other paths.
+ */
 const ANSWER_MS_MAX = 100;
 const UUID_7 = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}$/;
 
@@ -11,14 +14,14 @@ export const uuidTimeOf = (requestId: string): number | undefined =>
 /**
  * Proves that a request id is new without a round trip to Redis (I5). The *stamp* of an id is its UUIDv7 timestamp. The
  * index keeps the highest stamp of all its ids, and this class keeps the ids that the replica has committed or found
- * unindexed. An id with a higher stamp that is not among those is new.
+ * unindexed. So an id is new if its stamp is above the index's highest, and this class does not have it.
  *
  * Stamps are only compared with each other, so a caller's wrong clock costs only a round trip.
  */
 export class RecentRequests {
   private young = new Set<string>();
   private old = new Set<string>();
-  /** No id that is in the index, or was dropped from the sets, has a higher stamp. */
+  /** An upper bound on the stamps of all ids that are in the index, or were dropped from the two sets. */
   private horizon = 0;
   private answeredMs = Number.NEGATIVE_INFINITY;
 
@@ -28,7 +31,7 @@ export class RecentRequests {
     this.answeredMs = stamp === undefined ? Number.NEGATIVE_INFINITY : performance.now();
   }
 
-  /** Notes the id of an operation that may commit, or has. */
+  /** Remembers the request id of an operation that has committed or may commit. */
   add(requestId: string): void {
     if (!UUID_7.test(requestId) || this.young.add(requestId).size < GENERATION) return;
     for (const dropped of this.old) this.horizon = Math.max(this.horizon, uuidTimeOf(dropped) as number);
@@ -36,8 +39,8 @@ export class RecentRequests {
   }
 
   /**
-   * Whether the id is certainly unused, up to this replica's last change of the path. The pipeline stage `backup`
-   * searches any later changes.
+   * Whether the id is certainly unused. The answer covers a path's history only up to this replica's last change of
+   * that path. The write pipeline (stage `backup`) searches any later changes for the id.
    */
   isNew(requestId: string): boolean {
     const isAbove = (uuidTimeOf(requestId) ?? 0) > this.horizon;

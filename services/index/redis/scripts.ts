@@ -1,3 +1,7 @@
+// The Lua scripts of the index in Redis. A path's *head* is its newest indexed revision. A *watermark* says how far the
+// journal of an incarnation (one run of a replica) is indexed. A *bounded* index has a memory budget, and evicts old
+// revisions. A *packed operation* is an operation id in binary form.
+
 import { createHash } from "node:crypto";
 
 /** A Lua script, which Redis runs as one atomic step. Redis keeps its text, so a call names only the SHA-1. */
@@ -9,19 +13,19 @@ export interface Script {
 export const script = (text: string): Script => ({ text, sha1: createHash("sha1").update(text).digest("hex") });
 
 /**
- * Begins each script that reads the index. `look` returns the value of `ready`, or false when the index is incomplete;
- * then the keys that hold request ids, and `counts`.
+ * The prelude of each script that reads the index. Its function `look` returns three values: the key `ready` (false if
+ * the index is incomplete), the names of the hashes with request ids, and the hash `counts`.
  *
- * `counts` has the least number of entries in `paths`, `ages` and each hash `requests:<n>`, so the loss of one key
- * shows, whatever its cause. `look` then deletes `ready`, because new entries would soon hide the loss.
+ * `counts` records how many entries `paths`, `ages` and each hash of request ids must have at least. A smaller size
+ * reveals that Redis has lost the key. `look` then deletes `ready`, because new entries would soon hide the loss.
  *
- * Request ids are in hashes without an expiry, one for each period in which they expire: Redis may evict keys that
- * expire. `requests:<n>` is for half day `n`. A bounded index, which has `counts.bytes`, has `requests:@<end of the
- * period>`, with a digest of the id and the packed operation.
+ * Request ids are grouped into hashes by their expiry time. The hashes have no TTL, because Redis may evict keys that
+ * have one. `requests:<n>` holds the ids that expire in half day `n`. A bounded index, recognized by `counts.bytes`,
+ * uses `requests:@<end of the period>` instead, which maps a digest of the id to the packed operation.
  *
- * An index that version 0.1.0 has written counts as incomplete, because its request ids are in other keys. Its `ready`
- * does not end in `/2`, or version 0.2.0 has detected such a writer and not caught up (`counts.older` differs from
- * `counts.complete`).
+ * An index that version 0.1.0 has written to counts as incomplete, because that version keeps request ids in other
+ * keys. One sign is a `ready` that does not end in `/2`. The other is that `counts.older` differs from
+ * `counts.complete`: version 0.2.0 has then detected such a writer, and has not caught up with it.
  */
 export const READY_CHECK = `
 local P = KEYS[1]
@@ -71,8 +75,8 @@ end
 export const CHUNK = 64;
 
 /**
- * Estimates of the memory of entries in Redis 7 with its default settings. A hash with a value above 64 bytes, here the
- * path, takes the larger of two encodings.
+ * Lua helpers that estimate the memory of index entries, for Redis 7 with default settings. A path above 64 bytes costs
+ * more, because Redis then cannot use its compact encoding for the path's hash.
  */
 export const BOUNDS = `
 local CHUNK, REVISION_BYTES = ${CHUNK}, 66
@@ -82,10 +86,12 @@ local function chunkOf(revision, path) return string.format('%.0f ', math.floor(
 `;
 
 /**
- * KEYS[1] is the prefix of all keys. ARGV has the keys of requests, `r:<id>`, and of paths, `f:<hash>`, in any order.
- * Returns `ready`, or nothing when the index is incomplete; then the operation or head for each key; then the highest
- * stamp of a request id (see `RecentRequests`), and the generation that is covered (see `IndexCoverage`). A packed
- * operation comes as hexadecimal digits.
+ * Looks up request ids and path heads. KEYS[1] is the prefix of all keys. ARGV has `r:<id>` for each request and
+ * `f:<hash>` for each path, in any order.
+ *
+ * The reply starts with `ready`, or nil if the index is incomplete. The operation or head for each argument follows,
+ * with packed operations in hex. The last two values are the highest UUIDv7 timestamp of any request id (see
+ * `RecentRequests`), and the manifest generation whose request ids are all indexed (see `IndexCoverage`).
  */
 export const LOOK_UP = script(`${READY_CHECK}
 local ready, requests, counts = look()
@@ -114,20 +120,24 @@ export const PATHS = script(`${READY_CHECK}
 return look() and redis.call('ZRANGEBYLEX', P .. 'paths', ARGV[1], ARGV[2], 'LIMIT', 0, ARGV[3])`);
 
 /**
- * Indexes committed operations. ARGV begins with how many changes the log keeps, 0 to add none; the incarnation whose
- * watermark moves, or nothing; the batches expected, this batch and the sequence; the period of request ids; how many
- * requests follow. Then each request has id, operation, the operation packed, and expiry. Each change has the hash of
- * its path, path, first and last revision, operation, the operation packed, and its time.
+ * Indexes committed operations. ARGV has, in this order:
  *
- * Returns -1, or the watermark if it stays. A bounded index adds the positions of the changes to which the head could
- * not advance.
+ * - the length of the change log for watchers, or 0 to log nothing;
+ * - the incarnation whose watermark advances, or "";
+ * - the number of earlier batches, the number of this batch, and the new watermark;
+ * - the period by which request ids are grouped, and the number of requests;
+ * - for each request: id, operation, packed operation, expiry;
+ * - for each change: path hash, path, first and last revision, operation, packed operation, time.
+ *
+ * The reply starts with -1, or with the current watermark if Redis has lost earlier batches. A bounded index appends
+ * the positions of the changes to which the head could not advance. These rules hold:
  *
  * - The head only moves forward, so late writers and a rebuild may write in any order.
- * - The head never passes a missing revision, as after Redis lost some: a reader that goes from the baton back to the
- *   head has to come across it. This does not apply during a rebuild, which adds all of them before it ends.
- * - A change enters the log in the step that first indexes its revision, so Redis loses both or neither. Numbers in the
- *   log have no gaps, so a reader sees when some are missing. A new log starts at the current time, beyond the old one.
- * - Fewer batches than expected show that Redis has lost some. Then the watermark stays until they are indexed again.
+ * - The head never skips a missing revision. Readers search the volume only back to the head, and would overlook that
+ *   revision. A rebuild is exempt, because it adds all revisions before it ends.
+ * - A change is logged in the step that first indexes its revision, so Redis loses both or neither. Log numbers have no
+ *   gaps, so a reader notices a loss. A new log is numbered from the current time, above all numbers of the old log.
+ * - If Redis has counted fewer batches than expected, it has lost some. The watermark then stays until they are resent.
  * - A path whose history was removed starts again at revision 1, which replaces any stale head.
  */
 export const ANNOUNCE = script(`${READY_CHECK}${SWEEP}${BOUNDS}
@@ -215,8 +225,8 @@ if watermark < sequence then redis.call('HSET', watermarks, incarnation, sequenc
 return reply`);
 
 /**
- * Begins each script of a rebuild. `rebuilder` has the claim and the time when it ends; an expiry instead would let
- * Redis evict the key.
+ * The prelude of each rebuild script. The key `rebuilder` holds the claim, a token of the replica that may rebuild, and
+ * the claim's end time. The key has no TTL, because Redis may evict keys that have one.
  */
 const CLAIM = `
 local P, claim = KEYS[1], ARGV[1]
@@ -230,14 +240,16 @@ local function keep(ms)
 end
 `;
 
-/** ARGV is a claim, and for how many milliseconds. Returns 0 when another replica rebuilds. */
+/**
+ * Claims the rebuild. ARGV is the claim and its duration in milliseconds. Returns 0 if another replica is rebuilding.
+ */
 export const CLAIM_REBUILD = script(`${CLAIM}
 if theirs and tonumber(untilMs) > nowMs then return 0 end
 return keep(ARGV[2])`);
 
 /**
- * ARGV is the claim, 1 if the new index is bounded, and the keys to remove. With `counts`, the request ids that it
- * counts are removed as well. Returns 0 when the claim was lost.
+ * Deletes keys of the old index. ARGV is the claim, 1 if the new index is bounded, and the keys. Deleting `counts` also
+ * deletes the hashes of request ids that it lists. Returns 0 if the claim was lost.
  */
 export const FORGET = script(`${CLAIM}
 if not isOurs then return 0 end
@@ -255,7 +267,10 @@ return 1`);
 export const RENEW_REBUILD = script(`${CLAIM}
 return isOurs and keep(ARGV[2]) or 0`);
 
-/** ARGV[2] is the new value of `ready`. Returns 0 when the claim was lost, or part of the index. */
+/**
+ * Marks the rebuilt index as complete, by setting `ready` to ARGV[2]. Returns 0 if Redis has lost the claim or a part
+ * of the index.
+ */
 export const END_REBUILD = script(`${CLAIM}
 if not isOurs then return 0 end
 local found = redis.call('HGETALL', P .. 'counts')

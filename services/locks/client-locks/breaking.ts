@@ -9,7 +9,10 @@ import { type Broken, fromBrokenText, toBrokenText } from "./broken.js";
 import { errorPathOf, listLeases, releaseAll } from "./lease-queries.js";
 import type { LockRecords } from "./records.js";
 
-/** Breaks locks and leases of other callers (BreakLock), and stops the operations under them. */
+/**
+ * Breaks locks and leases of other callers (BreakLock), and stops the operations under them. A lease is an entry in the
+ * lock tables in Redis. A client's lock is such an entry plus a lock file on the volume.
+ */
 export class Breaking {
   constructor(
     private readonly leases: Leases,
@@ -30,7 +33,7 @@ export class Breaking {
     await this.records.remove([id]);
     const users = lines.filter(({ entry, state }) => entry.under === id && state === "holding");
     const entries = [line, ...users].map(({ entry }) => entry);
-    // Watchers get the reason with the event that the lock servers publish.
+    // Encode the reason into the release. The lock servers publish each release, so lock watchers see the reason.
     const why = `breaks.${Buffer.from(reason).toString("base64url")}`;
     for (const entry of entries) await releaseAll(this.leases.quorum, entry, why);
     const stopped = await this.stop(entries);
@@ -40,9 +43,9 @@ export class Breaking {
   }
 
   /**
-   * Decides the outcome of operations under way, and aborts those that have not committed: first the holders of
-   * `entries` that have staged a file, then any other unfinished owner of a baton (ownership record) on their exclusive
-   * paths.
+   * Settles the operations that are in progress on the paths of `entries`: each is either found committed, or aborted.
+   * The first step handles the operations that hold `entries` and have staged a file. The second step handles any other
+   * unfinished operation that owns the baton (ownership record) of an exclusively locked path.
    */
   private async stop(entries: readonly LockEntry[]): Promise<ReadonlyMap<OperationId, Resolution>> {
     const stopped = new Map<OperationId, Resolution>();
@@ -65,7 +68,7 @@ export class Breaking {
   }
 }
 
-/** One stopped operation makes the outcome NOT_COMMITTED, whatever the others resulted in. */
+/** Combines the outcomes of several operations. The result is COMMITTED only if every operation committed. */
 function outcomeOf(resolutions: readonly Resolution[]): Broken["outcome"] {
   if (resolutions.length === 0) return undefined;
   return resolutions.every((each) => each === "COMMITTED") ? "COMMITTED" : "NOT_COMMITTED";

@@ -2,12 +2,12 @@ import type { LeaseId } from "../../model/operation.js";
 import { formatEntry, type LockRow, parseRow } from "../leases/server.js";
 import { fromText, type LockRecord, toText } from "./record.js";
 
-/** A broken lock or lease, and what became of it. Kept on the volume for a repeated BreakLock. */
+/** The result of a BreakLock call. It is stored on the volume, so that a retry of the call gets the same answer. */
 export interface Broken {
   readonly line: LockRow;
   /** The file of a client's lock; undefined for the lease of an operation. */
   readonly record: LockRecord | undefined;
-  /** The outcome of the operation that used it; undefined when none did. */
+  /** The outcome of the operation that ran under the broken lock or lease; undefined if there was no such operation. */
   readonly outcome: "COMMITTED" | "NOT_COMMITTED" | undefined;
   readonly requestId: string;
   readonly reason: string;

@@ -16,7 +16,7 @@ import type { LockRecords } from "./records.js";
 
 /** A client's request for a lock. */
 export interface ClientLockRequest {
-  /** None of them overlaps another one. */
+  /** The paths and subtrees to lock. No two targets overlap. */
   readonly targets: readonly Target[];
   readonly ttlMs: number;
   readonly waitMs: number;
@@ -28,7 +28,7 @@ export interface ClientLockRequest {
   /** Digest of the whole request, in hex. It shows when a client uses a request id again for something else. */
   readonly requestSha256: string;
   readonly name: string;
-  /** The client session to which the lock belongs (see `Owner.party`); empty for a lock by itself. */
+  /** The client session that the lock belongs to, for deadlock detection. Empty if the lock is in no session. */
   readonly party: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly traceId: string;
@@ -64,7 +64,7 @@ export interface HeldLock {
  * - ended: the file was removed by a release, a break or a later lock; or the lock expired, and `clean` removes it.
  */
 export class ClientLocks {
-  /** The requests of each identity that wait at this replica. */
+  /** Counts, for each caller identity, the lock requests that are waiting at this replica. */
   private readonly waiting = new CallerTally();
   private readonly shares: Shares<"locks">;
 
@@ -74,7 +74,7 @@ export class ClientLocks {
     private readonly fence: Fence,
     private readonly limits: {
       readonly locksMax: number;
-      /** 0 or missing is no limit. */
+      /** The most locks that one caller may hold. 0 or undefined means no limit. */
       readonly callerLocksMax?: number;
       /** How long the result of BreakLock is kept for a repeated call. */
       readonly requestIdKeepMs: number;
@@ -118,15 +118,16 @@ export class ClientLocks {
   }
 
   /**
-   * Turns a granted lease into a client's lock. First, earlier users of the paths lose the right to publish (I3): those
-   * under ended locks because the files of those locks are removed, all others because the epochs of the paths' batons
-   * (ownership records) are raised. Then the lock gets its file.
+   * Turns a granted lease into a client's lock. It first fences earlier writers of the paths, so that they can no
+   * longer commit (I3). Writers under an ended lock are fenced by removing that lock's file. All other writers are
+   * fenced by raising the epochs of the paths' batons. Only then is the new lock's file written.
    */
   private async establish(wanted: ClientLockRequest, hold: HeldLease): Promise<HeldLock> {
     const { entry } = hold;
     const { ttlMs, requestId, identity, requestSha256, labels } = wanted;
     const over = await this.records.conflicting(entry.targets, entry.id);
-    // If this process was paused past the end of its lease, the files in `over` may belong to later locks.
+    // Check the lease before removing anything. If this process was paused until its lease expired, the files in `over`
+    // may belong to newer locks that are still held.
     hold.assertHeld();
     await this.records.remove(over);
     hold.assertHeld();
@@ -160,11 +161,14 @@ export class ClientLocks {
     return true;
   }
 
-  /** Puts a lock on servers that were away when it was granted, so that it outlasts the failure of another one. */
+  /**
+   * Copies a lock to the lock servers that lack it, for example because they were down when it was granted. The lock
+   * then keeps its majority if another server fails.
+   */
   private async replicate(entry: LockRecord["entry"], ttlMs: number): Promise<void> {
     await askAll(this.quorum, errorPathOf(entry.targets), "install", entry.id, formatEntry(entry), ttlMs);
-    // A release removes the file before the Redis entries. So a concurrent release either removes the entries just
-    // installed, or this check finds the file gone.
+    // A concurrent release must not leave the new Redis entries behind. A release removes the lock's file first, and
+    // the entries second. So either the release removes the new entries, or this check finds the file gone.
     if (!(await this.records.isThere(entry.id))) await releaseAll(this.quorum, entry, "ends");
   }
 
@@ -187,7 +191,7 @@ export class ClientLocks {
     const record = await this.records.recordOf(id);
     if (!record) return undefined;
     const line = await getLease(this.quorum, id, errorPathOf(record.entry.targets));
-    // `recordOf` may remember a file that another replica has removed.
+    // `recordOf` uses a cache, so also check that no other replica has removed the lock's file.
     if (!line || !(await this.records.isThere(id))) return undefined;
     return { record, remainingMs: line.remainingMs };
   }
@@ -203,7 +207,8 @@ export class ClientLocks {
     const path = errorPathOf(record.entry.targets);
     const nowMs = (await this.records.kept(id))?.touchedMs ?? Number.POSITIVE_INFINITY;
     if (nowMs - kept.touchedMs + performance.now() - askedMs < kept.ttlMs) {
-      // By its file, the lock has neither expired nor been ended. So the servers have forgotten it.
+      // The lock's file exists, and its timestamp shows that the lock has not expired. So the lock servers have lost
+      // the entry, and it is installed again.
       const replies = await askAll(this.quorum, path, "install", id, formatEntry(record.entry), ttlMs);
       const isHeld = replies.filter(([result]) => result === 1).length >= this.quorum.majority;
       if (isHeld && (await this.records.isThere(id))) return { record, remainingMs: ttlMs };
@@ -216,7 +221,8 @@ export class ClientLocks {
   async release(id: LeaseId, identity: string): Promise<boolean> {
     const record = await this.records.recordOf(id);
     if (record) return record.identity === identity && (await this.end(record, "releases")) !== undefined;
-    // A replica may have removed the file and died before it told the lock servers.
+    // The lock has no file, but may still be in Redis: a replica may have died halfway through an earlier release.
+    // Finish that release.
     const { entry } = (isLockId(id) && (await getLease(this.quorum, id, ""))) || { entry: undefined };
     if (!entry?.owner.isClientLock) return false;
     await releaseAll(this.quorum, entry, "releases");
@@ -256,16 +262,19 @@ export class ClientLocks {
   }
 
   /**
-   * Throws LOCK_LOST when one of the locks has ended or another lock has taken its place. Must be called after the
-   * batons were taken. The other lock removes this one's file before its holder takes any baton, so either this check
-   * finds no file, or that holder resolves the operation before it changes the same path (I3).
+   * Throws LOCK_LOST if the file of a named lock is gone. The operation must take its batons before this call. A newer,
+   * conflicting lock removes the old lock's file before it takes any baton. So either this check fails, or the newer
+   * lock finds the operation's baton and settles the operation before the path is changed again (I3).
    */
   async assertInForce(named: NamedLocks, path: string): Promise<void> {
     for (const lockId of idsOf(named))
       if (!(await this.records.isThere(lockId))) throw new LockSupersededError({ lockId, path });
   }
 
-  /** Throws unless one more lock fits, beside those that the caller's `waiting` requests may get. */
+  /**
+   * Throws if one more lock would exceed a quota. `waiting` is the number of the caller's other pending requests, which
+   * count as if they were granted.
+   */
   private async checkQuota(permit: Permit, waiting: number): Promise<void> {
     const { shares, records } = this;
     const { identity } = permit;
@@ -285,8 +294,9 @@ export class ClientLocks {
   }
 
   /**
-   * Removes the files of expired locks. A lock has certainly expired when another lease on all its paths is granted,
-   * since servers that have forgotten locks do not vote. With `nowMs`, old results of BreakLock are removed, too.
+   * Removes the files of expired locks. A lock that is missing from Redis may only have been lost in a restart, so the
+   * expiry is proved by acquiring a lease on all its paths. This proof holds because a restarted server grants nothing
+   * until its locks are restored. If `nowMs` is given, old results of BreakLock are removed, too.
    */
   async clean(nowMs = 0): Promise<number> {
     let removed = 0;

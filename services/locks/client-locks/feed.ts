@@ -22,7 +22,10 @@ export interface FeedEvent extends LockEvent {
 const TOKEN = /^v1\.[A-Za-z0-9_-]{12}\.[0-9]{1,15}$/;
 export const isLockToken = (text: string): boolean => TOKEN.test(text);
 
-/** A lock gets its file shortly after it was granted, so its first event waits for the file. */
+/**
+ * The interval and the number of polls for a new lock's file. The file is written shortly after the grant, so the
+ * ACQUIRED event has to wait for it.
+ */
 const RECORD_STEP_MS = 10;
 const RECORD_STEPS_MAX = 50;
 
@@ -43,8 +46,9 @@ export class LockFeed {
   }
 
   /**
-   * Yields what is held, then each change, until `signal`. No events are kept for a watcher that is away: when it
-   * resumes, it gets a GAP first.
+   * Yields a HELD event for each current lock or lease, and then each change, until `signal` is aborted. Events are not
+   * buffered for a disconnected watcher. So a resumed watch starts with a GAP event, which means that events were
+   * missed.
    */
   async *watch(
     isResumed: boolean,

@@ -8,14 +8,18 @@ import { agreedRow, listServer } from "../leases/view.js";
 
 const PATHS_PER_STEP = 1_000;
 
-/** The path that errors name. */
+/** The path to show in error messages about `targets`: the first target's path, or "/" for the volume's root. */
 export const errorPathOf = (targets: readonly Target[]): string => targets[0]?.path || "/";
 
-/** Throws LOCK_UNAVAILABLE when no majority answers. */
+/**
+ * Runs `ask` on every lock server (an independent Redis instance), and returns the replies. Throws LOCK_UNAVAILABLE
+ * when no majority answers.
+ */
 async function answersOf<T>(quorum: Quorum, path: string, ask: (server: LockServer) => Promise<T>): Promise<T[]> {
   const asked = quorum.servers.map(ask);
   for (const answer of asked) answer.catch(() => undefined);
-  // A server that is known to be silent would cost each call a timeout.
+  // Wait only for the connected servers if they form a majority. Waiting for an unresponsive server would add a timeout
+  // to every call.
   const connected = asked.filter((_, at) => quorum.servers[at]?.isConnected);
   const answers = await Promise.allSettled(connected.length >= quorum.majority ? connected : asked);
   const replies = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
@@ -44,8 +48,9 @@ export async function getLease(quorum: Quorum, id: LeaseId, path: string): Promi
 }
 
 /**
- * Lists the leases that a majority of the servers has, and the requests that wait at any of them: a request that only a
- * minority granted waits at the others. Throws LOCK_UNAVAILABLE when no majority answers.
+ * Lists the held leases and the waiting requests. A lease counts as held if a majority of the servers has granted it. A
+ * request counts as waiting if any server has it queued, even if a minority has granted it. Throws LOCK_UNAVAILABLE
+ * when no majority answers.
  */
 export async function listLeases(quorum: Quorum): Promise<LockRow[]> {
   const answers = await answersOf(quorum, "", (server) => listServer(server, PATHS_PER_STEP));

@@ -7,7 +7,7 @@ import { conflict, type Target } from "../leases/target.js";
 /** A held lock or lease, with the requests that wait for it and the operation that uses it. */
 export interface ListedLock {
   readonly line: LockRow;
-  /** Sorted by rank. */
+  /** The requests that wait for this lock, in queue order. */
   readonly waiters: readonly LockRow[];
   /** The operation that uses a client's lock; undefined when none does. */
   readonly operation: string | undefined;
@@ -32,7 +32,7 @@ export function listing(lines: readonly LockRow[]): ListedLock[] {
   }));
 }
 
-/** The position in a listing: the path of the first target, then the id. A page continues from it. */
+/** The sort key of a lock in a listing: the path of its first target, then its id. Page tokens contain this key. */
 export const positionOf = ({ entry }: LockRow): readonly [path: string, id: string] => [
   entry.targets[0]?.path ?? "",
   entry.id,
@@ -46,7 +46,10 @@ export function comparePositions(left: readonly [string, string], right: readonl
   return byText(left[0], right[0]) || byText(left[1], right[1]);
 }
 
-/** The holders that block a waiter. Looks only at its own path, those above it and, for a subtree, those below. */
+/**
+ * Yields the holders that block a waiting request. For each target, only paths that can conflict are searched: the
+ * target's path, its ancestors and, for a subtree target, its descendants.
+ */
 function* holdersFor({ entry }: LockRow, byPath: ReadonlyMap<string, readonly LockRow[]>): Generator<LockRow> {
   for (const target of entry.targets)
     for (const path of near(target, byPath))

@@ -26,14 +26,17 @@ const LockText = z.object({
   requestSha256: z.string(),
   labels: z.record(z.string(), z.string()),
   acquireTimeMs: z.number(),
-  /** Missing in files of version 0.1. */
+  /** The caller that acquired the lock. Files written by version 0.1 lack this field. */
   identity: z.string().default(""),
 });
 
-/** A client's lock as its file on the volume has it, so that it outlives Redis. Never changes. */
+/**
+ * The content of a client lock's file on the volume. The file lets the lock survive a loss of Redis data. Its content
+ * never changes.
+ */
 export interface LockRecord {
   readonly entry: LockEntry;
-  /** The fencing token of each target, in the same order; 0 for a shared one. */
+  /** The fencing token for each of `entry.targets`, in the same order. A target in shared mode has 0. */
   readonly tokens: readonly number[];
   readonly ttlMs: number;
   readonly requestId: string;

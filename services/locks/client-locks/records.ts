@@ -12,7 +12,7 @@ const DIRECTORY = "locks";
 const DRAFT = "draft.";
 const BROKEN = ".broken";
 const TERM = /^(.+\.[0-9]+)\.([0-9]+)$/;
-/** A draft that is older than this was left by a replica that died. */
+/** The age at which a draft (a temporary file not yet renamed into place) counts as left behind by a dead replica. */
 const DRAFT_MS_MAX = 3_600_000;
 
 /** The file of a lock, and when the lock was acquired or last renewed, by the volume's clock. */
@@ -20,8 +20,8 @@ export interface Kept {
   readonly record: LockRecord;
   readonly touchedMs: number;
   /**
-   * The time to live from `touchedMs`. A replica that died during a renewal may leave several values; the longest is
-   * used.
+   * The time to live, counted from `touchedMs`. A renewal with a different value records it in a marker file,
+   * `<id>.<ttl>`. If a crash left several markers, the longest value is used.
    */
   readonly ttlMs: number;
 }
@@ -31,7 +31,7 @@ export interface Kept {
  * nor superseded, whatever Redis remembers. Only the lock servers know whether the lock has expired.
  */
 export class LockRecords {
-  /** Files never change under their names, so each is read once. */
+  /** A cache of parsed lock files. The content of a lock file never changes, so each is read only once. */
   private readonly read = new Map<LeaseId, LockRecord>();
   private made = false;
 
@@ -58,7 +58,10 @@ export class LockRecords {
     return found;
   }
 
-  /** Returns undefined when the lock has no file. The cache may still return one that another replica has removed. */
+  /**
+   * Reads a lock's file; undefined if there is none. A cached record is returned even if another replica has removed
+   * the file since.
+   */
   async recordOf(id: string): Promise<LockRecord | undefined> {
     if (!isLockId(id)) return undefined;
     const known = this.read.get(id);
@@ -96,7 +99,7 @@ export class LockRecords {
     await this.volume.syncDirectory(this.volume.control(DIRECTORY));
   }
 
-  /** Keeps what became of a broken lock or lease, for a repeated BreakLock. */
+  /** Stores the result of a BreakLock call, so that a retry gets the same answer. */
   async mark(id: LeaseId, text: string): Promise<void> {
     if (isLeaseId(id)) await this.create(`${id}${BROKEN}`, text);
   }
@@ -107,7 +110,8 @@ export class LockRecords {
   }
 
   /**
-   * Removes the files of locks, durably: no operation can act under these locks any more. Returns those that had one.
+   * Durably removes the files of the locks `ids`, so that no operation can act under these locks any more. Returns the
+   * ids whose file existed.
    */
   async remove(ids: readonly LeaseId[]): Promise<LeaseId[]> {
     const removed: LeaseId[] = [];
@@ -125,7 +129,8 @@ export class LockRecords {
   }
 
   /**
-   * The locks other than `own` that conflict with `targets`. Once a lease on `targets` is granted, these have ended.
+   * The locks, other than `own`, whose files conflict with `targets`. If the caller holds a lease on `targets`, these
+   * locks must have ended, or they would have blocked that lease.
    */
   async conflicting(targets: readonly Target[], own: LeaseId): Promise<LeaseId[]> {
     const all = await this.all();
@@ -168,9 +173,9 @@ export class LockRecords {
    * `marginMs` allows for clocks that differ.
    */
   async restore(server: LockServer, marginMs: number): Promise<void> {
-    // After a failover the server may have missed a release, so remove entries that have no file. Only entries that
-    // outlast a lease term are checked: a lock gets such a time to live only after its file is written, and shorter
-    // entries expire before the server votes again.
+    // After a failover the server may have missed a release, so remove its client locks that have no file. Skip entries
+    // with at most one lease term left: they may be new locks whose file is not written yet. If such an entry is stale,
+    // it expires before the server may grant leases again.
     for (const { entry, state, remainingMs } of await listServer(server)) {
       const isLong = state === "holding" && entry.owner.isClientLock && remainingMs > server.limits.leaseMs;
       if (isLong && !(await this.isThere(entry.id)))
@@ -181,8 +186,8 @@ export class LockRecords {
       const leftMs = kept ? kept.touchedMs + kept.ttlMs + marginMs - Date.now() : 0;
       if (!kept || leftMs <= 0) continue;
       await server.ask("install", entry.id, formatEntry(entry), Math.ceil(Math.min(kept.ttlMs, leftMs)));
-      // A replica that ends a lock removes its file first and its entry on this server second. So either that removal
-      // follows this `install`, or this check finds the file gone.
+      // Undo the `install` if the lock has ended meanwhile. Ending a lock removes its file first, and its Redis entry
+      // second. So either the entry is removed after this `install`, or this check finds the file gone.
       if (!(await this.isThere(entry.id))) await server.ask("release", entry.id, "ends", "[]");
     }
   }

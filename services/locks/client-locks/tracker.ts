@@ -5,13 +5,16 @@ import type { LockEvent } from "./event.js";
 import { listLeases } from "./lease-queries.js";
 import type { LockRecords } from "./records.js";
 
-/** All servers grant a request within this time. An older grant came from a vote that failed, and was taken back. */
+/**
+ * The time within which grants of different lock servers count toward one majority. An older grant belongs to an
+ * attempt that failed to reach a majority and was undone.
+ */
 const VOTE_MS = 2_000;
 
 interface Known {
   line: LockRow;
   state: "holding" | "waiting" | undefined;
-  /** When each server granted it. */
+  /** When each server granted the request, by the monotonic clock. */
   readonly grantedMs: Map<LockServer, number>;
   readonly waitsAt: Set<LockServer>;
   /** How many polls in a row showed another state than `state`. */
@@ -19,8 +22,9 @@ interface Known {
 }
 
 /**
- * Merges the events of all lock servers into one history, with each grant, wait and end once. It also polls the lock
- * tables for what no server reports: expired locks, and events missed while a server was away.
+ * Merges the events of all lock servers into one stream, in which each grant, wait and release appears only once. It
+ * also polls the servers' lock tables, because an expiry causes no event, and events are lost while a server is
+ * unreachable.
  */
 export class Tracker implements EventListener {
   private readonly known = new Map<LeaseId, Known>();
@@ -149,8 +153,10 @@ export class Tracker implements EventListener {
     const [why, more = ""] = what.split(".", 2);
     const reason = Buffer.from(more, "base64url").toString();
     const { state, line } = known;
-    // Remember only final ends. After the reason "ends" a request may ask again, and for an entry not yet known as
-    // held, slower servers may still report its grant.
+    // If the entry has ended for good, add it to `over`, so that late events for it are ignored. That applies to a
+    // holder that was released or broken, and to a waiter that gave up ("leaves") or was a deadlock victim ("circles").
+    // The reason "ends" is not final, because the request may try again. Nor is the release of an entry that is not yet
+    // known as held, because slower servers may still report its grant.
     if (state === "holding" ? why !== "ends" : why === "circles" || why === "leaves") this.over[1].add(id);
     if (state === "holding") {
       this.known.delete(id);
@@ -189,7 +195,8 @@ export class Tracker implements EventListener {
         if (known.state) this.notify({ kind: known.state === "holding" ? "EXPIRED" : "WAIT_ENDED", line: known.line });
       }
     }
-    // Notes new entries. If their events do not come, the next polls report them.
+    // Start tracking entries that this poll saw for the first time. If no event arrives for them, later polls report
+    // them.
     for (const line of lines.values()) this.knownOf(line);
   }
 
@@ -203,7 +210,8 @@ export class Tracker implements EventListener {
   }
 
   /**
-   * Whether a client's lock that the servers lack has time left. Then they have forgotten it, and it has not expired.
+   * Whether the file of a client's lock shows that the lock has time left. If so, its absence from the servers means
+   * that they have lost data, and not that it has expired.
    */
   private async mayLast(id: LeaseId): Promise<boolean> {
     const kept = await this.records.kept(id);
@@ -222,7 +230,10 @@ export class Tracker implements EventListener {
   }
 }
 
-/** Redis is untrusted input. */
+/**
+ * Parses the list of parties in a deadlock event. The text comes from Redis and is not trusted, so malformed input
+ * gives an empty list.
+ */
 function partiesOf(text: string): string[] {
   try {
     const parties: unknown = JSON.parse(text);

@@ -4,11 +4,11 @@ import { areCompatible, type LockEntry } from "../leases/entry.js";
 import type { LockRow } from "../leases/server.js";
 import { conflict, type Target } from "../leases/target.js";
 
-/** An entry that keeps a waiting one from one of its targets. */
+/** A lock table entry (a holder, or an earlier waiter) that blocks a waiting request. */
 export interface Blocking {
   readonly entry: LockEntry;
   readonly isHeld: boolean;
-  /** The target of the waiting entry. */
+  /** The path or subtree of the waiting request that is blocked. */
   readonly target: Target;
 }
 
@@ -19,17 +19,17 @@ interface QueuedTarget {
 
 interface Queue {
   readonly holders: QueuedTarget[];
-  /** In the order in which the lock servers will grant them. */
+  /** The requests that wait for this path, in the order in which they will be granted: lowest `rank` first. */
   readonly waiters: QueuedTarget[];
 }
 
 const goesBefore = (left: LockEntry, right: LockEntry): boolean =>
   left.rank < right.rank || (left.rank === right.rank && left.id < right.id);
 
-/** Finds the entries that block a waiting one. They are kept by path, so entries on unrelated paths cost nothing. */
+/** Finds the entries that block a waiting request. Entries are indexed by path, so unrelated paths are not searched. */
 export class Blockers {
   private readonly queues = new Map<string, Queue>();
-  /** Sorted, so that the paths below a directory stand together. */
+  /** The keys of `queues`, sorted so that all paths below a directory are adjacent. */
   private readonly paths: string[];
 
   constructor(lines: readonly LockRow[]) {
@@ -45,9 +45,9 @@ export class Blockers {
   }
 
   /**
-   * Yields the holders and waiters that block `entry`, by the same rule as the lock servers: conflicting holders, and
-   * conflicting waiters with a lower rank. `nearest` omits the waiters ahead of the closest exclusive one, since the
-   * wait graph reaches them through that one.
+   * Yields what blocks `entry`, by the same rule as the lock servers: conflicting holders, and conflicting waiters
+   * ahead of it in the queue. With "nearest", the search of a queue stops at the closest exclusive waiter. That waiter
+   * itself waits for those further ahead, so the wait graph still reaches them.
    */
   *of(entry: LockEntry, which: "nearest" | "all"): Generator<Blocking> {
     for (const target of entry.targets)
@@ -59,7 +59,9 @@ export class Blockers {
       }
   }
 
-  /** The queues of its path, of directories over it and, for a subtree, of what is below it. */
+  /**
+   * The queues that can conflict with a target: those of its path, its ancestors and, for a subtree, its descendants.
+   */
   private *near({ path, scope }: Target): Generator<Queue> {
     for (const over of [path, ...treesAbove(path)]) {
       const queue = this.queues.get(over);
@@ -81,8 +83,8 @@ export class Blockers {
 }
 
 /**
- * Whether a holder can block `entry` at all: not if it is the lease under which `entry` acts, nor if the two are
- * compatible.
+ * Whether a holder can block `entry`, regardless of paths. An entry is not blocked by itself, or by the lease under
+ * which it acts. A replica's tree lease and the same replica's path leases do not block each other either.
  */
 export const isInTheWay = ({ id }: LockEntry, entry: LockEntry): boolean =>
   id !== entry.id && id !== entry.under && !areCompatible(id, entry.id);
@@ -93,7 +95,7 @@ function* ahead(waiters: readonly QueuedTarget[], entry: LockEntry, target: Targ
     const { entry: other, target: theirs } = waiters[at] as QueuedTarget;
     if (!conflict(theirs, target)) continue;
     yield { entry: other, isHeld: false, target };
-    // All waiters ahead of this one block it, too.
+    // Stop here: `other` is exclusive, so it has its own edges to the waiters further ahead.
     if (which === "nearest" && theirs.mode === "exclusive" && other.under === "") return;
   }
 }

@@ -4,10 +4,14 @@ import type { Owner } from "../leases/entry.js";
 import type { Target } from "../leases/target.js";
 
 /**
- * A node of the wait graph: the entries of one caller, which keeps what it holds while another of its requests waits.
+ * A node of the wait graph: one caller, such as a client session, with all its entries in the lock table. A party can
+ * hold some leases while it waits for others, which makes deadlocks possible.
  */
 export interface Party {
-  /** `owner.party`; without one, that of the lease under which the entry acts, or else the entry's own id. */
+  /**
+   * The `owner.party` of the entries. If that is empty, an entry joins the party of the lease under which it acts. An
+   * entry with neither is a party by itself, named by the entry's id.
+   */
   readonly id: string;
   /** The owner of its earliest entry. */
   readonly owner: Owner;
@@ -33,28 +37,29 @@ export interface Edge {
 
 /** A deadlock cycle: no party in it can go on until the wait of one of them is aborted. */
 export interface DeadlockCycle {
-  /** Each waits for the next, and the last for the first. Begins with the smallest id. */
+  /** The ids of the parties, starting with the smallest. Each waits for the next, and the last waits for the first. */
   readonly parties: readonly string[];
   /** The reason for each of these waits, in the same order. */
   readonly waits: readonly Edge[];
   /**
-   * The party whose wait is aborted: the youngest of the lowest priority, or one that is already the victim of another
-   * cycle.
+   * The party whose wait is aborted. It has the lowest priority, and among equals it started last. If the victim of
+   * another cycle already breaks this cycle too, that party is named instead.
    */
   readonly victim: string;
   /** The victim's requests that must end to break the cycle. */
   readonly entries: readonly LeaseId[];
 }
 
-/** Why each party waits: by the waiting party, then by the party that it waits for. */
+/** The edges of the wait graph, keyed first by the waiting party and then by the party that it waits for. */
 type Waits = Map<string, Map<string, Edge[]>>;
 
 /**
- * Finds the deadlock cycles in one strongly connected component of the wait graph. It breaks the shortest cycles first,
- * each by its victim, and searches again in what is left, so that no party is aborted needlessly. Parties that are in
- * none of these cycles then get a cycle that shows why they are stuck.
+ * Finds the deadlock cycles in one strongly connected component of the wait graph. It takes the shortest cycles first,
+ * removes their victims' waits, and searches the remaining graph again, so that no party is aborted needlessly. For
+ * each party outside these cycles it then adds a cycle that explains why the party is stuck.
  *
- * In each cycle, at least one party holds what another waits for: parties that only queue go on in turn.
+ * Every cycle includes at least one wait for a held lease. Parties that only queue behind each other are not
+ * deadlocked, because the queue serves them in order.
  */
 export function cyclesOf(edges: readonly Edge[], parties: ReadonlyMap<string, Party>): DeadlockCycle[] {
   const all = waitsOf(edges);
@@ -112,7 +117,7 @@ function giveUp(waits: Waits, victim: string, entries: ReadonlySet<LeaseId>): vo
 const isClosed = (waits: Waits, cycle: readonly string[]): boolean =>
   cycle.every((id, at) => waits.get(id)?.has(next(cycle, at)));
 
-/** The party whose wait is aborted: the youngest of the lowest priority. */
+/** Picks the party whose wait is aborted: the party with the lowest priority, and among equals the last to start. */
 function victimOf(cycle: readonly string[], parties: ReadonlyMap<string, Party>): string {
   const [first] = cycle
     .map((id) => parties.get(id) as Party)
@@ -120,7 +125,7 @@ function victimOf(cycle: readonly string[], parties: ReadonlyMap<string, Party>)
   return (first as Party).id;
 }
 
-/** The cycle from its smallest id on, so that all replicas report it alike. */
+/** Rotates the cycle to start at its smallest id, so that all replicas report it identically. */
 function rotated(cycle: readonly string[]): string[] {
   let from = 0;
   for (const [at, id] of cycle.entries()) if (id < (cycle[from] as string)) from = at;
@@ -134,8 +139,8 @@ function shortest(waits: Waits, from: string): string[] | undefined {
 }
 
 /**
- * Searches breadth-first from `from`, up to `until`, and returns for each party the one from which it was reached.
- * `from` itself is reached only by a party that waits for what it holds.
+ * Searches breadth-first from `from`, and stops at `until`. Returns a map from each reached party to its predecessor.
+ * An edge back to `from` is followed only if it is a wait for a lease that `from` holds.
  */
 function wayFrom(waits: Waits, from: string, until?: string): Map<string, string> {
   const before = new Map<string, string>();
@@ -184,7 +189,7 @@ function* rest(waits: Waits, holders: readonly string[], covered: ReadonlySet<st
   }
 }
 
-/** A cycle that leads from `id` to `hub`, and back along `way`. */
+/** Builds a cycle from `id` to the party `hub` and back. `way` is the predecessor map of a search from `hub`. */
 function through(waits: Waits, way: ReadonlyMap<string, string>, hub: string, id: string): string[] {
   const there = [...wayTo(wayFrom(waits, id, hub), id, hub), hub];
   const back = wayTo(way, hub, id);

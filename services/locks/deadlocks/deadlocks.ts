@@ -7,20 +7,22 @@ import type { DeadlockCycle } from "./cycles.js";
 import { type WaitGraph, waitGraph } from "./graph.js";
 
 export interface DeadlockLimits {
-  /** Shorter waits are not examined, since most end by themselves. */
+  /**
+   * How long a request must have waited before it triggers deadlock detection. Most shorter waits end by themselves.
+   */
   readonly deadlockAfterMs: number;
-  /** The pause between the two listings of the lock tables that must show the same cycle. */
+  /** The pause between two reads of the lock tables. A cycle counts as a deadlock only if both reads show it. */
   readonly deadlockConfirmMs: number;
 }
 
 /**
- * Finds deadlock cycles over all replicas, and ends the waits of those victims that wait at this replica. Each replica
- * finds the same victims by itself, from what a majority of the lock servers says.
+ * Finds deadlock cycles across all replicas. A cycle is broken by aborting the wait of one member, its victim. Every
+ * replica computes the same victims from the lock tables, and aborts only those that wait locally.
  *
- * Only a party that holds while it waits can deadlock: a client session, or a change under its lock. A listing of the
- * lock tables is no snapshot, and may show a cycle that never existed. So a cycle is broken only if its holders and
- * waiters are the same in two listings, `deadlockConfirmMs` apart. A cycle that ends by itself at that moment may still
- * cost its victim a retry.
+ * Only a caller that holds one lease while it waits for another can deadlock: a client session, or a change under a
+ * client's lock. A listing of the lock tables is not atomic, and may show a cycle that never existed. So a cycle is
+ * broken only if two listings, `deadlockConfirmMs` apart, both show it. If the cycle dissolves just after the second
+ * listing, the victim is aborted needlessly and has to retry.
  */
 export class Deadlocks {
   constructor(
@@ -35,7 +37,7 @@ export class Deadlocks {
     try {
       return await this.detectAndConfirm(signal);
     } catch (error) {
-      // Without a majority of the servers, the waits end by themselves with this error.
+      // No majority of the lock servers answers. The waiting requests fail with the same error, so no deadlock remains.
       if (error instanceof LockUnavailableError) return 0;
       throw error;
     }
@@ -52,7 +54,7 @@ export class Deadlocks {
     await sleep(this.limits.deadlockConfirmMs, undefined, { ref: false });
     if (signal.aborted) return 0;
     // A listing is not atomic, so it may combine states that never existed together. An entry with the same state in
-    // both listings had that state all the time between them.
+    // both listings had that state all the time between them. So use only those entries.
     const states = new Map(before.map(({ entry, state }) => [entry.id, state]));
     const stable = (await listAll(this.leases.quorum)).filter(({ entry, state }) => states.get(entry.id) === state);
     const graph = waitGraph(stable);

@@ -5,14 +5,20 @@ import { Blockers, type Blocking } from "./blockers.js";
 import { cyclesOf, type DeadlockCycle, type Edge, type Party } from "./cycles.js";
 
 export interface WaitGraph {
-  /** Every party that waits or is waited for, sorted by id. */
+  /**
+   * Every party that waits or is waited for, sorted by id. A party is one caller, such as a client session, with all
+   * its leases and requests.
+   */
   readonly parties: readonly Party[];
   /**
-   * Who waits for whom: for each holder in the way, and for the nearest waiters ahead. Waiters further ahead are left
-   * out when they are reachable through the nearest ones.
+   * Who waits for whom. A waiting request has an edge to each holder that blocks it, and to the nearest conflicting
+   * waiters ahead of it in the queue. Waiters further ahead get no edge if they are reachable through the nearest ones.
    */
   readonly edges: readonly Edge[];
-  /** Together, they contain every party that is stuck in a deadlock. Once all victims are aborted, no cycle is left. */
+  /**
+   * The deadlock cycles. Every deadlocked party is in at least one. Each cycle names a victim, and aborting the waits
+   * of all victims leaves no cycle.
+   */
   readonly cycles: readonly DeadlockCycle[];
 }
 
@@ -43,8 +49,8 @@ export function waitGraph(lines: readonly LockRow[]): WaitGraph {
     for (const id of component) linesOf.set(id, inside);
   }
   for (const line of sorted) linesOf.get(partyOf(line.entry.id))?.push(line);
-  // Inside a component all waits count, not only the nearest. With those alone, a cycle could be longer than necessary
-  // and its victim be aborted needlessly.
+  // Search each strongly connected component with all its edges, and not only the edges to the nearest waiters.
+  // Otherwise a cycle could include bystanders in a queue, and one of them could be aborted needlessly.
   const cycles = [...new Set(linesOf.values())].flatMap((inside) => cyclesOf(edgesOf(inside, partyOf, "all"), parties));
   const seen = new Set(edges.flatMap(({ waiter, holder }) => [waiter, holder]));
   const shown = [...parties.values()].filter(({ id }) => seen.has(id));
@@ -52,8 +58,8 @@ export function waitGraph(lines: readonly LockRow[]): WaitGraph {
 }
 
 /**
- * Returns the party of an entry. An entry without one belongs to the lease under which it acts, since that lease is not
- * released before the entry ends.
+ * Returns a function that maps an entry to its party. An entry that names no party joins the party of the lease under
+ * which it acts, because that lease stays held until the entry ends.
  */
 function partiesOf(lines: readonly LockRow[]): (id: LeaseId) => string {
   const byId = new Map(lines.map(({ entry }) => [entry.id, entry]));
@@ -68,7 +74,10 @@ function partiesOf(lines: readonly LockRow[]): (id: LeaseId) => string {
   };
 }
 
-/** An operation acts under a client's lock or a restore's lease, which may act under a lock. The limit ends loops. */
+/**
+ * The most `under` links that are followed from an entry, as a guard against loops. Real chains are shorter: an
+ * operation acts under a restore's lease, which acts under a client's lock.
+ */
 const UNDER_MAX = 4;
 
 function edgesOf(lines: readonly LockRow[], partyOf: (id: LeaseId) => string, which: "nearest" | "all"): Edge[] {

@@ -8,8 +8,8 @@ import type { LockServer } from "./server.js";
 import type { Waiter } from "./waiter.js";
 
 /**
- * For this long after a grant (the replica's "turn"), its small changes may overtake earlier requests at other
- * replicas.
+ * The length of a replica's "turn". For this long after a replica was granted a lease, its small changes may reuse the
+ * lease even though older requests wait at other replicas.
  */
 export const TURN_MS = 100;
 
@@ -29,9 +29,12 @@ export class GrantedLease implements PathLease {
   /** The last change of the path that was committed under this lease. This replica sends that change to the index. */
   lastOperation: OperationId | undefined;
   private hasFailed = false;
-  /** The lowest known rank of the waiters for it at other replicas; infinite when there is none. */
+  /**
+   * The lowest known rank (queue position) of the requests that wait for this lease at other replicas. Infinite if no
+   * request waits.
+   */
   wantedRank = Number.POSITIVE_INFINITY;
-  /** The owner of the operation that uses it, or used it last. */
+  /** The owner of the operation that is using the lease, or used it last. */
   user: Owner | undefined;
 
   constructor(
@@ -50,7 +53,8 @@ export class GrantedLease implements PathLease {
   }
 
   /**
-   * How long it may still be relied on. Looks at the clock, since the timer may be late after a pause of the process.
+   * How long the lease may still be relied on. This reads the clock, because the expiry timer may fire late after the
+   * process was paused.
    */
   get remainingMs(): number {
     if (this.endsMs <= performance.now()) this.lose();
@@ -99,7 +103,7 @@ export class GrantedLease implements PathLease {
     if (!this.isOver && this.remainingMs > 0) void this.quorum.replicate(this.entry, missing, this.termMs);
   }
 
-  /** Notes that a request of this rank waits for it at another replica. */
+  /** Records that a request with this rank waits for the lease at another replica. */
   want(rank: number | undefined): void {
     if (rank !== undefined) this.wantedRank = Math.min(this.wantedRank, rank);
   }
@@ -120,7 +124,10 @@ export class GrantedLease implements PathLease {
     return (isShortLived && this.isInTurn) || (this.remainingMs > 0 && this.wantedRank >= entry.rank);
   }
 
-  /** Stops renewing it, since a client renews it from here on. Resolves when no renewal is under way. */
+  /**
+   * Stops renewing the lease without releasing it, because a client takes over the renewals. Resolves when no renewal
+   * is in flight.
+   */
   async leave(): Promise<void> {
     this.isOver = true;
     clearTimeout(this.timer);

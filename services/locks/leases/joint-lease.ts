@@ -1,3 +1,6 @@
+// Locks several paths without a round trip to the lock servers. A replica that holds a lease on a whole tree can grant
+// *subleases* on single paths of that tree locally. A joint lease combines several subleases.
+
 import { LockTimeoutError } from "../../errors/index.js";
 import type { FilePath } from "../../model/path.js";
 import { READING_WAIT_MS } from "./reading.js";
@@ -11,8 +14,8 @@ import { pathTarget } from "./target.js";
 export class NoSubleaseError extends Error {}
 
 /**
- * The sorted paths of a request that locks several single paths exclusively, with no party and no client's lock;
- * undefined for any other request.
+ * Returns the sorted paths of a request that a joint lease can serve, and otherwise undefined. Such a request has
+ * several targets, each an exclusive lock on a single path. It is in no client session, and under no other lease.
  */
 export function alonePaths({
   targets: changed,
@@ -36,8 +39,8 @@ export async function takeSubleases(
   request: LeaseRequest,
 ): Promise<HeldLease | undefined> {
   const holds: HeldLease[] = [];
-  // The request holds the first paths while it waits for the next. If it only reads some of them, the wait is kept
-  // short, so that it does not block their writers.
+  // The request holds its first paths while it waits for the next. If it has read-only paths, such as the source of a
+  // copy, limit the wait, so that it does not block the writers of those paths for long.
   const waitMs = request.read?.length ? Math.min(READING_WAIT_MS, request.waitMs) : request.waitMs;
   try {
     for (const path of paths) holds.push(await acquire({ ...request, targets: [pathTarget(path)], waitMs }));

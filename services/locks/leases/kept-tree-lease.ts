@@ -1,3 +1,6 @@
+// A replica that is the only writer in a directory tree leases the whole tree from the lock servers. It then grants
+// *subleases* on single paths to its own changes, without a round trip.
+
 import { LRUCache } from "lru-cache";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import type { OperationId } from "../../model/operation.js";
@@ -13,22 +16,28 @@ export interface KeptTreeLimits {
    * the lease.
    */
   readonly volumeLeaseMs: number;
-  /** The pause between two attempts. It doubles when the lease was refused, or soon wanted by another replica. */
+  /**
+   * The initial backoff between attempts to get a tree lease. The backoff doubles when an attempt is refused, or when
+   * another replica wants the tree soon after the grant.
+   */
   readonly volumeLeaseAfterMs: number;
-  /** How long a server that may have forgotten leases does not vote; also the term of all other leases. */
+  /** The term of all other leases. A lock server that may have lost its data grants nothing for this long. */
   readonly leaseMs: number;
   /** How long an unused lease is kept for the next operation; 0 gives it back at once. */
   readonly leaseKeepMs: number;
   readonly leasesKeptMax: number;
 }
 
-/** The pause between two attempts grows up to this many times `volumeLeaseAfterMs`. */
+/** The maximum backoff, as a multiple of `volumeLeaseAfterMs`. */
 const PAUSE_MAX = 64;
-/** A lease that was held for this many times the current backoff resets the backoff. */
+/** The backoff is reset once a tree lease was held for `WORTH` times the current backoff. */
 const WORTH = 8;
-/** Changes that run longer than this while another replica waits get a lease on their own path. */
+/**
+ * How long running changes may delay the release of a tree lease that another replica wants. After that, each change
+ * gets a separate lease on its path.
+ */
 const DETACH_MS = 50;
-/** No sublease is granted in this last fraction of the term, so that changes under way can finish. */
+/** The final fraction of the tree lease's term in which no sublease is granted, so that running changes can finish. */
 const LAST = 1 / 10;
 
 /**
@@ -52,7 +61,7 @@ export class KeptTreeLease {
   private taking: Promise<void> | undefined;
   private grantedMs = 0;
   private readonly subleases = new Set<Sublease>();
-  /** Subleases that have a lease on their own path by now. */
+  /** Subleases that `detach` has moved to a separate lease, and that no longer depend on the tree lease. */
   private readonly detached = new Set<Sublease>();
   /** Whether no more subleases are granted, because another request waits. */
   private isEnding = false;
@@ -78,7 +87,7 @@ export class KeptTreeLease {
   ) {
     this.pauseMs = limits.volumeLeaseAfterMs;
     this.nextMs = tree === "" ? performance.now() + this.pauseMs : 0;
-    // With `max`, the cache would take all of its memory at once.
+    // Use `entriesAtMost` instead of the option `max`, with which `LRUCache` would preallocate all its memory.
     this.lastOperations = new LRUCache(entriesAtMost(Math.max(1, limits.leasesKeptMax)));
   }
 
@@ -95,7 +104,10 @@ export class KeptTreeLease {
     return this.hasRival && !this.held && performance.now() < this.nextMs;
   }
 
-  /** Called after the lock servers have granted a path. Two such grants in a short time make this lease worthwhile. */
+  /**
+   * Whether it is time to ask for the tree lease. Called each time the lock servers grant a path in the tree. Two
+   * grants within `leaseKeepMs` show that the tree is busy enough.
+   */
   isDue(): boolean {
     const nowMs = performance.now();
     const isBusy = nowMs - this.askedMs < this.limits.leaseKeepMs;
@@ -126,11 +138,11 @@ export class KeptTreeLease {
     try {
       const vote = await this.quorum.acquire(entry, 0, termMs);
       if (vote.is === "granted") {
-        // Another request already waits behind this one, for example with a low priority.
+        // Another request, perhaps of low priority, already waits for the tree. So `hold` gives the lease back at once.
         if (vote.wanted !== undefined) this.isWantedEarly = true;
         this.hold(new GrantedLease(this.quorum, entry, vote.lock, vote.endsMs, termMs, this.tree || "/"));
       } else {
-        // This replica's own lease on several paths is in the way. It ends soon, so the pause does not grow.
+        // If the blocker is this replica's own lease on several paths, it will end soon, so the backoff does not grow.
         const blocker = vote.is === "refused" ? vote.blocker?.entry : undefined;
         const isOwn = blocker?.id.split(".")[0] === entry.id.split(".")[0] && !blocker?.owner.isClientLock;
         this.hasRival = vote.is === "refused" && !isOwn;
@@ -202,7 +214,10 @@ export class KeptTreeLease {
     this.end();
   }
 
-  /** One change that takes long, or hangs with its file system, must not keep other replicas from the whole volume. */
+  /**
+   * After `DETACH_MS`, moves the remaining subleases to separate leases, so that the tree lease can be released.
+   * Otherwise one slow or hung change would lock other replicas out of the whole tree.
+   */
   private detachSoon(held: GrantedLease): void {
     if (this.held !== held) return;
     setTimeout(() => {
@@ -213,7 +228,10 @@ export class KeptTreeLease {
     }, DETACH_MS).unref();
   }
 
-  /** Gets a lease on its own path for a change that still runs. No other replica can have one meanwhile. */
+  /**
+   * Acquires a separate lease on the path of a running change. The tree lease is still held, so no other replica can
+   * take the path in between.
+   */
   private async detach(sublease: Sublease): Promise<void> {
     const { path, user: owner } = sublease;
     if (!owner) return;
@@ -254,11 +272,11 @@ export class KeptTreeLease {
     this.nextMs = nowMs + this.pauseMs;
   }
 
-  /** Gives back a lease that is not used. The next attempt may follow at once. */
+  /** Checks periodically whether the lease is idle, and if so releases it. Such a release causes no backoff. */
   private watch(held: GrantedLease): void {
     const { leaseKeepMs } = this.limits;
     setTimeout(() => {
-      // Renewals also say that another replica waits, in case the message was lost.
+      // The message that another replica waits may have been lost. Renewals also set `wantedRank`, so check that.
       if (this.held === held && held.wantedRank !== Number.POSITIVE_INFINITY) this.end();
       if (this.held !== held) return;
       const isUsed = this.subleases.size > 0 || performance.now() - this.usedMs < leaseKeepMs;

@@ -4,9 +4,9 @@ import { conflict, subtreeTarget, type Target } from "./target.js";
 
 type Tree = FilePath | "";
 
-/** Each lease that a replica keeps has to be renewed. */
+/** The most tree leases that a replica holds or asks for at once. Each costs periodic renewals. */
 const OUT_MAX = 64;
-/** Trees of which a replica remembers whether others work there, too. */
+/** The most trees for which a replica remembers whether other replicas write there, too. */
 const KNOWN_MAX = 1024;
 
 /** The trees that `path` lies in, the whole volume first. */
@@ -17,13 +17,14 @@ const treesOverAll = (paths: readonly FilePath[]): Tree[] =>
   treesOver(paths[0] as FilePath).filter((tree) => paths.every((path) => isBelow(path, tree)));
 
 /**
- * Chooses the trees that a replica leases. It keeps the widest tree around its changes in which no other replica works.
- * That is the whole volume while it is alone. A tree that another replica wants is given up for narrower ones: the
- * replica tries the next directory on the way to the path that it changes.
+ * Chooses the directory trees that a replica leases as a whole. Within such a tree, the replica grants subleases on
+ * single paths locally, without a round trip to Redis. It aims for the widest tree in which no other replica writes,
+ * starting with the whole volume. If another replica wants that tree, it tries one directory level deeper, toward the
+ * path that it changes.
  */
 export class KeptTrees {
   private readonly known = new Map<Tree, KeptTreeLease>();
-  /** The leases that may be held or asked for. */
+  /** The leases that were asked for. Some may have ended since; `out` removes those. */
   private readonly tried = new Set<KeptTreeLease>();
   private readonly whole: KeptTreeLease;
 
@@ -51,7 +52,10 @@ export class KeptTrees {
     return false;
   }
 
-  /** Called after the lock servers have granted `paths`. */
+  /**
+   * Called after the lock servers have granted `paths`. If the widest uncontended tree above them is busy, asks for a
+   * lease on that tree.
+   */
   consider(paths: readonly FilePath[]): void {
     for (const tree of treesOverAll(paths)) {
       const lease = this.at(tree);
@@ -63,8 +67,8 @@ export class KeptTrees {
 
   private take(lease: KeptTreeLease): void {
     const inside = this.out.filter(({ tree }) => isBelow(tree, lease.tree));
-    // The other replicas may have left the wider tree. Only asking for it shows that, and this replica's narrower
-    // leases would block the request.
+    // Release this replica's leases on narrower trees first, because they would block the request for the wider tree.
+    // Asking is the only way to learn whether the other replicas have left the wider tree.
     for (const narrower of inside) narrower.makeWay();
     if (inside.some(({ isOut }) => isOut) || this.out.length >= OUT_MAX) return;
     this.tried.add(lease);

@@ -2,16 +2,16 @@ import type { KeptTreeLimits } from "./kept-tree-lease.js";
 import type { LockServerLimits } from "./server.js";
 
 export interface LeaseLimits extends LockServerLimits, KeptTreeLimits {
-  /** After how long a waiter asks again by itself, in case the message that wakes it is lost. */
+  /** The interval at which a waiting request polls the lock servers, in case its wake-up message is lost. */
   readonly wakeUpMsMax: number;
-  /** By how much one point of priority moves a request's arrival forward in the queue. */
+  /** The head start per point of priority: a request is queued as if it had arrived this much earlier. */
   readonly agingMs: number;
 }
 
 /**
- * How long lock servers keep a waiter in the queue after it last asked. A waiter that died at the head of the queue
- * holds up the others for this long. It gets longer, up to a term, when more than 20 requests of one replica are in the
- * queues, since they ask less often then.
+ * How long the lock servers keep a waiting request queued after its last poll. A dead waiter at the head of a queue
+ * blocks the others for this long. A replica with more than 20 queued requests polls less often, and passes a larger
+ * `wakeUpMsMax`. The result then grows, up to one lease term.
  */
 export const queueMs = ({ wakeUpMsMax, commandTimeoutMs }: LeaseLimits): number =>
   Math.ceil(3 * wakeUpMsMax + commandTimeoutMs);

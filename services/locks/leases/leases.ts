@@ -23,11 +23,14 @@ import { Waiter, type WaitingRequest } from "./waiter.js";
 export type { HeldLease, LeaseRequest };
 
 const SETTLE_STEP_MS = 5;
-/** With more requests than this in the servers' queues, each asks again less often, so that the load stays the same. */
+/**
+ * The number of queued requests above which a replica lengthens their polling interval. This keeps the total polling
+ * load on the lock servers constant.
+ */
 const ASKERS_MAX = 20;
 /**
- * Minimum wait for another replica's lease on a tree or the volume, even with `waitMs` 0. That replica releases the
- * lease at once, but is notified only of requests that wait.
+ * The minimum wait when another replica's lease on a tree or the volume blocks a request, even if `waitMs` is 0. The
+ * holder gives up such a lease on demand, but it learns of the demand only if the request joins the queue.
  */
 const VOLUME_WAIT_MS = 1_000;
 /** Minimum wait for another replica's lease on the path. If that lease is idle, it is released within milliseconds. */
@@ -54,7 +57,7 @@ export class Leases {
   private readonly trees: KeptTrees;
   /** How many requests are in the lock servers' queues. */
   private askers = 0;
-  /** The incarnation that listings show as the owner. */
+  /** The id of this run of the replica process. Lock listings show it as the owner of the leases. */
   incarnation = "";
   /** Emits when any replica has called `wakeReplicas`. */
   readonly woken = new Emitter();
@@ -65,7 +68,7 @@ export class Leases {
     private readonly limits: LeaseLimits,
     safety: Safety,
     onError: (error: Error) => void,
-    /** Simulations pass a Redis of their own. */
+    /** Opens a Redis connection. Simulations replace this with a simulated Redis. */
     connect = (to: string, options: RedisOptions): Redis => new Redis(to, options),
   ) {
     const listener = {
@@ -100,7 +103,10 @@ export class Leases {
     );
   }
 
-  /** Resolves once a majority of the servers answers. After a restart, servers may vote only later. */
+  /**
+   * Resolves once a majority of the lock servers answers. A server that has just restarted may answer before it is
+   * allowed to vote, that is, to grant leases.
+   */
   connected(): Promise<void> {
     return this.quorum.reached((server) => server.isConnected);
   }
@@ -239,14 +245,15 @@ export class Leases {
     const path = soloPath(entry);
     if (path) {
       held.lost.addEventListener("abort", () => this.queues.lose(path, held), { once: true });
-      // Changes under this path lease make the last operation that a tree lease has noted for the path stale.
+      // Tree leases cache the last operation on each path. Changes under this path lease bypass that cache, so clear
+      // the path's entry.
       for (const lease of this.trees.out) lease.noteOperation(path, undefined);
       if (waiter.isShortLived) this.trees.consider([path]);
     }
     return held;
   }
 
-  /** After how long a waiter asks again by itself. */
+  /** The interval at which a waiter polls the lock servers if nothing wakes it. */
   private get pollMs(): number {
     const { wakeUpMsMax, leaseMs, commandTimeoutMs } = this.limits;
     const pollMsMax = Math.max(wakeUpMsMax, (leaseMs - commandTimeoutMs) / 3);
@@ -256,11 +263,12 @@ export class Leases {
   private use(waiter: Waiter, path: FilePath | undefined, held: PathLease): HeldLease {
     const { entry, handed, hasAsked, hasSlept, sinceMs } = waiter;
     if (path) this.queues.leave(path, waiter, held);
-    // The lock servers granted one lease while an operation of this replica handed over another.
+    // The waiter got two leases: the lock servers granted `held`, and a local operation passed on `handed`. Release the
+    // spare lease.
     if (handed && handed !== held) this.giveBack(handed);
     const isKept = held.entry.id !== entry.id;
     if (isKept && hasAsked) void this.quorum.release(entry.id, entry.targets, "leaves");
-    // Within the replica, the waiter waited for the lease's last user.
+    // If the lease was passed on within this replica, report its previous user as the holder that was waited for.
     const waitedFor = (isKept && hasSlept ? held.user : undefined) ?? waiter.blocker?.entry.owner;
     held.user = entry.owner;
     let isReleased = false;
@@ -335,7 +343,7 @@ export class Leases {
     }
   }
 
-  /** The first `count` requests that wait here for `path` alone, in their order. */
+  /** The first `count` local requests that wait for a lease on just `path`, in queue order. */
   waitingFor(path: FilePath, count: number): readonly Pick<WaitingRequest, "entry" | "fail">[] {
     return this.queues.first(path, count);
   }

@@ -10,7 +10,10 @@ import { normalised, pathTarget, subtreeTarget } from "./target.js";
 const NOBODY = { party: "", name: "", operation: "", traceId: "", spanId: "", isClientLock: false, priority: 0 };
 const CLOCK_STEP_US = 1_000_000;
 
-/** Gives the requests of one replica their ids and their ranks in the queues. */
+/**
+ * Builds the lock table entries for one replica's requests. Each gets an id and a *rank*, its sort key in the wait
+ * queue. The rank is the arrival time minus a head start for priority, and the lowest rank is served first.
+ */
 export class NewEntries {
   /**
    * The prefix of the ids of this replica's requests. It is random, since the replica may have no incarnation id yet.
@@ -38,8 +41,9 @@ export class NewEntries {
   }
 
   /**
-   * The entry of a lease for the replica itself: on a tree; or, with `subleased`, on one path of it that a running
-   * change already uses. That one has the lowest rank, since no waiter may go before it.
+   * Builds the entry for a lease that the replica itself takes on `tree`. With `subleased`, the entry is instead for
+   * one path of the tree that a running change already uses. That entry gets the lowest rank, so that no waiter
+   * precedes it.
    */
   ownEntry(
     tree: FilePath | "",
@@ -59,8 +63,9 @@ export class NewEntries {
   }
 
   /**
-   * The arrival of a request by the lock servers' clock. Each is later than the one before, though the estimate of that
-   * clock moves a little. A jump back by more than a second means that the clock was set, and is followed.
+   * The arrival time of a new request, by the lock servers' clock. The results increase strictly, although the estimate
+   * of that clock jitters. The exception is a jump back by more than a second: the clock was then reset, and the result
+   * follows it.
    */
   private arrivalUs(): number {
     const nowUs = this.quorum.nowUs();

@@ -4,11 +4,14 @@ import type { PathLease } from "./path-lease.js";
 import { conflict, pathTarget } from "./target.js";
 import type { Waiter } from "./waiter.js";
 
-/** One path: the operations of this replica that wait for it, by rank, and the lease on it if this replica has one. */
+/**
+ * The state of one path: this replica's waiting operations, and its lease on the path, if any. Waiters are sorted by
+ * rank, which is their arrival time adjusted for priority.
+ */
 interface PathQueue {
   readonly waiters: Waiter[];
   held: PathLease | undefined;
-  /** Several operations have waited at once. */
+  /** Whether the path is contended: several operations have waited for it at the same time. */
   isBusy?: boolean;
   lingering?: NodeJS.Timeout | undefined;
 }
@@ -20,7 +23,10 @@ interface PathQueue {
  */
 const LINGER_MS = 5;
 
-/** The fraction of `keepMs` by which a release may be late, so that one timer releases many idle leases together. */
+/**
+ * Idle leases are released after `keepMs`. This is the fraction of `keepMs` by which a release may be late, so that one
+ * timer can release many leases together.
+ */
 const LATE_PART = 1 / 8;
 
 /**
@@ -54,7 +60,7 @@ export class PathQueues {
     const at = queue.waiters.findIndex((other) => waiter.entry.rank < other.entry.rank);
     queue.waiters.splice(at === -1 ? queue.waiters.length : at, 0, waiter);
     if (!queue.held || !this.idle.has(path)) return;
-    // After a pause of the process, the lease may have run out before its timer fires.
+    // Check the idle lease before reusing it. If the process was paused, it may have expired before its timer fired.
     if (queue.lingering ? queue.held.mayPassTo(waiter) : queue.held.remainingMs > 0) this.move(path, queue, queue.held);
     else this.drop(path, queue);
   }
@@ -66,8 +72,8 @@ export class PathQueues {
   }
 
   /**
-   * Whether another operation here has asked the lock servers for the path. They may grant it at any time, so the path
-   * must not be subleased from a tree lease as well.
+   * Whether another local waiter has a request for `path` queued at the lock servers. They may grant it at any time. So
+   * `waiter` must not take the path from this replica's lease on the enclosing tree, or both would hold it.
    */
   isAskedFor(path: FilePath, waiter: Waiter): boolean {
     return this.queues.get(path)?.waiters.some((other) => other !== waiter && other.hasAsked) ?? false;

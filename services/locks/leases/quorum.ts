@@ -1,3 +1,6 @@
+// Acquires, renews and releases leases by a majority vote of independent Redis lock servers (Redlock). Each server also
+// queues waiting requests by *rank*: their arrival time adjusted for priority, lowest first.
+
 import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
 import Redlock, { type Lock } from "redlock";
@@ -19,26 +22,30 @@ export const leaseEndOf = (askedMs: number, termMs: number): number => askedMs +
 export interface Granted {
   readonly is: "granted";
   readonly lock: Lock;
-  /** Until when it may be relied on, by the monotonic clock. */
+  /** Until when the lease may be relied on, by the monotonic clock. */
   readonly endsMs: number;
-  /** The lowest rank of the waiters for it. */
+  /** The lowest rank among the requests that wait for this lease; undefined if none waits. */
   readonly wanted: number | undefined;
 }
 
 /**
  * Why an entry ended, as the lock servers publish it: released, left the queue, broken, or aborted in a deadlock
- * (`circles`). Watchers of other versions read it, so the words stay. What comes after a dot is base64url.
+ * (`circles`). Replicas of other versions parse these strings, so they must not change. The details after a dot are in
+ * base64url.
  */
 export type EndReason = "releases" | "leaves" | "breaks" | `circles.${string}`;
 
 /** What a majority of the servers answered. */
 export type Vote =
   | Granted
-  /** `blocker` is an entry in the way; `parties` says whether some party may hold leases while it waits for others. */
+  /**
+   * The request must wait, and `blocker` is an entry that blocks it. `parties` says whether a deadlock is possible:
+   * some caller, such as a client session, may hold one lease while it waits for another.
+   */
   | { readonly is: "refused"; readonly blocker: LockRow | undefined; readonly parties: boolean }
   /** The lease under which the request acts has ended. */
   | { readonly is: "lost" }
-  /** A majority answers, but has no vote yet after a restart. */
+  /** A majority is reachable, but too few servers may vote yet, because a server must wait after a restart. */
   | { readonly is: "early"; readonly error: unknown }
   | { readonly is: "silent"; readonly error: unknown };
 
@@ -49,7 +56,10 @@ export interface Renewed {
   readonly missing: Promise<readonly LockServer[]>;
 }
 
-/** A bare majority had granted the lease, and one of those servers has failed. No majority says that it has ended. */
+/**
+ * A renewal was undecided: some servers renewed the lease, but no majority either renewed it or reported it missing.
+ * This happens when a bare majority had granted the lease, and one of those servers has failed.
+ */
 export class SplitRenewalError extends Error {
   constructor(readonly missing: readonly LockServer[]) {
     super("too few lock servers have the lease");
@@ -79,7 +89,10 @@ interface Asking {
   readonly waitMs: number;
   readonly termMs: number;
   readonly replies: Reply[];
-  /** Servers that did not grant it, where nothing has to be taken back. After a renewal: those that lack the lease. */
+  /**
+   * The servers that did not grant the request, and so need no release if the vote fails. For a renewal, the servers
+   * that lack the lease.
+   */
   readonly without: Set<LockServer>;
   /** Errors of servers that failed to answer the question at all. */
   readonly failures: RedisFailure[];
@@ -97,9 +110,9 @@ const VERBS = ["acquire", "extend", "release"] as const;
 const verbOf = new Map(VERBS.map((verb) => [createHash("sha1").update(verb).digest("hex"), verb]));
 
 /**
- * Holds a vote of all lock servers. `redlock` asks all of them at once, counts, and takes back what a minority granted.
- * What a server does when asked is this project's own script (script.ts), so redlock's keys and values serve only to
- * name the request.
+ * Runs a vote among all lock servers. The `redlock` library asks them concurrently, counts the grants, and undoes them
+ * if they are only a minority. Its Lua scripts are not used: each call is redirected to script.ts, and redlock's key
+ * only identifies the request.
  */
 export class Quorum {
   readonly majority: number;
@@ -144,10 +157,12 @@ export class Quorum {
   private refusal({ entry, replies, failures }: Asking, error: unknown): Vote {
     const ended = replies.filter(([result]) => result === -2).length;
     if (this.servers.length - ended < this.majority) return { is: "lost" };
-    // A server that answers with an error, as when its memory is full, would do so until the wait is over.
+    // An error reply, such as "out of memory", would recur on every retry. If such replies rule out a majority, fail
+    // now instead of waiting.
     const refusing = failures.filter(({ isReply }) => isReply);
     if (this.servers.length - refusing.length < this.majority) return { is: "silent", error: refusing[0] };
-    // redlock decides once two of three servers refuse, before the third has answered. So count those that could vote.
+    // Count the servers that are able to vote, and not the replies. redlock gives up as soon as two of three servers
+    // refuse, so the third reply may still be missing.
     const voting = this.servers.filter(({ isVoting }) => isVoting).length;
     if (voting < this.majority) {
       const answering = this.servers.filter(({ isConnected }) => isConnected).length;
@@ -182,8 +197,8 @@ export class Quorum {
   }
 
   /**
-   * Puts a lease back on servers that lack it, because they were busy with another request or restarted. Otherwise one
-   * such server after the other would leave the lease with a minority. These servers count from the next renewal on.
+   * Copies a held lease to servers that lack it, because they had granted a competing request or have restarted.
+   * Otherwise successive restarts would leave the lease on only a minority. The copies count from the next renewal on.
    */
   async replicate(entry: LockEntry, missing: readonly LockServer[], termMs: number): Promise<void> {
     const text = formatEntry(entry);
@@ -195,7 +210,7 @@ export class Quorum {
     return [...this.asking.values()].some(({ replies }) => replies.some(([result]) => result === 1));
   }
 
-  /** A lease under another one ends with that one. */
+  /** When the granted lease expires. A lease that acts under an outer lease expires no later than the outer lease. */
   private leaseEndOf(askedMs: number, { entry, termMs, replies }: Asking): number {
     const ends =
       entry.under === ""
@@ -216,8 +231,8 @@ export class Quorum {
           : await server.ask("release", ...releaseArgs(id, "ends", entry.targets));
       return result;
     }
-    // `LockServer.ask` sends nothing to a server that may not vote, so there is nothing to release. A release that a
-    // silent server never answers would only pile up.
+    // `LockServer.ask` sends nothing to a server that may not vote, so mark that server as needing no release. If it is
+    // unresponsive, such releases would pile up in its connection.
     if (verb === "acquire" && !server.isVoting) without.add(server);
     const asked =
       verb === "acquire"
@@ -268,7 +283,10 @@ export class Quorum {
     await until({ pauseMs: REACHED_STEP_MS }, () => this.servers.filter(isSo).length >= this.majority);
   }
 
-  /** The time by the median of the servers' clocks, in microseconds. If one of them is set, ranks stay comparable. */
+  /**
+   * The time by the median of the servers' clocks, in microseconds. The median keeps ranks comparable even if one
+   * server's clock jumps.
+   */
   nowUs(): number {
     const offsets = this.servers.flatMap(({ offsetUs }) => (offsetUs === undefined ? [] : [offsetUs]));
     offsets.sort((left, right) => left - right);

@@ -1,12 +1,16 @@
+// Acquires the lease for a request that changes some paths and only reads others, such as a copy. Lock queues are
+// ordered by *rank*, an arrival time in microseconds, and a waiting request blocks conflicting requests behind it.
+
 import type { HeldLease, LeaseRequest } from "./request.js";
 import type { LockRow } from "./server.js";
 import { conflict, subtreeTarget, type Target } from "./target.js";
 
 /**
- * How long a waiting request may block writers of the paths that it only reads, while the same entry keeps blocking it.
+ * How long a request stays queued on its read-only paths while one and the same entry blocks it. This bounds the delay
+ * for the writers that queue behind the request.
  */
 export const READING_WAIT_MS = 200;
-/** Added to a rank, this puts a request behind all others that can arrive during its wait. It is over three years. */
+/** An offset of over three years. Adding it to a rank puts a request behind all that can arrive during its wait. */
 const LAST_US = 1e14;
 
 /** Interrupts the wait of a request, so that it can queue again with other targets. */
@@ -56,10 +60,12 @@ export async function acquireReading(acquire: Acquire, request: LeaseRequest, ra
 async function waitAside(acquire: Acquire, request: LeaseRequest, rank: number, blocker: LockRow): Promise<void> {
   const meeting = (own: Target) => blocker.entry.targets.find((theirs) => conflict(own, theirs));
   const own = request.read?.find(meeting);
-  // If the blocker is on a path that the request changes, the request keeps its rank on the paths that it changes.
+  // The blocker is on a path that the request changes. So queue on the changed paths only, with the original rank.
   if (!own || request.targets.some(meeting)) return (await acquire(request, rank)).release();
   const theirs = meeting(own) as Target;
-  // A subtree target bypasses this replica's per-path queue, in which only the first waiter asks the lock servers.
+  // Wait on the path where the two targets overlap, as a subtree target. A single-path target would enter this
+  // replica's local queue, where only the first waiter asks the lock servers. With its very late rank, this request
+  // might then never reach the lock table.
   const targets = [subtreeTarget(theirs.path.length > own.path.length ? theirs.path : own.path)];
   let first: string | undefined;
   const onBlocked = (now: LockRow): void => {

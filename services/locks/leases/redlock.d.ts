@@ -9,7 +9,7 @@ declare module "redlock" {
     readonly retryJitter: number;
   }
 
-  /** Each returns the script to run in place of the given one. */
+  /** Overrides for redlock's Lua scripts. Each function gets the default script, and returns the script to run. */
   export interface Scripts {
     readonly acquireScript: (script: string) => string;
     readonly extendScript: (script: string) => string;
@@ -18,14 +18,14 @@ declare module "redlock" {
 
   export class Lock {
     readonly attempts: ReadonlyArray<Promise<unknown>>;
-    /** By the wall clock, in milliseconds since 1970. */
+    /** When the lock expires, in milliseconds since 1970 by the wall clock. */
     expiration: number;
     release(): Promise<unknown>;
   }
 
   export default class Redlock {
     constructor(clients: Iterable<Redis>, settings?: Partial<Settings>, scripts?: Scripts);
-    /** Returns the value of a lock. */
+    /** Generates the random value that redlock stores under a lock's key to identify the holder. */
     _random: () => string;
     acquire(resources: string[], durationMs: number, settings?: Partial<Settings>): Promise<Lock>;
     extend(lock: Lock, durationMs: number, settings?: Partial<Settings>): Promise<Lock>;

@@ -5,25 +5,37 @@ import type { Target } from "./target.js";
 
 export interface LeaseRequest {
   readonly targets: readonly Target[];
-  /** More targets, which the caller only reads. A long wait holds up no change of these (`reading.ts`). */
+  /**
+   * Further targets that the caller only reads, such as the source of a copy. During a long wait the request leaves
+   * their queues, so that it does not block their writers (`reading.ts`).
+   */
   readonly read?: readonly Target[] | undefined;
-  /** The path that errors name. */
+  /** The path to show in error messages. */
   readonly path: string;
   readonly waitMs: number;
-  /** When `waitMs` began, by the monotonic clock, if that was earlier. */
+  /** The time from which `waitMs` counts, by the monotonic clock. The default is now. */
   readonly sinceMs?: number;
   readonly signal: AbortSignal;
   readonly owner: Omit<Owner, "sinceMs" | "incarnation">;
-  /** The lease under which the request acts, mostly a client's lock. It covers the targets and does not block them. */
+  /**
+   * An outer lease that the caller already holds on the targets, usually a client's lock. It does not block this
+   * request.
+   */
   readonly under?: LeaseId | "";
-  /** Whether the change takes no longer than a flush. Then it may use a sublease of the replica's lease on a tree. */
+  /**
+   * Whether the change takes no longer than an fsync. Such a change may run under the replica's lease on an enclosing
+   * tree, without asking the lock servers.
+   */
   readonly isShortLived?: boolean;
   /**
-   * Called when the lock servers are asked for the first time. Redis commands sent at that moment overlap with that
-   * round trip.
+   * Called when the request is first sent to the lock servers. The caller can send its own Redis commands here, so that
+   * the two round trips overlap.
    */
   readonly onAsking?: (() => void) | undefined;
-  /** Called each time that the lock servers name an entry in the way. What it throws ends the wait. */
+  /**
+   * Called each time the lock servers report an entry that blocks the request. If it throws, the wait ends with that
+   * error.
+   */
   readonly onBlocked?: (blocker: LockRow) => void;
 }
 
@@ -45,9 +57,11 @@ export interface HeldLease {
   readonly waitedFor: Owner | undefined;
   /** Whether the replica had the lease already, so that no lock server was asked. */
   readonly isKept: boolean;
-  /** For a single path: the last operation that was committed under this lease. Each one sets it when it commits. */
+  /**
+   * For a lease on a single path: the last operation committed under it. An operation sets this field when it commits.
+   */
   lastOperation: OperationId | undefined;
-  /** Gives it back without waiting for the lock servers. */
+  /** Releases the lease without waiting for the lock servers. */
   release(): void;
   /** Stops renewing the lease without releasing it, because a client renews its own lock. */
   leave(): Promise<void>;

@@ -1,4 +1,7 @@
-/** The part of the script in `script.ts` that reads entries, and removes those that have ended. */
+/**
+ * Lua functions for the Redis lock table script in `script.ts`, which describes the keys. They read entries (held
+ * leases and waiting requests), and remove expired ones.
+ */
 export const ENTRY_FUNCTIONS = `
 -- Channel 'c' wakes waiters and asks holders to give way; channel 'e' tells watchers.
 local function say(what) redis.call('PUBLISH', P .. 'c', what) end

@@ -1,4 +1,8 @@
-/** The part of the script in `script.ts` that finds conflicts, queues entries on their paths, and wakes waiters. */
+/**
+ * Lua functions for the Redis lock table script in `script.ts`, which describes the keys. They find conflicts, queue
+ * entries (lease requests) on their paths, and wake waiters. A queue is sorted by *rank*: the arrival time adjusted for
+ * priority, lowest first.
+ */
 export const QUEUE_FUNCTIONS = `
 -- The paths above this one on which a subtree begins.
 local function over(path)

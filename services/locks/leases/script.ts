@@ -1,3 +1,7 @@
+// Leases are granted by a majority vote of Redis lock servers. An *entry* is one request for a lease, held or waiting.
+// Its *rank* is its sort key in the wait queue, lowest first. Its *party* is the client session that it belongs to, if
+// any.
+
 import { ENTRY_FUNCTIONS } from "./script-entries.js";
 import { QUEUE_FUNCTIONS } from "./script-queues.js";
 

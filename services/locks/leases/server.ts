@@ -1,3 +1,6 @@
+// The client for one Redis lock server. A lease needs a grant, or *vote*, from a majority of these servers. A server
+// that may have lost its data must not vote until the leases that it had granted have expired.
+
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Redis } from "ioredis";
@@ -21,17 +24,20 @@ export interface LockServerLimits {
 
 /** Receives what a server says to this replica's waiters and holders. */
 export interface LockServerListener {
-  /** `id` may have become first in the queue of `server`. */
+  /** The waiting request `id` may now be first in the queue of `server`, and should ask again. */
   go(server: LockServer, id: LeaseId): void;
-  /** A request of rank `rank` waits for the lease `id`. */
+  /** Another request waits for the lease `id`. `rank` is that request's sort key in the queue, lowest first. */
   want(id: LeaseId, rank: number): void;
-  /** Another replica has started a barrier in the manifest, and waits for this replica to acknowledge it. */
+  /**
+   * Another replica asks this replica to read the manifest now. It has written a barrier there, which every replica
+   * must acknowledge.
+   */
   wake?(): void;
 }
 
 /** What a server that may have forgotten leases needs before it votes again. */
 export interface Safety {
-  /** Whether no lease can be held anywhere, so that the server has forgotten nothing that counts. */
+  /** Whether it is certain that no replica holds a lease. The server may then vote without waiting. */
   isNothingGranted(): Promise<boolean>;
   /** Puts leases back that must outlive a server's memory: client locks, which are kept on the volume. */
   restore(server: LockServer): Promise<void>;
@@ -51,7 +57,7 @@ export interface EventListener {
 export type Verb = "acquire" | "renew" | "yield" | "release" | "install" | "look" | "list" | "bless" | "replicate";
 /**
  * `result` is 1 for yes and 0 for no; -1 when the server may not vote; -2 when the lease under which an entry acts has
- * ended. Then the server's clock in microseconds, and what the verb returns.
+ * ended. `nowUs` is the server's clock in microseconds, and `rest` depends on the verb.
  */
 export type Reply = readonly [result: number, nowUs: number, ...rest: unknown[]];
 
@@ -77,7 +83,7 @@ export class LockServer {
   private readonly client: Redis;
   private readonly subscriber: Redis;
   private readonly prefix: string;
-  /** The `run_id` of the Redis process for which it may vote; undefined while it may not. */
+  /** The `run_id` of the Redis process that was admitted as a voter; undefined while the server may not vote. */
   private votingRun: string | undefined;
   private silent = false;
   private silentFromMs = 0;
@@ -87,18 +93,18 @@ export class LockServer {
   private isClosed = false;
   private readonly clock = new Clock();
   /**
-   * `since` identifies the server's current period without a vote. `fromMs` is when this replica first saw that value,
-   * by the monotonic clock.
+   * Times the wait before the server may vote again. `since` is a marker that the server creates anew after each loss
+   * of data. `fromMs` is when this replica first saw that marker, by the monotonic clock.
    */
   private waiting = { since: "", fromMs: 0 };
   private readonly gathering: AutoPipeline;
   private readonly name: RedisServer;
   private readonly errors: RedisErrors;
-  /** The error with which the server refuses the commands that would let it vote. */
+  /** The last error reply that the server gave during an attempt to admit it as a voter. */
   private refusal: RedisFailure | undefined;
 
   constructor(
-    /** May contain a password, so it never appears in logs, errors or traces (I15). */
+    /** The server's URL. It may contain a password, so it must never appear in logs, errors or traces (I15). */
     readonly url: string,
     volumeId: string,
     readonly limits: LockServerLimits,
@@ -130,7 +136,7 @@ export class LockServer {
     this.subscriber.on("close", () => {
       for (const each of this.eventListeners) each.missed(this);
     });
-    // Until the subscription works, waiters poll.
+    // A failure is ignored: without wake-up messages, waiters still make progress by polling.
     this.subscriber.subscribe(`${this.prefix}c`).catch(() => undefined);
   }
 
@@ -170,7 +176,10 @@ export class LockServer {
     };
   }
 
-  /** The subscriber queues its commands until an unreachable server is back. A watch must not wait that long. */
+  /**
+   * Waits for a command of the subscriber connection, but at most for the command timeout. That connection queues
+   * commands while the server is unreachable, which would otherwise hang a lock watch.
+   */
   private async briefly(command: Promise<unknown>): Promise<void> {
     const answered = command.catch(() => undefined);
     if (this.isConnected) await waitFor(answered, this.limits.commandTimeoutMs);
@@ -217,7 +226,8 @@ export class LockServer {
 
   private probe(): void {
     if (this.isClosed || !this.silent) return;
-    // All leases granted there have ended. Reconnecting drops the commands that are still unsent.
+    // The server has been silent for a whole lease term, so the leases that it granted have expired. Reconnect, to drop
+    // the stale commands that are still buffered for it.
     if (this.client.status === "ready" && performance.now() - this.silentFromMs > this.limits.leaseMs) {
       this.silentFromMs = performance.now();
       this.client.disconnect(true);
@@ -258,8 +268,8 @@ export class LockServer {
   }
 
   /**
-   * Checks once whether the server may vote. The time for which it may not is measured by this process's monotonic
-   * clock: the server's own may be set right after a restart, which would end the time early.
+   * Makes one attempt to admit the server as a voter. The waiting period is measured by this process's monotonic clock.
+   * The server's clock may jump just after a restart, which could end the period early.
    */
   private async isAdmitted(isFirst: boolean): Promise<boolean> {
     const { connections } = this;
@@ -270,14 +280,14 @@ export class LockServer {
     let [isReady, , since] = await this.ask("bless", run, "look");
     if (isReady === 0) {
       if (this.waiting.since !== since) this.waiting = { since: String(since), fromMs: performance.now() };
-      // At once, because clients may use and renew their locks before the server votes again.
+      // Restore client locks right away, because clients may use and renew them during the waiting period.
       if (isFirst) await this.safety.restore(this);
       const isOver = performance.now() - this.waiting.fromMs >= this.limits.leaseMs;
       if (!isOver && !(await this.safety.isNothingGranted())) return false;
       await this.safety.restore(this);
       [isReady] = await this.ask("bless", run, "vote");
     }
-    // After a reconnect, `run` may name a process that is gone.
+    // If the client has reconnected meanwhile, `run` may name a Redis process that is gone, so try again.
     if (isReady !== 1 || this.connections !== connections) return false;
     this.votingRun = run;
     this.refusal = undefined;
@@ -295,8 +305,8 @@ export class LockServer {
 
 /**
  * Estimates the offset between a server's clock and this process's monotonic clock. Each answer gives a lower and an
- * upper bound, and the estimate keeps what all agree on, so a slow answer does no harm. When answers contradict each
- * other, the server's clock was set, and only the last one counts.
+ * upper bound, and the estimate is the middle of their intersection, so a slow answer does no harm. When answers
+ * contradict each other, the server's clock was set, and only the last one counts.
  */
 class Clock {
   private fromUs = Number.NEGATIVE_INFINITY;

@@ -34,7 +34,9 @@ export class Sublease implements PathLease {
     return this.held.entry;
   }
 
-  /** Aborted with an error that names this path: the parent lease's error would not say which file is affected. */
+  /**
+   * Aborted when the lease is lost. The error names this path, because the parent lease's error names only the tree.
+   */
   get lost(): AbortSignal {
     const { lost } = this.held;
     return lost.aborted ? AbortSignal.abort(new LockLostError({ path: this.path })) : lost;

@@ -15,7 +15,7 @@ export interface Target {
 export const pathTarget = (path: FilePath): Target => ({ path, scope: "path", mode: "exclusive" });
 export const subtreeTarget = (path: FilePath | ""): Target => ({ path, scope: "subtree", mode: "exclusive" });
 
-/** Whether some path belongs to both. */
+/** Whether the two targets have any path in common. */
 export function overlap(left: Target, right: Target): boolean {
   if (left.path === right.path) return true;
   if (left.scope === "subtree" && isBelow(right.path, left.path)) return true;
@@ -33,7 +33,7 @@ export function covers(outer: Target, inner: Target): boolean {
   return inner.scope === "path" && inner.path === outer.path;
 }
 
-/** Sorts the targets of a request by path, without those that another one covers. */
+/** Sorts the targets of a request by path, and drops each target that another target covers. */
 export function normalised(targets: readonly Target[]): Target[] {
   if (targets.length < 2) return [...targets];
   const byPath = new Map<string, Target[]>();

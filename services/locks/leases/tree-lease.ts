@@ -5,8 +5,9 @@ import type { Leases } from "./leases.js";
 import { subtreeTarget, type Target } from "./target.js";
 
 /**
- * The client lock of a caller that asks for a lease. `id` is empty if the lock only fences the change, and so still
- * blocks the lease.
+ * A client lock that the caller holds while it asks for a lease. Normally the lease is taken under that lock, which
+ * then does not block it. `id` is empty if the caller only requires that the lock is still held (a fencing lock). Such
+ * a lock blocks the lease like any other.
  */
 export interface OuterLock {
   readonly id: LockEntry["under"];

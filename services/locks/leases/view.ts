@@ -4,11 +4,11 @@ import { waitFor } from "../../model/waiting.js";
 import type { Quorum } from "./quorum.js";
 import { type LockRow, type LockServer, parseRow } from "./server.js";
 
-/** Paths per request: a server answers no other request while it collects them. */
+/** How many paths of a lock table one request lists. It is small, because Redis serves no other request meanwhile. */
 const PAGE_PATHS = 200;
 /**
- * How long to wait for the remaining servers once a majority has answered. An entry may reach a majority only when
- * those are counted.
+ * How long to wait for the remaining lock servers once a majority has answered. An entry that only two of three servers
+ * have would be missed if one of those two were not counted.
  */
 const OTHERS_MS = 400;
 
@@ -31,7 +31,7 @@ export async function listAll({ servers, majority }: Quorum): Promise<LockRow[]>
   const lists: LockRow[][] = [];
   const enough = Promise.withResolvers<void>();
   let failure: unknown;
-  // A server that is known to be silent would only cost a timeout.
+  // Ask only the connected servers. Asking an unresponsive server would only add a timeout.
   const asked = servers
     .filter(({ isConnected }) => isConnected)
     .map(async (server) => {
@@ -61,8 +61,8 @@ export function agreed(lists: readonly (readonly LockRow[])[], majority: number)
 }
 
 /**
- * Of the servers' rows for one lease, picks the one whose expiry ends the majority; undefined when no majority has the
- * lease.
+ * Takes each server's row for one lease, and returns the row that says how long a majority will still have it. With
+ * three servers, that is the row with the second longest remaining time. Undefined if no majority has the lease.
  */
 export function agreedRow(rows: readonly LockRow[], majority: number): LockRow | undefined {
   return rows.toSorted((left, right) => right.remainingMs - left.remainingMs)[majority - 1];

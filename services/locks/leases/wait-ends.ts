@@ -12,7 +12,10 @@ function holderOf(owner: Owner | undefined): string | undefined {
   return `operation ${operation} of replica ${incarnation}`;
 }
 
-/** The error for a request that has waited for `waitMs`. `first` is the first in this replica's queue for the path. */
+/**
+ * Builds the error for a request whose wait has timed out. `first` is the head of this replica's queue for the path.
+ * Only the head asks the lock servers, so it may know the blocker when `waiter` does not.
+ */
 export function timeoutOf(waiter: Waiter, first: Waiter | undefined, path: string, waitedMs: number): Error {
   if (waiter.unavailable) return new LockUnavailableError({ path }, waiter.unavailable);
   const error = new LockTimeoutError({ path, waitedMs, holder: holderOf(waiter.blocker?.entry.owner) });
@@ -22,7 +25,10 @@ export function timeoutOf(waiter: Waiter, first: Waiter | undefined, path: strin
   return error;
 }
 
-/** Why a request gave up, as watchers of locks are told. The victim of a deadlock cycle names the parties in it. */
+/**
+ * The reason that lock watchers are given when a request stops waiting. It is "circles" plus the members of the cycle
+ * if the request was aborted to break a deadlock, and otherwise "leaves".
+ */
 export function endReason({ failure }: Waiter): EndReason {
   if (!(failure instanceof LockDeadlockError)) return "leaves";
   return `circles.${Buffer.from(JSON.stringify(failure.parties)).toString("base64url")}`;

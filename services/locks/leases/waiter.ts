@@ -3,14 +3,17 @@ import type { LockEntry } from "./entry.js";
 import type { PathLease } from "./path-lease.js";
 import type { LockRow, LockServer } from "./server.js";
 
-/** How long to wait for the other servers after the first one said that the request may be first. */
+/** How long a request waits for the wake-up messages of the other lock servers, once the first server has sent one. */
 const OTHERS_MS = 3;
 
 /** A request that waits, as the deadlock detection sees it. */
 export interface WaitingRequest {
   readonly entry: LockEntry;
   readonly waitedMs: number;
-  /** Whether some party may hold leases while it waits for others: without one there is no deadlock cycle. */
+  /**
+   * Whether a deadlock is possible at all. That requires a caller, such as a client session, that may hold one lease
+   * while it waits for another.
+   */
   readonly mayDeadlock: boolean;
   /** Ends the wait with `error`. */
   fail(error: Error): void;
@@ -24,7 +27,10 @@ export class Waiter {
   private others: NodeJS.Timeout | undefined;
   /** A lease that another operation of this replica passed on. */
   handed: PathLease | undefined;
-  /** The lowest rank among waiters at other replicas whose `want` message arrived before this request's own grant. */
+  /**
+   * The lowest rank (queue position) among other replicas' requests that wait for this request's lease. Their `want`
+   * messages can arrive before the grant does, so the value is kept here until then.
+   */
   wantedRank = Number.POSITIVE_INFINITY;
   /** Whether the lock servers have the request in their queues. */
   hasAsked = false;
@@ -37,8 +43,8 @@ export class Waiter {
   /** See `WaitingRequest.mayDeadlock`. */
   mayDeadlock = false;
   /**
-   * Least time to wait, even if the caller gave less: the lease in the way may be given back as soon as its replica
-   * hears of this request.
+   * The minimum wait, which overrides a shorter timeout of the caller. It is set when the blocking lease may be idle,
+   * because its replica then releases it as soon as it learns of this request.
    */
   leastWaitMs = 0;
   /** Whether it had to wait at all. */
@@ -50,20 +56,22 @@ export class Waiter {
     /** See `LeaseRequest.isShortLived`. */
     readonly isShortLived: boolean,
     /**
-     * Whether its request holds other paths already. Then it must not wait for another replica: that could deadlock.
+     * Whether the path may only be taken from a tree lease that this replica holds. It is set for a request that
+     * collects several paths one by one, because waiting for another replica while holding some of them could deadlock.
      */
     readonly isSubleaseOnly: boolean,
     readonly sinceMs = performance.now(),
   ) {}
 
-  /** Wakes it, because it may be its turn within this replica. */
+  /** Wakes the waiter, so that it checks again whether it can get the lease. */
   wake(): void {
     this.isWoken = true;
     this.endSleep?.();
   }
 
   /**
-   * Notes that it may be first at `server`. Wakes it when a majority says so, or soon after: a minority cannot grant.
+   * Records a wake-up message from `server`. A grant needs a majority, so the waiter is woken only once a majority has
+   * sent one, or else after `OTHERS_MS`.
    */
   go(server: LockServer): void {
     this.said.add(server);
