@@ -1,4 +1,7 @@
-/** The program of a replica. With `recover`, `repair`, `rebuild` or `move-history` it does that, and ends. */
+/**
+ * The entry point of a replica. With the argument `recover`, `repair`, `rebuild` or `move-history`, it runs that
+ * command instead of serving, and exits.
+ */
 
 import { setMaxListeners } from "node:events";
 import { pino } from "pino";
@@ -22,8 +25,8 @@ import { stallDetector } from "./volume/stall-detector.js";
  */
 const HUNG_MS = 1_000;
 
-// libuv reads this at the first file call. Its 4 threads are too few: each flush occupies one, a large content two, and
-// on a network volume each call occupies one.
+// Enlarge libuv's thread pool, which must happen before the first file call. The default of 4 is too small: each fsync
+// blocks one thread, a large transfer two, and on a network volume every call blocks one.
 process.env.UV_THREADPOOL_SIZE ??= "32";
 process.umask(0o022);
 setMaxListeners(0);
@@ -77,8 +80,8 @@ async function serve(config: Config): Promise<void> {
     };
     log.debug({ err: error }, "where the start has failed");
     log.fatal(facts, what);
-    // Closes the incarnation, so that no other replica has to resolve it. After damage it stays open, as after a crash:
-    // its recovery may have stopped halfway.
+    // After a configuration error, shut down cleanly, so that no other replica has to clean up after this one. After
+    // other errors, exit as in a crash, because recovery may have stopped halfway.
     if (code === EXIT_CONFIG) await started?.stop().catch(() => false);
     return exit(code);
   };
@@ -97,7 +100,7 @@ async function serve(config: Config): Promise<void> {
     });
   }
 
-  // After the signals are handled: a program that waits for this line may send one at once.
+  // Log "ready" only after the signal handlers are installed: a program that waits for this line may signal at once.
   log.info({ address: addresses.join(","), incarnation: replica.id, volume: config.volumeName }, "ready");
   if (await isUnprotected(replica.components).catch(() => false)) log.info({ unprotected: true }, UNPROTECTED);
 }
@@ -121,8 +124,8 @@ if (
 const config = readConfig();
 const asOwner = command && (await asControlOwner(config.volumeRoot));
 if (asOwner) {
-  // The command runs again as the owner of `.safefile`. That user may signal the process, and must not get a debugger
-  // with root's capabilities through SIGUSR1.
+  // Re-execute the command as the owner of `.safefile`. That user can then signal the process, so disable SIGUSR1: it
+  // would open Node's debugger in a process that still has root's capabilities.
   const node = [process.execPath, "--disable-sigusr1", ...process.execArgv];
   process.execve!(asOwner[0], [...asOwner, ...node, ...process.argv.slice(1)], process.env);
 }

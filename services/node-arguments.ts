@@ -4,18 +4,18 @@ import { budgetBytesOf } from "./memory/governor.js";
 
 const here = (file: string): URL => new URL(file, import.meta.url);
 
-/** The limit that V8 reports includes the young generation, by default up to this size. */
+/** The largest default size of V8's young generation. The heap limit that V8 reports includes it. */
 const YOUNG_BYTES_MAX = 192 * 2 ** 20;
 
 /** Arguments of `node` for a process that moves many buffers. */
 export const HEAP_ARGUMENTS: readonly string[] = [
-  // By default V8 collects the whole heap after every 64 MiB of new buffers, and a stream allocates several times its
-  // own size. With this, buffers count as part of the heap, also towards its limit.
+  // Counts buffers towards the heap's size and limit. By default, V8 instead runs a full GC after every 64 MiB of new
+  // buffers, which is very often during an upload or a download.
   "--external-memory-accounted-in-global-limit",
-  // The heap, with its buffers, may double before V8 collects it. By default it may grow several times as large, which
-  // is 200 MiB with 64 uploads. A replica lowers this as its budget fills (memory/governor.ts).
+  // Lets the heap, including buffers, at most double between full GCs. The default allows several times that, which
+  // costs 200 MiB with 64 uploads. A replica lowers the value as its memory budget fills (memory/governor.ts).
   "--heap-growing-percent=100",
-  // By default the young generation grows to 128 MiB under load, which saves a write hardly any CPU time.
+  // Caps the young generation. By default it grows to 128 MiB under load, for hardly any gain in CPU time per write.
   "--max-semi-space-size=16",
   // Lets transfers and captures collect their spent buffers (model/spent-buffers.ts), and lets the memory governor
   // collect the heap.
@@ -29,8 +29,8 @@ export const HEAP_ARGUMENTS: readonly string[] = [
 export const NODE_ARGUMENTS: readonly string[] = [
   "--enable-source-maps",
   ...HEAP_ARGUMENTS,
-  // Puts Node's own code on large pages, where the kernel has them. A small change runs through much of that code, and
-  // looking up its pages is a good part of what a single caller waits for.
+  // Maps Node's own code with huge pages, if the kernel supports them. A small write runs through much of that code,
+  // and TLB misses are a significant part of its latency.
   "--use-largepages=silent",
   // Telemetry must be loaded before the modules that it instruments.
   "--import",
@@ -38,8 +38,8 @@ export const NODE_ARGUMENTS: readonly string[] = [
 ];
 
 /**
- * The argument that lets the heap hold the whole budget, if V8's own choice is smaller. A limit in NODE_OPTIONS is not
- * overridden.
+ * Returns the argument that raises V8's heap limit to the replica's memory budget, if the default limit is lower. A
+ * limit in NODE_OPTIONS is not overridden.
  */
 export function heapLimitFor({ memoryBytesMax }: { readonly memoryBytesMax?: number | undefined }): string[] {
   const budgetBytes = budgetBytesOf(memoryBytesMax);
@@ -49,11 +49,13 @@ export function heapLimitFor({ memoryBytesMax }: { readonly memoryBytesMax?: num
 }
 
 /**
- * The variables that go with NODE_ARGUMENTS. glibc and telemetry start before the replica reads its file of settings.
+ * The environment variables for a replica's process. They cannot come from its file of settings, because glibc and
+ * telemetry start before that file is read.
  */
 export const nodeVariables = ({ metricsListen }: { readonly metricsListen?: string | undefined }) => ({
-  // By default glibc makes eight arenas for each core, and each new thread gets the next. Each arena keeps up to 16 MiB
-  // at its end, which no trim gives back. So a replica would grow for hours, as its threads for packs come and go.
+  // Limits glibc's malloc arenas. By default there are eight per core, and each new thread uses the next one. Each
+  // arena retains up to 16 MiB that `malloc_trim` cannot release, so memory would grow for hours as worker threads come
+  // and go.
   MALLOC_ARENA_MAX: process.env.MALLOC_ARENA_MAX ?? "2",
   ...(metricsListen !== undefined && { SAFEFILE_METRICS_LISTEN: metricsListen }),
 });

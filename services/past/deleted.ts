@@ -14,7 +14,10 @@ import { FoundDirectories } from "./found-directories.js";
 import { ignoreUnknown } from "./past-tree.js";
 import { positionIn, type TreeWalk } from "./tree-walk.js";
 
-/** The scan yields a position at least once per this many readable paths, so a page can end even if none is deleted. */
+/**
+ * The most paths that are walked in one batch. The last readable path of each batch is yielded even if it is not
+ * deleted, so that the caller has a cursor at which to end a page.
+ */
 const WALKED_MAX = 256;
 
 export interface Deleted {
@@ -32,8 +35,9 @@ export interface ScannedPath {
 }
 
 /**
- * Finds the paths that have a history and no live entry. It compares names, so it reads records only of what is gone,
- * and also finds what another program has deleted.
+ * Finds the deleted paths of a tree: those that have revisions but no entry in the live tree. It compares the names in
+ * the history with the names on disk, and reads records only for the missing ones. So it also finds deletions by other
+ * programs, which no revision records.
  */
 export class DeletedPaths {
   constructor(
@@ -67,12 +71,13 @@ export class DeletedPaths {
     const gone = nodes.flatMap(({ path, live }) => (live ? [] : (path as FilePath)));
     // If the batch read fails, each path reads its own records below.
     const changes = await this.newestChanges(gone).catch(() => undefined);
-    // A file may have been made since its directory was read.
+    // Stat the missing paths again: a file may have been created since the walk listed its directory.
     const lives = await new FoundDirectories(this.parts).entriesAt(gone).catch(ignoreUnknown);
     const probes = nodes.map(async ({ path: name, live, hasBelow }) => {
       const path = name as FilePath;
       if (live || lives?.get(path)) return { path, deleted: undefined };
-      // Damage to the records of one path must not hide the others. A read of its revisions names the damage.
+      // If the records of a path are damaged, list the path without details, so that the scan goes on. The user gets
+      // the error when reading that path's revisions.
       const deleted = await this.deletedAt(path, hasBelow, changes?.get(path)).catch((error: unknown): Deleted => {
         ignoreUnknown(error);
         return { type: hasBelow ? "directory" : "file", last: undefined, deletion: undefined };
@@ -82,7 +87,10 @@ export class DeletedPaths {
     return await allOf(probes);
   }
 
-  /** The head of each path and, if that is a deletion, the change before it. An answer may be missing. */
+  /**
+   * Reads in bulk the newest change of each path and, if that is a deletion, the change before it. The map lacks the
+   * paths that the bulk read could not answer.
+   */
   private async newestChanges(paths: readonly FilePath[]): Promise<Map<FilePath, Head[]>> {
     const { revisions } = this.parts;
     const heads = paths.length > 0 ? (await revisions.headsOf(paths)).filter((head) => head !== undefined) : [];

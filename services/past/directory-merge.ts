@@ -1,4 +1,7 @@
-/** Merges the live entries of one directory with those that history has in it. Each walk of the past does this. */
+/**
+ * Merges two listings of one directory: the entries on disk now (live), and the entries that have revisions in the
+ * history. A walk of a past state needs both, since a file may have been deleted, or may never have been recorded.
+ */
 import { type HeadRow, headKeyOf } from "../history/heads/entry.js";
 import { byText, yieldIfDue } from "../model/event-loop.js";
 import type { FilePath } from "../model/path.js";
@@ -14,7 +17,10 @@ export interface Node {
   readonly hasBelow: boolean;
   /** Whether the path itself may have revisions. */
   readonly isManaged: boolean;
-  /** The path's row in the head tables, if the walk has read one. */
+  /**
+   * The path's row in the head tables (the sorted index of each path's newest packed revision), if the walk has read
+   * it.
+   */
   readonly row?: HeadRow | undefined;
 }
 
@@ -22,9 +28,11 @@ export interface Node {
 export interface WalkObstacle {
   /** For display only: it need not be a valid path. */
   readonly path: string;
-  /** The reason, worded to follow the path in a message. */
+  /** The reason, as the second part of the message `<path> <why>`. */
   readonly why: string;
-  /** The bytes of the path of an entry whose name is not valid; undefined for a directory that cannot be listed. */
+  /**
+   * For an entry whose name is not valid: the raw bytes of its path. Undefined for a directory that cannot be listed.
+   */
   readonly bytes?: Buffer;
   /** Set if a failure is the cause. */
   readonly error?: unknown;

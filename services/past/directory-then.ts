@@ -7,12 +7,17 @@ import { storedRights } from "./stored-rights.js";
 export const TICK_MS = 10;
 
 /**
- * Returns the directory that a path was at the point, with its mode; undefined if it was none, or that is not known.
+ * Reconstructs the directory that was at a path at a past time (the point, `timeMs`). Returns undefined if the path was
+ * no directory then, or if that is unknown. `revision` is the path's revision at the point, and `next` the one after
+ * it.
  *
- * A directory that was explicitly created or captured has a revision. For any other, the record of its removal has its
- * mode and mtime. It existed at the point if a file lay in it then (`isNeeded`), or if its mtime is more than a tick
- * earlier. That margin keeps a change made at the point from counting as earlier. `isSeen` means that a snapshot or a
- * complete capture covers the path.
+ * A directory that was explicitly created or captured has a revision. An implicitly created one has none, but the
+ * record of its later removal has its mode and mtime. Such a directory existed at the point if that mtime is more than
+ * a tick earlier. The margin keeps a change made at the point from counting as earlier.
+ *
+ * - `isSeen`: a snapshot or a complete capture covers the path.
+ * - `isNeeded`: an entry lay in the directory at the point, which proves that the directory existed.
+ * - `isThere`: the path is a directory now.
  */
 export function directoryThen(
   { revision, next }: Then,
@@ -23,20 +28,21 @@ export function directoryThen(
   const made = revision?.kind === "MAKE_DIRECTORY" ? changeOf(revision.record, revision.path) : undefined;
   const later = next?.kind.endsWith("_DIRECTORY") ? changeOf(next.record, next.path) : undefined;
   const removed = next?.kind === "REMOVE_DIRECTORY" ? later : undefined;
-  // A capture dates a directory by its last new entry, so the revision may be later than the point. For a needed
-  // parent, that revision's rights are still a better guess than the defaults.
+  // The revision of a captured directory is dated when its newest entry was added, so it may be later than the point
+  // although the directory is older. If the directory must have existed, use the permissions of that later revision:
+  // they are a better guess than the defaults.
   const found = isNeeded && next?.isCaptured && !removed ? later : undefined;
   const before = found ? { mode: found.directoryMode, rights: found.directoryRights } : later?.directoryBefore;
   const changedMs = removed?.mtimeNs ? Number(removed.mtimeNs / 1_000_000n) : Number.POSITIVE_INFINITY;
   const known = revision ?? next;
-  // A restore sets old mtimes. So an mtime proves nothing if it predates `revision`, or if revisions in between are
-  // gone.
+  // Whether the mtime recorded at the removal can be trusted. A restore may have recreated the directory with an old
+  // mtime. So distrust an mtime that predates `revision`, or if revisions between `revision` and `next` are missing.
   const isDated = !revision || (changedMs >= revision.timeMs - TICK_MS && next?.revision === revision.revision + 1);
   // A snapshot or a complete capture is authoritative: never infer further directories from later changes.
   const isGuessed = !isSeen && ((isDated && changedMs < timeMs - TICK_MS) || (before && isThere));
   if (!known || !(made || isNeeded || isGuessed)) return undefined;
-  // Prefer the record of the removal, which includes any manual chmod since the creation, unless a capture covers the
-  // path.
+  // Choose the record that supplies the mode. The removal's is preferred, because it includes any manual chmod since
+  // the creation. But if a capture covers the path, the revision at the point is authoritative.
   const seen = (isSeen && made) || (removed?.directoryMode ? removed : made);
   const mode = seen ? seen.directoryMode : before?.mode;
   if (mode === undefined) return undefined;
@@ -46,7 +52,8 @@ export function directoryThen(
     timeMs: made && revision ? revision.timeMs : Math.min(changedMs, timeMs),
   };
   const rights = storedRights(seen?.directoryRights ?? made?.directoryRights ?? before?.rights);
-  // Only captures and removals record a directory's mtime. A removal's is valid if it is not later than the point.
+  // Only captures and removals record a directory's mtime. The mtime recorded at the removal also held at the point,
+  // unless it is later than the point.
   const captured = made?.captured && made.mtimeNs;
   const mtimeNs = changedMs <= timeMs && !(isSeen && captured !== undefined) ? removed?.mtimeNs : captured;
   const more = { ...(rights && { rights }), ...(mtimeNs !== undefined && { mtimeNs }) };

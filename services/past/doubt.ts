@@ -6,8 +6,8 @@ const BACKDATED =
   "Another program changed it after that point, and dated it earlier. It gets the last content that is known for certain.";
 
 /**
- * A warning if unreliable timestamps may have selected the wrong `source`. `outside` is the live entry, if another
- * program wrote it.
+ * `source` is the revision chosen for a path at the past `point`. Returns a warning if unreliable timestamps may have
+ * made that choice wrong. `outside` is the entry now at the path, if another program wrote it.
  */
 export function doubtOf(
   source: SourceRevision,

@@ -1,6 +1,6 @@
 import { BackupError, ValidationError } from "../errors/index.js";
 
-/** By all that history knows, the path held nothing at the point. */
+/** According to the history, the path did not exist at the requested time or snapshot. */
 export class NothingThenError extends ValidationError {
   constructor(path: string, pointNote = "") {
     super(
@@ -12,7 +12,7 @@ export class NothingThenError extends ValidationError {
   }
 }
 
-/** History cannot tell what the path held at the point. `why` follows the path in a sentence. */
+/** The history cannot tell what the path held at the requested time or snapshot. The message begins `<path> <why>`. */
 export class UnknownThenError extends BackupError {
   constructor(path: string, why: string) {
     super(

@@ -7,10 +7,15 @@ import type { Files } from "../read/query/files.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import type { Volume } from "../volume/volume.js";
 
-/** The cache size. It exceeds the number of parents of the paths that a walk processes at once. */
+/**
+ * The most directories in the stat cache. It is large enough for the parents of all paths that a walk has in progress.
+ */
 export const DIRECTORIES_MAX = 4096;
 
-/** Caches the stats of directories while a plan is made, and skips the stats of paths below a missing directory. */
+/**
+ * Stats live paths for one read of a tree, such as the planning of a restore. It caches the stats of directories, so
+ * that paths below a missing directory need no stat of their own.
+ */
 export class FoundDirectories {
   private readonly found = new LRUCache<FilePath, Promise<FileInfo | undefined>>(entriesAtMost(DIRECTORIES_MAX));
   private readonly files: Pick<Files, "peekAll">;
@@ -48,8 +53,9 @@ export class FoundDirectories {
   }
 
   /**
-   * Filters out stale names of files that another host has renamed. Otherwise a restore would consider the old name
-   * present, and delete the file under its new name.
+   * Stats the paths. On a network volume, the client's cache may still show a file under its old name after another
+   * host has renamed it. Such a stale name is reported as missing. Otherwise a restore would not recreate the file
+   * under the old name, yet would delete it under the new one.
    */
   private async peekAll(paths: readonly FilePath[]): Promise<(FileInfo | undefined)[]> {
     const { files, oldNames } = this;

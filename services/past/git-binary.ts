@@ -3,7 +3,10 @@ import { createDeflate } from "node:zlib";
 
 /** The digits of git's base 85, which are not those of Ascii85 or Z85. */
 const DIGITS = Buffer.from("0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz!#$%&()*+-;<=>?@^_`{|}~");
-/** A line begins with the number of its bytes: A to Z for 1 to 26, and a to z for 27 to 52. */
+/**
+ * The most data bytes that one line encodes. Its first character gives the count: A to Z for 1 to 26, a to z for 27 to
+ * 52.
+ */
 const LINE_BYTES = 52;
 const LINE_CHARACTERS = 2 + (5 * LINE_BYTES) / 4;
 
@@ -14,7 +17,7 @@ export async function* literalHunk(
 ): AsyncGenerator<Buffer> {
   yield Buffer.from(`literal ${sizeBytes}\n`);
   let rest: Buffer = Buffer.alloc(0);
-  // A failure of the source destroys the last stream, and so reaches this loop.
+  // The callback can ignore errors: if `bytes` fails, `pipeline` destroys the deflate stream, and this loop throws.
   for await (const deflated of pipeline(bytes, createDeflate({ chunkSize: 64 * 1024 }), () => undefined)) {
     const all = Buffer.concat([rest, deflated]);
     const end = all.length - (all.length % LINE_BYTES);

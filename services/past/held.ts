@@ -3,7 +3,10 @@ import { storedHardLinkId } from "../model/hard-link.js";
 import type { FilePath } from "../model/path.js";
 import type { StoredRights } from "./stored-rights.js";
 
-/** The revision to restore, without its record and content: those of all files would not fit into memory (I14). */
+/**
+ * A summary of the revision to restore. It omits the record and the content, because keeping those for every file of a
+ * tree would take too much memory (I14).
+ */
 export type SourceRevision = Pick<RevisionInfo, "path" | "revision" | "timeMs" | "sizeBytes" | "mode" | "sha256"> & {
   readonly type: "file" | "directory" | "symlink";
   /** The target of a symbolic link, whose `sizeBytes` is 0. */
@@ -11,7 +14,10 @@ export type SourceRevision = Pick<RevisionInfo, "path" | "revision" | "timeMs" |
   readonly mtimeNs?: bigint | undefined;
   /** The operation whose record holds the revision of a file. */
   readonly operation?: RevisionInfo["operation"];
-  /** Set for a file that has no revision and is still at its path; see `liveStampOf`. */
+  /**
+   * Set if the source is a live file without a revision. It is a fingerprint by which a later read detects that the
+   * file has changed; see `liveStampOf`.
+   */
   readonly stamp?: string;
   /** The owner, ACLs and attributes of a directory, if they were recorded. */
   readonly rights?: StoredRights;
@@ -37,22 +43,32 @@ export type Held =
       readonly note?: string | undefined;
       readonly isDoubtful?: true;
     }
-  /** A live socket, pipe or device, which no revision or archive can hold. `what` follows its path in a message. */
+  /** A live socket, pipe or device, which no revision or archive can hold. The user's message is `<path> <what>`. */
   | { readonly is: "special"; readonly what: string }
   | { readonly is: "nothing" }
-  /** `why` follows the path in a sentence. `error` is set when a failure is the cause, such as a removed revision. */
+  /**
+   * The state cannot be determined. The user's message is `<path> <why>`. `error` is set when a failure is the cause,
+   * such as a removed revision.
+   */
   | { readonly is: "unknown"; readonly why: string; readonly error?: unknown };
 
 export interface PastPath {
   readonly path: FilePath;
   readonly held: Held;
   /**
-   * The live entry. Also undefined if it was not needed: a capture covers the path, and the restore is not in place.
+   * The entry that is at the path now; undefined if there is none. The stat is skipped, which also leaves this
+   * undefined, if a capture covers the path and the restore writes elsewhere.
    */
   readonly live: FileInfo | undefined;
-  /** The revision that `held` names, if its record was read. It keeps its whole record in memory. */
+  /**
+   * The full revision behind `held`, if its record was read. Holding on to this field keeps that whole record in
+   * memory.
+   */
   readonly revision?: RevisionInfo | undefined;
-  /** Whether a complete capture covers the path. If so, "nothing" also rules out a directory. */
+  /**
+   * Whether a complete capture covers the path. If so, "nothing" is certain. Otherwise the path may have been an
+   * implicitly created directory, which has no revision.
+   */
   readonly isCaptured?: boolean;
   /**
    * Another program seems to have written the live entry between the last capture and the point. Set only for a restore

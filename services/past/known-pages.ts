@@ -1,4 +1,7 @@
-/** Reads the paths that have revisions in pages, each path with its row of the head tables. */
+/**
+ * Pages through the paths that have revisions. They come from the head tables, a sorted index on the volume of each
+ * path's newest packed (compacted) revision, and from the Redis index for changes that are not packed yet.
+ */
 import { byKey, type HeadRow, headKeyOf, pathOfKey } from "../history/heads/entry.js";
 import type { Archive } from "../history/store/archive.js";
 import type { FilePath } from "../model/path.js";
@@ -21,7 +24,9 @@ export interface KnownPage {
   readonly isLast: boolean;
 }
 
-/** Reads the paths of one tree that follow `after`: at least `count`, if there are so many. */
+/**
+ * Reads the next page of a tree's paths, starting after the path `after`. Each page but the last has at least `count`.
+ */
 export type Pager = (after: string, count: number) => Promise<KnownPage>;
 
 /** Lists only the paths in the head tables. That suffices for a complete snapshot, and needs no Redis. */
@@ -42,7 +47,10 @@ export async function managedPager({ archive, managed }: PastParts, tree: FilePa
   };
 }
 
-/** Returns all rows of the leaf blocks that it has decoded, even beyond `count`, so that none is decoded twice. */
+/**
+ * Reads one page from the head tables. It returns every row of the blocks that it has decoded, even beyond `count`, so
+ * that the next page need not decode the same block again.
+ */
 function packedPage(archive: Archive, tree: string, after: string, count: number): Promise<KnownPage> {
   return archive.withManifestRetry(async (manifest) => {
     const paths: KnownPath[] = [];
@@ -59,7 +67,7 @@ function packedPage(archive: Archive, tree: string, after: string, count: number
 function union(indexed: KnownPage, packed: KnownPage): KnownPage {
   if (indexed.paths.length === 0) return packed;
   const [lastKey] = [indexed, packed].flatMap(({ paths, isLast }) => (isLast ? [] : paths.at(-1)!.key)).sort();
-  // The sort is stable, so of two equal paths the one with the row stays.
+  // A path may be in both pages. The sort is stable, so the filter keeps the copy from `packed`, which has `row` set.
   const paths = [...packed.paths, ...indexed.paths]
     .sort(byKey)
     .filter(({ key }, at, all) => key !== all[at - 1]?.key && key <= (lastKey ?? key));

@@ -5,9 +5,9 @@ import type { KnownPage, KnownPath, Pager } from "./known-pages.js";
 
 const PATHS_MIN = 32;
 const PATHS_MAX = 1024;
-/** Several pages are cached, so that a lookahead does not evict the page at the walk's position. */
+/** How many pages of paths are cached. With only one, a lookahead would evict the page that the walk is reading. */
 const WINDOWS_MAX = 4;
-/** Entries are yielded in batches, because a step of an async generator costs more than an entry. */
+/** The most entries per yielded batch. Batching is faster, because a `yield` costs more than processing one entry. */
 const RUN_ENTRIES = 256;
 /** The highest code point. Almost no name begins with it, so a seek to `directory/LAST` skips the whole subtree. */
 const LAST = headKeyOf("\u{10ffff}");
@@ -34,7 +34,10 @@ export interface KnownEntry extends KnownPath {
 export class KnownPaths {
   private windows: Window[] = [];
   private pager: Promise<Pager> | undefined;
-  /** Recent cache hits, halved at each read. They size the next page, so a walk that mostly seeks reads small pages. */
+  /**
+   * A count of recent cache hits, halved whenever the walk needs a new page. The size of that page is proportional to
+   * it, so a sequential walk reads large pages, and a walk that mostly seeks reads small ones.
+   */
   private hits = 0;
 
   constructor(private readonly openPager: () => Promise<Pager>) {}
@@ -91,8 +94,8 @@ export class KnownPaths {
   }
 
   /**
-   * Like `following`, for a key that may lie far ahead of `current`. Reads a minimal page, since the walk gets there
-   * later.
+   * The first path after `key`, for a lookahead far beyond the walk's position `current`. On a cache miss it reads a
+   * minimal page, because the walk does not need the other paths there yet.
    */
   private async ahead(key: string, current: string): Promise<KnownPath> {
     await this.following(current);

@@ -1,4 +1,8 @@
-/** Finds the captures on which the state at a point is based and the paths that they missed, and words the warnings. */
+/**
+ * A capture scans a tree and records its files in the history, but it may miss paths, such as unreadable ones. For a
+ * point (a past time or a snapshot), this file finds the relevant captures and their missed paths, and builds the
+ * warnings for the user.
+ */
 import type { CapturedTree, Lacking } from "../model/captured-state.js";
 import { isWithin } from "../model/path.js";
 import { isWhole } from "../model/snapshot.js";
@@ -12,7 +16,7 @@ export async function withCaptures(point: Point, tree: string, trees: readonly C
   return { ...point, timeMs: captures.timeMs, captures };
 }
 
-/** The warning for a path that was not captured, worded to follow the path. */
+/** The warning for a path that was not captured. The full message is `<path> <warning>`. */
 export const uncapturedAt = (point: Point | undefined): string =>
   `could not be captured, so ${point?.snapshot ? "the snapshot" : "that state"} has only what was recorded of it before`;
 
@@ -41,7 +45,8 @@ export const leftOutIn = async (tree: string, point: Point | undefined): Promise
 /** A one-line caveat for the whole result, or "". It names no path, so it needs no permission check. */
 export function noteOn(point: Point | undefined): string {
   const { snapshot, captures } = point ?? {};
-  // Version 0.3.0 only counted the names that it could not store.
+  // A snapshot of version 0.3.0 has the number of names that it could not store, but not their paths. So only a general
+  // warning is possible.
   if (snapshot && snapshot.leftOut > 0 && snapshot.uncaptured.length === 0)
     return `The snapshot ${snapshot.name} has left out entries with names that could not be stored. They may be missing here.`;
   const earlier = captures?.all.filter(({ isAt }) => !isAt) ?? [];

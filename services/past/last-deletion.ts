@@ -1,18 +1,20 @@
 /**
- * A capture that runs while another program deletes a directory splits that deletion. History cannot tell the earlier
- * part from files that were deleted on purpose, so the caller decides.
+ * Helps to restore a directory to its state before another program deleted it. If a capture (a scan that records the
+ * tree) ran in the middle of the deletion, the history shows two deletions, and undoing the last one brings back only
+ * some files. But the earlier deletion could also have been deliberate. So this file only suggests earlier times, and
+ * the caller chooses.
  */
 
-/** Deletions that are separated by this long a time, in which captures found none, count as unrelated. */
+/** If captures found no deletion for longer than this, the deletions before and after that pause count as unrelated. */
 const QUIET_MS = 3_600_000;
 const POINTS_MAX = 5;
 
-/** One operation, or all operations of a tree job. */
+/** The files that were deleted together: by one operation, or by all operations of one background job on a tree. */
 export interface Deletion {
   readonly firstMs: number;
   readonly lastMs: number;
   readonly files: number;
-  /** Another program made it, and its times say when it was found. */
+  /** Whether another program deleted the files. The times then say when the deletion was detected. */
   readonly isOutside: boolean;
 }
 
@@ -24,8 +26,8 @@ interface Capture {
 }
 
 /**
- * Counts the files that were deleted before `pointMs`, which a restore of `path` to that time lacks, and suggests
- * earlier points that have them. `deletions` are newest first, and `captures` oldest first.
+ * Counts the files deleted before `pointMs`. A restore of `path` to that time would not bring them back, so this also
+ * suggests earlier times at which they still existed. `deletions` are newest first, and `captures` oldest first.
  */
 export function deletedBefore(
   path: string,
@@ -34,8 +36,8 @@ export function deletedBefore(
   captures: readonly Capture[],
 ): { files: number; pointsMs: number[] } {
   const captureAt = (ms: number) => captures.findLast(({ timeMs }) => timeMs <= ms);
-  // A point between two captures resolves to the earlier capture, which still has the files that the later found
-  // deleted.
+  // Whether the state at `ms` includes the deletion. For external changes, that state is what the last capture before
+  // `ms` saw, so compare with the time of that capture.
   const isBefore = ({ lastMs, isOutside }: Deletion, ms: number) =>
     lastMs <= (isOutside ? (captureAt(ms)?.timeMs ?? ms) : ms);
   const earlier = deletions.filter((each) => each.files > 0 && isBefore(each, pointMs));

@@ -6,7 +6,8 @@ import { isStale } from "../volume/stale-names.js";
 import { type Stat, unless, type Volume } from "../volume/volume.js";
 
 /**
- * Names one state of a file that has no revision. Its etag is not enough: a program can set the modification time back.
+ * A fingerprint for detecting changes of a file that has no revision. The etag alone is not enough: it relies on the
+ * mtime, which a program can set back. So the stamp adds the ctime.
  */
 export const liveStampOf = (etag: string, ctimeNs: bigint): string => `${etag}${ctimeNs}`;
 
@@ -15,8 +16,8 @@ const hasStamp = (stat: Stat, stamp: string): boolean =>
   stat.links === 0 ? stamp.startsWith(outsideEtagOf(stat)) : stamp === liveStampOf(outsideEtagOf(stat), stat.ctimeNs);
 
 /**
- * The attributes and bytes of a file, or the target of a link, that has no revision. Throws `changed()` once it no
- * longer has `stamp`.
+ * Reads a live file or symbolic link that has no revision: its attributes, and its bytes or link target. Throws
+ * `changed()` if the entry does not match `stamp` before or after the read.
  */
 export async function liveFile(volume: Volume, path: FilePath, stamp: string, changed: () => Error) {
   const locate = () => unless(["ENOENT", "ENOTDIR"], volume.locate(path));

@@ -6,7 +6,7 @@ import { ignoreNotPlain, type Stat, unless, type Volume } from "../volume/volume
 import type { Node } from "./directory-merge.js";
 
 const PARALLEL = 32;
-/** Paths per round trip to the volume's I/O thread. Writes queue behind one for about a millisecond. */
+/** The most paths in one request to the volume's I/O thread. Such a request delays writes by about a millisecond. */
 const TRIP_PATHS = 256;
 
 /** The stat of `path`; undefined if it does not exist, or an ancestor is a link or a file. */
@@ -23,12 +23,13 @@ export async function statsOf(volume: Volume, paths: readonly FilePath[]): Promi
 }
 
 /**
- * The nodes whose live entry still matches their newest revision, each with its stat (undefined for a deleted path).
+ * Returns the walked paths (nodes) whose entry on disk still matches their newest revision in `heads`. Each maps to its
+ * stat, or to undefined if the path is deleted both on disk and in the history.
  */
 export async function untouchedAmong(
   volume: Volume,
   heads: ReadonlyMap<Node, HeadEntry>,
-  /** Whether the nodes come from a walk with the live tree. */
+  /** Whether the walk has listed the directories on disk. If not, `node.live` is unset even for files that exist. */
   isListed = true,
 ): Promise<Map<Node, Stat | undefined>> {
   const untouched = new Map<Node, Stat | undefined>();
@@ -42,7 +43,8 @@ export async function untouchedAmong(
   while (captured.length > 0) {
     const some = captured.splice(0, TRIP_PATHS);
     const paths = some.map(([, { path }]) => path);
-    // After a failure the caller examines each path alone, so that only the one at fault fails.
+    // On an error, leave this batch out of the result. The caller then examines these paths one by one, so that the
+    // error affects only the path that caused it.
     const stats = await statsOf(volume, paths).catch(() => undefined);
     for (const [node, head] of some) {
       const stat = stats?.get(head.path);

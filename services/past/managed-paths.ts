@@ -28,7 +28,8 @@ export class ManagedPaths {
     const prefix = tree === "" ? "" : `${tree}/`;
     const building = await this.building();
     if (tree !== "" && (await this.isManaged(tree))) yield tree;
-    // The journals are read before the index: a path that is indexed between the two is then found there.
+    // Read the journals' unindexed paths first, and the index second. In the other order, a path that is indexed
+    // between the two reads would be in neither result.
     const behind = await this.tails.paths();
     for (let after = ""; ; ) {
       const page = await this.index.paths(prefix, after, PAGE);
@@ -77,7 +78,10 @@ export class ManagedPaths {
     }
   }
 
-  /** Identifies the present index: it changes with each rebuild and each restart of Redis. */
+  /**
+   * Returns a position in the index's change log, which identifies the current build of the index. Comparing two
+   * results with `sameLog` detects a rebuild or a restart of Redis in between.
+   */
   private building(): Promise<FeedPosition> {
     return this.index.withRetries(async () => {
       const position = await this.index.changes.end();

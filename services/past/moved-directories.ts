@@ -8,9 +8,10 @@ import { DIRECTORIES_MAX } from "./found-directories.js";
 const TICK_NS = BigInt(TICK_MS) * 1_000_000n;
 
 /**
- * Notices directories that another program may have renamed since a point. The files in them keep their change times,
- * although they were not at their paths then. A rename sets the change time of the directory without its modification
- * time, and the modification time of its new parent.
+ * Detects directories that another program may have renamed since `timeMs`. A rename leaves the ctimes of the files
+ * inside unchanged, so they would wrongly seem to have been at their present paths all along.
+ *
+ * A rename has two signs: it updates the directory's ctime but not its mtime, and it updates the new parent's mtime.
  */
 export class MovedDirectories {
   private readonly stats = new LRUCache<string, Promise<Stat | undefined>>(entriesAtMost(DIRECTORIES_MAX));

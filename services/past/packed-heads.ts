@@ -14,24 +14,36 @@ import type { Node } from "./directory-merge.js";
 import { isPackedBy } from "./snapshot-states.js";
 
 const OPERATIONS_MAX = 10_000;
-/** On a network volume, each block that is not cached is a round trip. */
+/** How many lookups run concurrently. This hides the latency of reading uncached blocks from a network volume. */
 const PARALLEL = 8;
-/** A listing cannot end its page during `heldNothingBelow`, so that scan gives up well before the call's deadline. */
+/**
+ * The time limit of the scan in `heldNothingBelow`. A listing cannot return a page during that scan, so the limit is
+ * well below the deadline of a call.
+ */
 const PASS_MS_MAX = 10_000;
 
 /**
- * A fast path that answers questions about a point from the head tables alone. A head entry costs a few microseconds,
- * whereas a record costs the read of a pack block. Answers are conservative: in any doubt they are negative, and
- * `PastTree` decides from the records.
+ * A fast path for finding what paths held at a point (a past time or a snapshot). It uses the head tables, the sorted
+ * index of each path's newest packed revision (its head entry). Reading a head entry takes a few microseconds, whereas
+ * reading a record takes a whole pack block.
+ *
+ * Answers are conservative. In any doubt a method returns false or omits the path, and `PastTree` decides from the
+ * records.
  */
 export class PackedHeads {
   private unpacked: Promise<ReadonlySet<FilePath>> | undefined;
-  /** The generation that packed an operation. An operation is packed whole, so one of its paths answers for all. */
+  /**
+   * Caches the manifest generation in which each operation was packed. All changes of an operation are packed together,
+   * so a lookup for one of its paths serves the others.
+   */
   private readonly generations = new LRUCache<OperationId, Promise<number | undefined>>(entriesAtMost(OPERATIONS_MAX));
 
   constructor(private readonly parts: Pick<PastDependencies, "archive" | "journals">) {}
 
-  /** Call this before the walk whose nodes go to `validAt`. In `points`, undefined stands for the live tree. */
+  /**
+   * Notes which paths have unpacked changes. Call it before starting the walk whose nodes are passed to `validAt`. In
+   * `points`, undefined stands for the live tree.
+   */
   async prepare(points: readonly (Point | undefined)[]): Promise<void> {
     // A snapshot contains only packed changes, so the journals do not matter for it.
     if (!points.every((point) => point?.snapshot) && this.parts.archive.allows("headTables"))
@@ -39,16 +51,19 @@ export class PackedHeads {
   }
 
   /**
-   * The head entries of the nodes whose packed head is their revision at all `points`. An undefined point means now.
+   * Returns each node's head entry, if that entry was the path's revision at every one of `points`. Other nodes are
+   * omitted. An undefined point means now.
    */
   async validAt(nodes: readonly Node[], points: readonly (Point | undefined)[]): Promise<Map<Node, HeadEntry>> {
     const unpacked = await this.unpacked;
     const heads = new Map<Node, HeadEntry>();
-    // The volume had no head tables at `prepare`, so the paths with unpacked changes are unknown.
+    // `prepare` did not scan the journals, because the volume had no head tables then. Any head entry may be outdated,
+    // so return none.
     if (!unpacked && !points.every((point) => point?.snapshot)) return heads;
     await forEachInSlices(nodes, (node) => {
       const entry = node.row && fromRow(node.row);
-      // A path with descendants may have become an implicit parent directory, which no revision records.
+      // Omit a non-directory that has descendants in the history. It may since have become an implicit parent
+      // directory, which no revision records.
       if (entry && !unpacked?.has(entry.path) && (entry.type === "directory" || !node.hasBelow)) heads.set(node, entry);
     });
     for (const point of points.filter((each) => each !== undefined)) {
@@ -99,7 +114,7 @@ export class PackedHeads {
    */
   async heldNothingBelow({ path, live }: Node, point: Point, signal: AbortSignal): Promise<boolean> {
     const { archive, journals } = this.parts;
-    // Only a walk finds live files without a history.
+    // A live directory may contain files without a history. The head tables lack those, so they cannot prove it empty.
     if (live || !archive.allows("headTables")) return false;
     const untilMs = performance.now() + PASS_MS_MAX;
     const generation = await archive.refresh();
@@ -124,7 +139,8 @@ export class PackedHeads {
       return (
         isCaptured(snapshot, entry.path) && (await this.isIn(entry, snapshot.generation).catch(ignoreDamage)) === false
       );
-    // Only a file that the service created proves earlier absence. A captured file may have replaced an unrecorded one.
+    // The first revision proves that the path was empty before only if the service itself created the file. A captured
+    // file may have replaced an earlier file that was never recorded.
     const isOwn = entry.type !== "directory" && entry.ctimeNs === 0n && entry.firstTimeMs === entry.timeMs;
     return isOwn && timeMs < entry.timeMs && entry.timeMs <= askedMs && entry.operation !== operation?.operation;
   }

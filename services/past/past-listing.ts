@@ -10,7 +10,10 @@ import { PastTree } from "./past-tree.js";
 import { directoryState, isEntry, type PastState, pastStateOf, ROOT } from "./state.js";
 import { type Child, positionIn, type TreeWalk } from "./tree-walk.js";
 
-/** The first entry usually proves that its directory existed, so a search for such proof starts with a small batch. */
+/**
+ * The smallest and the largest batch of entries. To prove that a directory existed in the past, the listing searches
+ * for an entry that existed in it. The first entry usually does, so that search starts with a small batch.
+ */
 const BATCH_MIN = 4;
 const BATCH_MAX = 128;
 /** After a path with an unknown state, a search checks this many more before it reports the directory as unknown. */
@@ -20,10 +23,13 @@ const IN_DOUBT = "may have been a directory then, but history does not know what
 /** The cursor from which a listing resumes. */
 export interface ListingPosition {
   /**
-   * The last path that is done, with all below it. With a slash at its end, the entries of that directory come next.
+   * The last path that was listed, including its descendants. A trailing slash means that the directory's entries are
+   * still to come.
    */
   readonly after: Buffer;
-  /** The directories above `after` from this depth on are not listed yet. */
+  /**
+   * The ancestors of `after` at this depth or deeper have not been listed, because their existence is not proven yet.
+   */
   readonly openDepth: number;
   /** The ancestors of `after` up to this depth contain a path whose state is unknown. */
   readonly doubtDepth: number;
@@ -61,7 +67,7 @@ export class PastListing {
     private readonly walk: TreeWalk,
     private readonly point: Point,
     private readonly reader: Reader,
-    /** 0 lists only the top, and 1 its entries, too. */
+    /** How deep to list: 0 lists only the top path, 1 also its direct entries, and so on. */
     private readonly depthMax: number,
     private readonly heads = new PackedHeads(parts),
   ) {
@@ -75,8 +81,8 @@ export class PastListing {
   }
 
   /**
-   * The top of the walk and what lay below it. Throws PATH_NOT_FOUND at the end if the top held nothing, unless that
-   * `isInDoubt`.
+   * Lists the top path of the walk and its descendants at the point. If the top path did not exist then, it throws
+   * PATH_NOT_FOUND at the end. `isInDoubt` suppresses that error.
    */
   async *steps(from?: ListingPosition, isInDoubt = false): AsyncGenerator<ListingStep> {
     const { walk } = this;
@@ -168,7 +174,8 @@ export class PastListing {
   }
 
   /**
-   * Whether a newer file has replaced an ancestor directory. Another program's deletion of `state` may be unrecorded.
+   * Whether an ancestor of `state` had become a file since `state` was written. Then `state` cannot have existed any
+   * more, even if its deletion by another program was never recorded.
    */
   private isCovered(state: PastState | undefined): boolean {
     return isEntry(state) && this.open.some(({ own }) => isEntry(own) && own.timeMs >= state.timeMs);

@@ -35,15 +35,18 @@ const NO_HISTORY: Then = { revision: undefined, next: undefined, undated: undefi
 export const WRITTEN_LATER =
   "was written by another program later, so what it held and whether it existed then is not known";
 const OUT_OF_REACH = "lies in a directory that the service may not enter";
-/** A batch of `within` has so many paths, of which at most `BATCH` need a record. */
+/** The most paths in a batch that `PastTree.within` yields. At most `BATCH` of them require reading a record. */
 const PATHS_MAX = 256;
 
-/** A snapshot, or the last complete capture before a point. */
+/** A record of a whole tree: a snapshot, or the last complete capture before the requested time. */
 type Whole = Lacking | LastCapture;
 
 export type { PastPath };
 
-/** A walked path, with its answer if no record is needed, and the snapshot states that were prefetched with it. */
+/**
+ * A path that the walk has found. `answer` is its past state, if that is known without reading a record. `states` has
+ * the snapshot's revisions, prefetched for this path and its neighbours.
+ */
 interface Prepared {
   readonly found: Node | WalkObstacle;
   readonly answer: PastPath | undefined;
@@ -85,7 +88,7 @@ export class PastTree {
     return this.point?.snapshot;
   }
 
-  /** The warning for a path that was not captured, worded to follow the path. */
+  /** The warning for a path that was not captured. The full message is `<path> <warning>`. */
   get uncaptured(): string {
     return uncapturedAt(this.point);
   }
@@ -144,7 +147,10 @@ export class PastTree {
     return batch.map(({ found, answer }) => answer ?? answers.get(found)!);
   }
 
-  /** The directory `path`, in which a selected entry lay at the point; undefined when nothing more is known of it. */
+  /**
+   * The attributes of the directory `path` at the point, for a caller that knows it existed because an entry lay in it.
+   * Undefined if the attributes are unknown.
+   */
   async parentAt(path: FilePath, onUnread?: () => void): Promise<SourceRevision | undefined> {
     const live = await this.directories.at(path);
     const then = await this.thenOf(path).catch(ignoreUnknown);
@@ -153,16 +159,18 @@ export class PastTree {
   }
 
   /**
-   * The states of `paths`. Without a lease, the live files must be examined before the history: if a change replaces
-   * one in between, the history has both versions. `isHistoryFirst` is faster, since it caches the records for that
-   * examination.
+   * Returns what each of `paths` held at the point.
+   *
+   * By default it stats the live files first and reads the history second. If a change replaces a file in between, the
+   * history then has both versions. A caller whose lease excludes such changes may set `isHistoryFirst`. That is
+   * faster, because it caches the records that are needed to identify the live files.
    */
   async of(paths: readonly FilePath[], isHistoryFirst: boolean, packed?: States): Promise<PastPath[]> {
     const early = isHistoryFirst ? await this.recent(paths, packed) : undefined;
     const wholes = new Map<FilePath, Whole | undefined>();
     for (const path of paths) wholes.set(path, this.snapshot ?? (await this.wholeOf(path)));
     const hasCaptured = (path: FilePath, whole = wholes.get(path)): boolean => !!whole && this.hasSeen(whole, path);
-    // What was captured can be read whatever has become of the live tree, even if the service is locked out.
+    // Stat a captured path only for a restore in place. Other reads then work even if the live tree is inaccessible.
     const needsLive = (path: FilePath): boolean => this.isInPlace || !hasCaptured(path);
     // If the batch fails, each path is examined separately, so that an error affects only its own path.
     const lives = await this.directories.entriesAt(paths.filter(needsLive)).catch(() => undefined);
@@ -302,13 +310,15 @@ export class PastTree {
     return { is: "special", what: "is a special file" };
   }
 
-  /** A directory that has changed since the point. `isParent` says that an entry lay in it then. */
+  /**
+   * The past state of a directory that may have changed since the point. `isParent` says that an entry lay in it then.
+   */
   private async directory(path: FilePath, live: FileInfo | undefined, then: Then, isParent: boolean) {
     const isThere = live?.type === "directory";
     const whole = await this.wholeOf(path);
     const isSeen = whole !== undefined && !isWrittenSince(then.revision, whole);
     const recorded = this.point && directoryThen(then, { timeMs: this.point.timeMs, isSeen }, isParent, isThere);
-    // With a later revision, the directory that is there now is another one.
+    // If a revision follows the point, the live directory is not the one from then, so use only what was recorded.
     if (live?.type !== "directory" || then.next || !(recorded || isParent)) return recorded;
     const source = await this.liveDirectory({ ...live, path }, then, recorded?.timeMs ?? 0);
     if ((await this.sinceMs(live, then)) !== undefined) return source;

@@ -11,10 +11,16 @@ import { type Side, sideOf } from "./side.js";
 import type { PastEntry } from "./state.js";
 import { type TreeDifference, whyUnread } from "./tree-diff.js";
 
-/** `git apply` refuses a patch of a gigabyte, and a binary patch has both sides, each a quarter larger. */
+/**
+ * The largest file that a patch includes. `git apply` refuses a patch of a gigabyte, and a binary patch holds both the
+ * old and the new content, each a quarter larger through base 85.
+ */
 export const PATCHED_BYTES_MAX = 256 * 1024 * 1024;
 const NO_BLOB = "0".repeat(40);
-/** The names that `git apply` refuses, since some file system takes them for `.git`. One would fail the whole patch. */
+/**
+ * Matches the names that some file system treats as `.git`. `git apply` refuses a whole patch that contains such a
+ * name, so these paths are omitted.
+ */
 const GIT_DIRECTORY = /(^|[/\\])(\.git|git~1)[. ]*($|[/\\:])/i;
 const GIT_MODULES = /(^|[/\\])(\.gitmodules|gitmod~[1-4])[. ]*($|[/\\:])/i;
 
@@ -39,7 +45,10 @@ export class Patch {
     private readonly signal: AbortSignal,
   ) {}
 
-  /** The lines for one path, or why the patch must lack it. The lines throw only if a large file changes meanwhile. */
+  /**
+   * Returns the patch lines for one path, or the reason why the path is omitted. Iterating the lines throws only if a
+   * large file changes meanwhile.
+   */
   async of({ path, base, target }: TreeDifference): Promise<AsyncIterable<Uint8Array> | { readonly why: string }> {
     const name =
       path === this.tree ? baseNameOf(path as FilePath) : path.slice(this.tree === "" ? 0 : this.tree.length + 1);
@@ -113,7 +122,10 @@ function modeLines(older: Blob | undefined, newer: Blob | undefined): string {
   return older.mode === newer.mode ? "" : `old mode ${older.mode}\nnew mode ${newer.mode}\n`;
 }
 
-/** In quotation marks as in C, where a reader of the patch could mistake where the name ends, or which bytes it has. */
+/**
+ * Quotes `name` as a C string if it contains whitespace, quotes, backslashes or escaped bytes. Unquoted, git could
+ * misread it.
+ */
 function quoted(name: string): string {
   if (!/[\s"\\]/.test(name) && !hasEscapes(name)) return name;
   const escaped = name.replace(/["\\]/g, "\\$&");

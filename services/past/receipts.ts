@@ -11,11 +11,15 @@ import type { OperationRecord } from "../model/record.js";
 import { decodeOperation } from "../storage/journal/record.js";
 
 /**
- * A cursor without an operation is rounded to a minute, so that it does not leak when another caller changed something.
+ * The granularity of a page cursor that holds only a time. An exact time would leak when another caller changed
+ * something.
  */
 const MINUTE_MS = 60_000;
 
-/** A position in the log. Without `operation`, it follows all operations of that time. */
+/**
+ * A position in the log of operations, which is sorted newest first. Without `operation`, the position comes after all
+ * operations at `timeMs`.
+ */
 export interface Dated {
   readonly timeMs: number;
   readonly operation?: OperationId | undefined;
@@ -79,8 +83,9 @@ export interface Search<Item extends Dated> {
 }
 
 /**
- * Searches the receipts of packs by time. The manifest has the times of each pack, and this class remembers those of
- * the blocks that it has read. So a page of the log reads only what lies near it in time.
+ * Searches by time through receipts, the summaries of committed operations that packs store. The manifest has the time
+ * range of each pack, and this class caches the time range of each block that it has read. So a page of the log reads
+ * only the packs and blocks that overlap it in time.
  */
 export class Receipts {
   private readonly times = new Cache<string, Times>("receiptTimes");
@@ -88,7 +93,8 @@ export class Receipts {
   constructor(private readonly archive: Archive) {}
 
   /**
-   * Adds the packed operations to `search.newest`. At the deadline, returns the position up to which that is complete.
+   * Adds the packed operations to `search.newest`, and returns undefined when done. If the deadline passes first, it
+   * returns the position up to which no operation is missing.
    */
   async search<Item extends Dated>(search: Search<Item>): Promise<Dated | undefined> {
     const { archive } = this;
@@ -123,7 +129,7 @@ export class Receipts {
   ): Promise<void> {
     const file = await this.archive.packs.file(pack);
     let [all, isWhole]: [Times | undefined, boolean] = [undefined, !isDated];
-    // Receipts are sorted by id, so the newest mostly come last.
+    // Read the blocks in reverse, to see new operations first: receipts are sorted by id, which roughly follows time.
     for (const block of file.blocksOf(BlockKind.receipts).toReversed()) {
       const key = `${pack.name}/${block.offset}`;
       let times = isDated ? this.times.get(key) : undefined;

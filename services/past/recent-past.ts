@@ -5,15 +5,18 @@ import { type Revisions, revisionsOf } from "../read/query/revisions.js";
 import { isFound, isPossible, type Point, type Then } from "../read/query/timeline.js";
 import type { Head } from "../storage/protocol/heads.js";
 
-/** How many changes are followed back from a head. For more, `Timeline` is faster, because it uses the index. */
+/**
+ * The most changes that are followed back from a path's newest change (its head). For older states `Timeline` is
+ * faster, because it uses the index.
+ */
 const CHANGES_MAX = 4;
 
-/** The state of one path while its changes are followed back to the point. */
+/** The progress of one path while its changes are followed back to the point (the requested time or snapshot). */
 interface Walk {
-  /** The index in `paths`. */
+  /** The index of the path in the `paths` argument of `recentPast`. */
   readonly at: number;
   readonly head: Head;
-  /** The number of its revision in the snapshot, if the point is one. */
+  /** If the point is a snapshot: the number of the path's revision in that snapshot. */
   readonly named: number | undefined;
   readonly foundMs: number | undefined;
   next: RevisionInfo | undefined;

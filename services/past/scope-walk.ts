@@ -20,10 +20,12 @@ const UNLISTED = "could not be listed";
 
 export interface ScopeRequest {
   readonly scope: PathScope & { readonly path: FilePath | "" };
-  /** Undefined for the live tree. */
+  /** The past time or snapshot to read; undefined for the live tree. */
   readonly point: Point | undefined;
   readonly isInPlace: boolean;
-  /** What the captures of the point have left out. These paths are reported, also if nothing is there any more. */
+  /**
+   * The paths that the captures behind `point` failed to record. The walk reports them even if they no longer exist.
+   */
   readonly leftOut: readonly string[];
   /** Is called for each path, selected or not, and may throw to end the walk. */
   readonly onPath?: (() => void) | undefined;
@@ -54,7 +56,10 @@ export class ScopeWalk {
     this.unmet = leftOut.toSorted(byComponents).reverse();
   }
 
-  /** The obstacle for a directory that cannot be listed follows the node of that directory. */
+  /**
+   * Yields the selected paths in batches. A directory that cannot be listed appears twice: as a node, then as an
+   * obstacle.
+   */
   async *runs(): AsyncGenerator<(Node | WalkObstacle)[]> {
     const { scope, point, isInPlace } = this.request;
     const live = isInPlace || !isWholeAt(point) ? "directory" : undefined;
@@ -76,8 +81,8 @@ export class ScopeWalk {
           await this.add(each);
           continue;
         }
-        // If the listing failed, an unset `live` does not prove absence. Dropping `row` disables the fast path for the
-        // node.
+        // If the listing failed, an unset `live` does not prove that the file is absent. So drop `row`, the path's row
+        // in the head tables, which forces the caller to stat the path and read its records.
         if (each.live || each.isManaged) await this.add(isListed ? each : { ...each, row: undefined });
         if ((each.hasBelow || each.live === "directory") && (await this.enters(each.path)))
           yield* this.below(each, isListed);
@@ -120,14 +125,16 @@ export class ScopeWalk {
     const { scope, leftOut } = this.request;
     const isGone = error instanceof PathNotFoundError || error instanceof PathNotPlainError;
     if (path === scope.path || !(isGone || isDenied(error))) return [{ path, why: UNLISTED, error }];
-    // A directory that the capture has missed, too, is already reported through its own node.
+    // Add no obstacle for a directory that is gone. Nor for one in `leftOut`, which is already reported as uncaptured.
     return isGone || (leftOut.includes(path) && (await this.selects(path))) ? [] : [{ path, why: UNREADABLE }];
   }
 
   /**
-   * Drops the cached history paths after listing a recently changed directory. An export or a restore to another path
-   * holds no lease on its source. If the service deletes a file without a history during the walk, both the listing and
-   * the cached paths would lack it.
+   * After listing a recently changed directory, drops the cached list of paths that have revisions.
+   *
+   * An export or a restore to another path holds no lease on its source, so the service may delete a file during the
+   * walk. If that deletion gave the file its first revision, the file is neither in the listing nor in the cached list,
+   * and would be missed.
    */
   private async refreshAfterListing(directory: string): Promise<void> {
     const { point, isInPlace } = this.request;
@@ -145,7 +152,10 @@ export class ScopeWalk {
     this.run.push(found);
   }
 
-  /** Adds the uncaptured paths before `next`, which the walk has not found. Without `next`, it adds all. */
+  /**
+   * Reports the paths of `leftOut` that sort before `next` and that the walk has not found. If `next` is undefined, it
+   * reports all that remain.
+   */
   private async addLeftOut(next: string | undefined): Promise<void> {
     const { unmet, request } = this;
     while (unmet.length > 0 && (next === undefined || byComponents(unmet.at(-1)!, next) <= 0)) {

@@ -9,7 +9,10 @@ import { OvertakenReadError } from "./errors.js";
 import { liveFile } from "./live-file.js";
 import type { PastEntry } from "./state.js";
 
-/** The attributes and bytes of a file or link, whether the store has it or only the live tree. */
+/**
+ * One side of a diff: the attributes and bytes of a file or link. They come from a stored revision, or from the live
+ * file if it has no revision.
+ */
 export interface Side extends Omit<Content, "sha256" | "body"> {
   sha256(): Promise<Uint8Array>;
   /** Throws OvertakenReadError or RevisionCorruptError. */

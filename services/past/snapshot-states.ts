@@ -12,16 +12,22 @@ import { revisionsOf } from "../read/query/revisions.js";
 import type { Then } from "../read/query/timeline.js";
 import type { Head } from "../storage/protocol/heads.js";
 
-/** How many changes are followed back from a head. Beyond that, a search of the packs is faster (revision-at.ts). */
+/**
+ * The most changes that are followed back from a path's newest change (its head). For older states, a search of the
+ * packs is faster (revision-at.ts).
+ */
 const CHANGES_MAX = 4;
 
-/** A path's newest change in a snapshot. Undefined if the caller must ask `Timeline`, which also reports damage. */
+/**
+ * A path's newest change in a snapshot, or "none" if it had none. Undefined means that this fast path has no answer,
+ * for example because of damage. The caller must then ask `Timeline`.
+ */
 export type SnapshotState = Head | "none" | undefined;
 export type States = ReadonlyMap<FilePath, SnapshotState>;
 
 /**
- * Reads the states of many paths in a snapshot. A snapshot contains only packed changes, so this needs no baton,
- * journal or Redis. All paths are followed back from their packed heads together, one change per round.
+ * Reads the states of many paths in a snapshot. A snapshot contains only changes that are compacted into packs, so this
+ * reads neither journals nor Redis. All paths are followed back from their packed heads together, one change per round.
  */
 export class SnapshotStates {
   constructor(
@@ -30,8 +36,8 @@ export class SnapshotStates {
   ) {}
 
   /**
-   * For up to `WINDOW` paths. `rows` are their rows of the head tables, if the caller has read them after the snapshot
-   * was made.
+   * Returns the states of up to `WINDOW` paths. To save lookups, pass their rows of the head tables as `rows`. Those
+   * must have been read after the snapshot was made.
    */
   async of(paths: readonly FilePath[], rows: readonly (HeadRow | undefined)[] = []): Promise<States> {
     const { archive, snapshot } = this;
@@ -44,13 +50,14 @@ export class SnapshotStates {
     return states;
   }
 
-  /** For up to `WINDOW` packed heads. */
+  /** Like `of`, for up to `WINDOW` paths whose packed heads the caller already has. */
   async from(heads: readonly RevisionId[]): Promise<Map<FilePath, SnapshotState>> {
     const states = new Map<FilePath, SnapshotState>(heads.map(({ path }) => [path, undefined]));
     for (let [open, changes] = [heads, 0]; open.length > 0 && changes < CHANGES_MAX; changes++) {
       const bases: RevisionId[] = [];
       for (const [at, found] of (await readWindow(this.archive, open)).entries()) {
-        // The numbers differ if the record was lost while its successor was numbered, and was recovered later.
+        // Give no answer if the record is missing or has an unexpected revision number. The latter happens when a
+        // record was lost, the next change was numbered without it, and the record was then recovered.
         if (!found || found.change.revision !== open[at]!.revision) continue;
         const { path, baseOperation: operation, baseRevision: revision } = found.change;
         if ((found.generation ?? 0) <= this.snapshot.generation) states.set(path, found);
@@ -79,6 +86,6 @@ export function thenIn(state: SnapshotState): Then | undefined {
 /** Whether pack names alone prove that `operation` was packed by `generation`. False if its packs were merged since. */
 export function isPackedBy(manifest: Manifest, operation: OperationId, generation: number): boolean {
   const packs = packsOf(manifest, operation);
-  // A pack's name has the generation before that of the first manifest to list it.
+  // A pack with the number N in its name is first listed by manifest N + 1, hence the strict comparison.
   return packs.length > 0 && packs.every(({ name }) => numberOf(name) < generation);
 }

@@ -21,13 +21,13 @@ export interface PastEntry {
   readonly revision?: RevisionInfo | undefined;
   /** The attributes of a directory; undefined if its existence is only inferred from its entries. */
   readonly directory?: SourceRevision | undefined;
-  /** For a live file without a revision; see `liveStampOf`. */
+  /** For a live file without a revision: a fingerprint that detects later changes. See `liveStampOf`. */
   readonly stamp?: string | undefined;
   /** A warning for the user that this state may be wrong. */
   readonly note?: string | undefined;
 }
 
-/** History cannot tell what the path held. `why` follows the path in a sentence. */
+/** The history cannot tell what the path held. The user's message is `<path> <why>`. */
 export interface Unknown {
   readonly path: string;
   readonly why: string;

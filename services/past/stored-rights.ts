@@ -1,6 +1,6 @@
 import type { DirectoryRights } from "../model/acl.js";
 
-/** The ACLs and the extended attributes are in base64. */
+/** `DirectoryRights` in a form that can be stored as JSON: the ACLs and the extended attributes are in base64. */
 export type StoredRights = Pick<DirectoryRights, "owner" | "setgid" | "sticky"> &
   Record<"acl" | "defaultAcl", string> &
   Partial<Record<"xattrs" | "systemXattrs", Readonly<Record<string, string>>>>;

@@ -18,7 +18,10 @@ import { DENIED, isEntry, type PastEntry, type PastState, pastStateOf } from "./
 import { rightsOf } from "./stored-rights.js";
 import { TreeWalk } from "./tree-walk.js";
 
-/** How many paths are compared at once by their head entries, and how many by their records. */
+/**
+ * The batch sizes of the two stages of a diff. The first cheaply rules out unchanged paths by the head tables, the
+ * index of each path's newest packed revision. The second reads the records of the remaining paths.
+ */
 const WALKED_MAX = 512;
 const BATCH = 128;
 
@@ -27,11 +30,13 @@ export interface TreeDifference {
   readonly kind: "ADDED" | "DELETED" | "MODIFIED" | "TYPE" | "ATTRIBUTES" | "UNKNOWN";
   readonly base?: PastEntry | undefined;
   readonly target?: PastEntry | undefined;
-  /** For UNKNOWN. It follows the path in a sentence. */
+  /** For UNKNOWN: the reason. The user's message is `<path> <why>`. */
   readonly why?: string;
 }
 
-/** Why a file's bytes cannot be had, worded to follow its path. Throws any error that is not about this file. */
+/**
+ * Turns the error from reading a file into the `why` of a difference. Rethrows any error that is not about this file.
+ */
 export function whyUnread(error: unknown): string {
   if (error instanceof OvertakenReadError) return "has no revision, and was changed while it was read";
   if (error instanceof BackupError) return "has a revision that is damaged, or was removed meanwhile";
@@ -106,14 +111,19 @@ export class TreeDiff {
     });
   }
 
-  /** The paths whose newest revision is that of both points, and that no other program has touched. */
+  /**
+   * The paths that cannot differ: their newest revision was current at both points, and no other program has touched
+   * them.
+   */
   private async sameAmong(nodes: readonly Node[]): Promise<Pick<ReadonlySet<Node>, "has">> {
     const { parts, points } = this;
     const heads = await this.heads.validAt(nodes, points);
     if (points.every((point) => point?.snapshot)) return heads;
-    // Unless both points are snapshots, the live entry must match too, to rule out a lost later record (I18).
+    // Unless both points are snapshots, also require that the live entry matches the newest revision. A mismatch may
+    // mean that there was a later change whose record is lost (I18).
     const same = new Set((await untouchedAmong(parts.volume, heads, this.walk.isLive)).keys());
-    // The head entry of a file that the service wrote has no ctime, so use the full check that listings use.
+    // That check compares ctimes, which are recorded only for captured files. Identify the files that the service wrote
+    // with the slower `peekAll`.
     const written = nodes.filter((node) => node.live && !same.has(node) && heads.get(node)?.sha256.length);
     const lives = await parts.files.peekAll(written.map(pathOf)).catch(() => []);
     for (const [at, node] of written.entries()) if (lives[at]?.revision === heads.get(node)?.revision) same.add(node);
@@ -129,7 +139,7 @@ export class TreeDiff {
       const isDirectory = isEntry(own) && own.file.type === "directory";
       if (point && !isDirectory && this.walk.hasEntries(node))
         states[at] = await new PastListing(this.parts, this.walk, point, this.reader, 0, this.heads).stateOf(node);
-      // History never has pipes, sockets or devices.
+      // Treat pipes, sockets and devices as absent. The history never has them, so they would always differ.
       if (isEntry(own) ? own.file.type === "other" : node.live === "other" && !own?.error) states[at] = undefined;
     }
     return states;
@@ -169,7 +179,9 @@ export class TreeDiff {
   }
 }
 
-/** What was not recorded on one side is not compared. */
+/**
+ * Whether two directories differ in mode, owner, ACLs or attributes. Anything that one side did not record is ignored.
+ */
 function haveOtherRights({ directory: older }: PastEntry, { directory: newer }: PastEntry): boolean {
   if (!older || !newer) return false;
   const before = rightsOf(older.rights);

@@ -11,15 +11,18 @@ import { isDamage } from "../storage/protocol/heads.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
 import { type Dated, NewestOperations, newestFirst, type Receipts } from "./receipts.js";
 
-/** How many revisions an entry names. */
+/** The most revisions that one log entry lists as examples of what its operation changed. */
 export const NAMED_MAX = 5;
-/** How many of an operation's paths are tried to find revisions to name, since retention and purges remove some. */
+/**
+ * The most paths of an operation that are tried to find those examples. Retention or a purge may have removed the
+ * revisions of the first paths.
+ */
 const TRIED_MAX = 100;
 const PARALLEL = 16;
 /** A page ends after this time, well within the deadline of a call. */
 const PAGE_MS_MAX = 10_000;
 
-/** One entry of the log: an operation, or those of one capture. */
+/** One entry of a tree's log: a single operation, or all operations of one capture merged together. */
 export interface Logged extends Dated {
   readonly operation: OperationId;
   readonly identity: string;
@@ -27,7 +30,7 @@ export interface Logged extends Dated {
   /** How many paths got a revision of each kind. */
   readonly kinds: Map<RevisionKind, number>;
   revisions: RevisionInfo[];
-  /** The same for all operations of one capture; undefined for others. */
+  /** A key that is equal for all operations of one capture; undefined if the operation is not part of a capture. */
   readonly capture: string | undefined;
 }
 
@@ -37,10 +40,15 @@ interface Summary extends Pick<Logged, "identity" | "kinds"> {
   readonly paths: number;
 }
 
-/** An operation from a journal has no summaries yet, and need not have committed. */
+/**
+ * An operation that may become a log entry. If it was found in a journal, it has no summaries and may be uncommitted.
+ */
 interface Candidate extends Dated {
   readonly operation: OperationId;
-  /** One for each part of its receipt, by the first path of that part. A large transaction has several. */
+  /**
+   * One summary for each part of the operation's receipt (its record in a pack), keyed by the part's first path. A
+   * large transaction has several parts.
+   */
   readonly summaries: ReadonlyMap<string, Summary>;
 }
 
@@ -125,7 +133,9 @@ export class TreeLog {
     return first.length > 0 ? { identity: record.identity, kinds, first, paths: changes.length } : undefined;
   }
 
-  /** Undefined for an operation that did not commit, or of which nothing is kept. */
+  /**
+   * Builds the log entry of a candidate. Undefined if the operation did not commit, or none of its revisions is kept.
+   */
   private async describe({ operation, timeMs, summaries }: Candidate): Promise<Logged | undefined> {
     const known = summaries.size > 0 ? sumOf([...summaries.values()]) : undefined;
     const record = known ? undefined : await this.parts.journals.find(operation).catch((error) => this.passOver(error));
@@ -185,8 +195,8 @@ function sumOf(parts: readonly Summary[]): Summary {
 }
 
 /**
- * Merges an earlier operation of the same capture. The entry keeps the id of the last one, as of which the capture is
- * complete.
+ * Merges an earlier operation of the same capture into its log entry. The entry keeps the id of the newest operation,
+ * because only the state after that operation includes the whole capture.
  */
 function join(capture: Logged, earlier: Logged): void {
   addKinds(capture.kinds, earlier.kinds);

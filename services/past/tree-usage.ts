@@ -50,7 +50,7 @@ export class TreeUsage {
     this.shows = (path) => isWithin(path, request.tree) && (isFree || reader.rights.mayRead(path));
   }
 
-  /** The rows in the order of listings. Each includes all below it. */
+  /** Returns the rows in listing order. The figures of a directory include all its descendants. */
   async measure(): Promise<UsageRow[]> {
     const { archive } = this.parts;
     const isLive = await this.addLive();
@@ -58,7 +58,8 @@ export class TreeUsage {
     await archive.withManifestRetry(async (manifest) => {
       for (const row of this.rows.values()) Object.assign(row, { revisions: 0, revisionBytes: 0, storedBytes: 0 });
       await this.addJournals();
-      // A compaction meanwhile has taken records from the journals to a pack that this manifest lacks.
+      // Start over if the manifest has changed: a compaction may have moved records from the journals into a pack that
+      // `manifest` lacks, and they would not be counted.
       if ((await archive.refresh()) !== manifest.generation) throw new OvertakenError();
       await this.addPacks(manifest);
     });
@@ -73,7 +74,7 @@ export class TreeUsage {
     return rows;
   }
 
-  /** The size of the whole store, as reports have it. */
+  /** The size of the whole history store, computed in the same way as for the service's reports. */
   storeBytes(): Promise<number> {
     return storeBytesOf(this.parts.volume);
   }

@@ -17,7 +17,8 @@ import { statOf } from "./live-stats.js";
 const NO_NAME = Buffer.alloc(0);
 
 /**
- * An entry of a directory. If the previous page ended below it, `inside` has the remaining components of the cursor.
+ * An entry of a directory. If a paged listing resumes somewhere below this entry, `inside` has the path components from
+ * the entry down to the cursor.
  */
 export interface Child {
   readonly found: Node | WalkObstacle;
@@ -38,12 +39,12 @@ export class TreeWalk {
     private readonly parts: PastDependencies,
     readonly tree: FilePath | "",
     /**
-     * The points that the walk is for; undefined is the live tree. It leaves out what a snapshot excludes. Without any,
-     * it walks only the live tree.
+     * The past times or snapshots whose paths the walk must cover; undefined stands for the live tree. Paths that one
+     * of the snapshots excludes are skipped. With an empty array, only the live tree is walked.
      */
     points: readonly (Point | undefined)[],
     private readonly reader: Reader,
-    /** As in `Listing.page`. */
+    /** The same for all pages of one listing, so that they can share cached directories. See `Listing.page`. */
     private readonly listingId?: string,
   ) {
     const isPacked = points.every((point) => isWhole(point?.snapshot));
@@ -97,7 +98,7 @@ export class TreeWalk {
     for await (const entries of this.entriesIn(directory, position[0])) for (const found of entries) yield { found };
   }
 
-  /** The entry of `directory` below which the page before has ended. */
+  /** The entry of `directory` that contains the cursor; undefined if the cursor does not lie below any entry. */
   private async resumedIn(directory: Node, [name = NO_NAME, ...inside]: readonly Buffer[]): Promise<Node | undefined> {
     const path = `${prefixOf(directory.path)}${name}` as FilePath;
     const isInside = inside.length > 0 && isUtf8(name) && !problemOfPath(path) && (await this.selects(path, true));
@@ -160,7 +161,7 @@ function unnamed({ directory, name, problem }: LeftOut): WalkObstacle {
   return { path: bytes.toString(), why: `has no history, because its path ${problem}`, bytes };
 }
 
-/** The names that lead from `tree` to the path `bytes`. After a slash at its end, the last one is empty. */
+/** Splits the path `bytes` into its components relative to `tree`. A trailing slash gives an empty last component. */
 export function positionIn(tree: string, bytes: Buffer): Buffer[] {
   const within = tree === "" ? bytes : bytes.subarray(Buffer.byteLength(tree) + 1);
   return within

@@ -25,7 +25,8 @@ export async function unchangedAmong(
   for (const [node, stat] of await untouchedAmong(volume, heads)) {
     const head = heads.get(node)!;
     if (stat && isPlainFile(head, stat) && hasTimeOf(point, head)) answers.set(node, fileAnswer(head, stat));
-    // Only for a snapshot. For a time, a later revision may have been lost, which only the baton would show (I18).
+    // A deleted path takes the fast path only for a snapshot. For a time, the path may have had a later revision whose
+    // record is lost. Only its baton (the ownership record, which names the last operation) would show that (I18).
     if (!stat && point.snapshot)
       answers.set(node, { path: head.path, held: NOTHING, live: undefined, isCaptured: true });
   }
@@ -36,8 +37,8 @@ const isPlainFile = ({ type, isLinked, isUnsteady }: HeadEntry, { links }: Stat)
   type === "file" && links === 1 && !isLinked && !isUnsteady;
 
 /**
- * Whether the entry's mtime was also that at the point. Without the feature `exact-trees`, a capture updates the mtime
- * in the entry without making a revision.
+ * Whether the file already had the head entry's mtime at the point. That is not a given: on a volume without the
+ * feature `exact-trees`, a later capture updates the entry's mtime without making a revision.
  */
 const hasTimeOf = ({ snapshot, timeMs }: Point, { ctimeNs }: HeadEntry): boolean =>
   snapshot?.hasAllNames === true || Number(ctimeNs / 1_000_000n) < timeMs;

@@ -108,7 +108,8 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
       state.leave(reason);
       return;
     }
-    // Without connections nothing can be acknowledged any more (I10), so there is time to record an incident.
+    // Close all connections first, so that no further change can be acknowledged (I10). It is then safe to delay the
+    // exit while the incident is recorded.
     parts.server.disconnect();
     const recorded = within(FAIL_STOP_MS, parts.notices.durabilityLost()).catch(() => undefined);
     void Promise.all([parts.guard.explain(reason), recorded]).then(([cause]) => state.leave(cause));
@@ -118,7 +119,8 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const volume = await openVolume(config, log, onDurabilityError);
   log.info({ kind: volume.kind, why: volume.kindReason }, `the volume counts as a ${volume.kind} one`);
   const format = await openFormat(volume);
-  // Before the first connection to Redis, whose answer may change the volume's id.
+  // Check this before connecting to Redis. `KeySpace.open` may give the volume a new id, and a replica must not modify
+  // a volume that it cannot serve.
   await assertServable(volume, packs);
   const remade = await remakeDirectories(volume, format);
   if (remade.length > 0) log.warn({ directories: remade }, "directories of .safefile were missing, and are made again");

@@ -6,13 +6,19 @@ import { codeOf, ignoreRefusal } from "../volume/volume.js";
 import type { Components } from "./assembly.js";
 import type { ReplicaState } from "./state.js";
 
-/** How long a drain waits to learn whether other replicas run. Without an answer it assumes that they do. */
+/**
+ * How long a drain (graceful shutdown) waits to learn whether other replicas run. Without an answer it assumes that
+ * they do.
+ */
 const PEERS_MS_MAX = 250;
-/** Changes that crossed the GOAWAY on the wire are still taken for this long. */
+/**
+ * How long changes are still accepted after the HTTP/2 GOAWAY is sent, since clients may have sent them before
+ * receiving it.
+ */
 const IN_FLIGHT_MS = 100;
 
 const CONNECT_POLL_MS = 50;
-/** A normal start completes within this time after its first refused call. */
+/** A start counts as slow if the replica still refuses calls this long after it refused the first one. */
 const QUICK_START_MS = 500;
 
 /**
@@ -23,7 +29,8 @@ export class Availability {
   /** True from the end of the recovery until the drain. */
   isServing = false;
   /**
-   * False when the server of the index has refused the last heartbeat. A full one answers probes, but takes no write.
+   * False if the Redis server of the index has refused the last heartbeat write. A server that is out of memory still
+   * answers probes, so only a write reveals the problem.
    */
   private indexTakesWrites = true;
   private isVolumeFull = false;
@@ -39,12 +46,13 @@ export class Availability {
     private readonly log: Logger,
   ) {}
 
-  /** Brings health up to date. */
+  /** Recomputes the status that health checks return. */
   report(): void {
     const { server, placement, engine } = this.components;
     const hasVolume = this.state.volumeAnswers && meaningOf(codeOf(this.storeFailure) ?? "") !== "disconnected";
     const storeReads = this.state.hasRecovered && hasVolume && this.storeFailure === undefined;
-    // A Redis that is away for all replicas leaves them serving, so that reads go on.
+    // Stop serving only if this replica is cut off from a Redis that others reach. If Redis is down for all, they all
+    // keep serving, so that reads still work.
     const serving = this.isServing && hasVolume && !placement.isCutOff;
     const hasRedis = placement.isConnected && this.indexTakesWrites;
     const isWritable = engine.incarnation.hasEntered && !this.isVolumeFull;
@@ -53,9 +61,9 @@ export class Availability {
   }
 
   /**
-   * The error for a call before the replica has recovered. A proxy sends calls as soon as the port is open, and sends
-   * retries to other replicas, so behind one the suggested retry delay is short. Once the start proves slow, the
-   * default delay applies, so that callers do not use up their attempts.
+   * The error for a call that arrives before recovery has finished. Behind a proxy, the error suggests a short retry
+   * delay, because the proxy sends the retry to another replica. If the start is slow, it suggests the default delay,
+   * so that callers do not use up their attempts.
    */
   startRefusal(): VolumeUnavailableError {
     this.firstRefusalMs ??= performance.now();
@@ -72,7 +80,10 @@ export class Availability {
     this.storeFailure = read.status === "rejected" ? read.reason : undefined;
   }
 
-  /** Resolves once this replica has found the index. If its server is away, the index moves first. */
+  /**
+   * Resolves once this replica is connected to the index. If the index's Redis server is down, the index first fails
+   * over to another server.
+   */
   async connect(): Promise<void> {
     const { placement, engine } = this.components;
     await until({ pauseMs: CONNECT_POLL_MS }, async () => {
@@ -102,14 +113,18 @@ export class Availability {
     this.report();
     if (isCutOff) this.log.error("this replica has lost Redis, which others reach; it sends its callers to them");
     else this.log.info("this replica is no longer cut off from Redis");
-    // A proxy such as nginx makes no health checks, and avoids a replica only when its port is closed.
+    // Close the port while cut off: a proxy such as nginx makes no health checks, and avoids a replica only if
+    // connections fail.
     if (this.config.front === "trusted") await server.setListening(!isCutOff, this.config.drainMs);
     if (isCutOff) server.calls.endStreams(new CutOffError());
     for (const jobs of [restores, capturing.jobs, treeJobs]) jobs.setYielding(isCutOff);
     this.wasCutOff = isCutOff;
   }
 
-  /** The first step of a drain. The only replica of a volume keeps its port, since its readers have nowhere to go. */
+  /**
+   * The first step of a drain: reports "not serving" and sends GOAWAY. A volume's only replica sends no GOAWAY and
+   * keeps listening, since no other replica could serve its readers.
+   */
   async sendCallersAway(): Promise<void> {
     const { server, peers } = this.components;
     const others = await within(PEERS_MS_MAX, peers.summary()).catch(() => undefined);

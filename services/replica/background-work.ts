@@ -17,7 +17,7 @@ import { notPublished } from "../write/pipeline/published.js";
 import type { Components } from "./assembly.js";
 import { LeftIncidents } from "./left-incidents.js";
 
-/** The key in `Notices.obstacles` for changes that a journal replay could not reapply. */
+/** The key under which this file reports changes that the journal replay after a host restart could not reapply. */
 const REPLAY = "replay";
 
 /**
@@ -121,8 +121,8 @@ export class BackgroundWork {
   }
 
   /**
-   * Retries publishing the committed changes, of any replica, that the file system has refused, and updates their
-   * incidents.
+   * Retries the committed changes of all replicas that are not yet published (visible in the tree), because the file
+   * system refused the rename. Opens or closes their incidents accordingly.
    */
   private async publishWaiting(): Promise<void> {
     const { engine, notices } = this.components;

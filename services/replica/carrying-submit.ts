@@ -11,8 +11,8 @@ export const carryingPolicies =
   async (wanted, onBegin) => {
     const finished = await submit(wanted, onBegin);
     const { record, replayed } = finished.receipt;
-    // Ignore a failure: the move has committed, and compaction then transfers the policies. A large transaction
-    // transfers them in its own commit.
+    // Ignore a failure: the move has committed, and the next compaction transfers the policies instead. Large
+    // transactions are skipped here, since they transfer policies in their own commit.
     if (record && !record.large && !replayed)
       await carryPolicies(manifests, record, (tree) => managed.within(tree), wanted.linkRights).catch(() => undefined);
     return finished;

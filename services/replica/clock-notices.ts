@@ -8,7 +8,8 @@ export const clockNotices = (incidents: Incidents): ClockReport => ({
     incidents.open("clock", { kind: "CLOCK", message });
   },
   agrees: () => incidents.close("clock"),
-  // Recorded as resolved: the change that met this revision gives the path a newer one with the right date.
+  // This incident needs no action, so it is recorded as already resolved. The future date was noticed by a new change
+  // of the path, and that change adds a correctly dated revision.
   ahead: ({ operation, path, revision, aheadMs }) =>
     incidents.report(
       {
@@ -20,7 +21,7 @@ export const clockNotices = (incidents: Incidents): ClockReport => ({
     ),
 });
 
-/** Keeps an incident open while a jump of the clock holds back every expiry. */
+/** After the clock jumps ahead, all expiries are postponed by `heldMs`. This keeps an incident open until that is 0. */
 export function noticeHeld(incidents: Incidents, heldMs: number): void {
   incidents.close("jump");
   if (heldMs === 0) return;
@@ -34,7 +35,7 @@ const UNITS = [
   ["minutes", 60_000],
 ] as const;
 
-/** The length in words, in the largest unit of which there are at least two. */
+/** Formats a duration, such as "36 hours" or "3 days". It uses the largest unit that gives a number of at least 2. */
 function lengthOf(differenceMs: number): string {
   const ms = Math.abs(differenceMs);
   const [unit, unitMs] = UNITS.find(([, each]) => ms >= 2 * each) ?? ["seconds", 1_000];

@@ -3,11 +3,15 @@ import type { DependencyReport } from "../model/dependency-report.js";
 import type { IncidentKind } from "../monitoring/incidents/incident.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 
-/** An open incident is replaced by one with a newer cause only after this time, since causes may alternate. */
+/**
+ * The minimum time before an open incident is replaced because its error message has changed. Without it, two
+ * alternating errors would create a flood of incidents.
+ */
 const REOPEN_MS = 60_000;
 
 /**
- * Shows each failure of something on which the replica depends, with its cause: in the log, and as an open incident.
+ * Reports failures of the replica's external dependencies, such as Redis or the mirror. Each failure is logged with its
+ * cause, and has an open incident until the dependency works again.
  */
 export class Dependencies {
   private readonly failing = new Map<string, { readonly kind: IncidentKind; readonly message: string }>();
@@ -18,8 +22,8 @@ export class Dependencies {
   constructor(private readonly log: Logger) {}
 
   /**
-   * Starts recording incidents, including the current failures. Incidents are stored on the volume, which is opened
-   * after some dependencies.
+   * Starts recording incidents, including those for current failures. This is separate from the constructor because
+   * incidents are stored on the volume, and some dependencies can fail before the volume is open.
    */
   recordIn(incidents: Incidents): void {
     this.incidents = incidents;

@@ -120,7 +120,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   await assertServable(volume, dependencies.packs);
   const incarnation = await Incarnation.begin(volume, host, await layoutOf(volume));
   leases.incarnation = incarnation.id;
-  // A journal segment is removed only when all of it is packed, so the reserved disk space must hold a few segments.
+  // Limit the size of journal segments, so that a few fit into the disk space that is reserved for compaction. On a
+  // full volume, a segment can be freed only after all of it has been copied into a pack.
   const stepBytes = Math.min(reserve.stepBytes, reserve.journalStepBytes);
   const segmentBytesMax = Math.min(config.segmentBytesMax, segmentBytesOf(stepBytes, config));
   const limits = { ...config, segmentBytesMax };
@@ -155,7 +156,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     notes: dependencies.timeNotes,
     onHeld: (heldMs) => listener.held?.(heldMs),
   });
-  // Check the time before dead incarnations are closed, which would hide how long the volume was not served.
+  // Check for a clock jump now. The check needs to know how long the volume was not served, and the later cleanup of
+  // dead incarnations removes the evidence for that.
   if (dependencies.timeNotes) await time.check();
   index.restOn(journals);
   const resolver = new Resolver(volume, journals);
@@ -230,8 +232,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   );
 
   const durable = async (): Promise<number> => (await archive.manifests.durable()).manifest.generation;
-  // Whether a path has no history. The index may be the only evidence of a lost baton, so the probe consults it. After
-  // an error the path counts as known.
+  // Whether a path has no history, which is the case if it has no baton. The probe also asks the index, which may be
+  // the only evidence that a baton was lost. After an error, assume that the path has a history.
   const isUnknown = (path: FilePath): Promise<boolean> =>
     batons
       .probe(path, () => index.headOf(path))
@@ -305,7 +307,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     ...{ history, index, leases, clientLocks, fence, revisions, clock, observer, contents, pipeline },
     managedIn: (tree) => managed.within(tree),
   });
-  // A delete must not upgrade a volume of format 1, which has no manifest.
+  // Frees space for a delete on a full volume. Skip it on format 1, which has no manifest: compacting would upgrade the
+  // format, and a mere delete must not do that.
   const compact = async (): Promise<void> => (archive.manifests.known.name ? await history.compact() : undefined);
   return {
     ...storage,

@@ -28,8 +28,8 @@ import { assertServable } from "./storage.js";
 
 const LOCK = "move.lock";
 /**
- * The quarantined files in `found/` that belong to the history. They move too, because a repair expects them beside the
- * packs.
+ * Matches the quarantined files in `found/` that came from the history. They are moved with the history, because a
+ * repair looks for them beside the packs.
  */
 const FOUND_OF_HISTORY = /^([0-9A-Z]{26}\.)?(history|objects)\./;
 
@@ -102,8 +102,8 @@ export class HistoryMove {
     await makeFound(target);
     for (const name of await this.names()) await this.copy.run(source.control(name), target.control(name));
     for (const name of [FOUND, "."]) await target.syncDirectory(target.control(name));
-    // A replica reads `format` again after it has registered. So one that started meanwhile has either refused the
-    // volume, or changed the heartbeats.
+    // Make sure that no replica ran during the copy. A starting replica registers first, and then rereads `format`. So
+    // it has either seen `moving-history` and refused to start, or its registration shows in `heartbeats()`.
     if ((await this.heartbeats()) !== beats)
       throw new HistoryRootError("A replica has run meanwhile. Stop it, and run the same command again.");
     await this.setFeature(HISTORY_ROOT, !this.isBack);
@@ -132,7 +132,8 @@ export class HistoryMove {
 
   private async emptySource(): Promise<void> {
     const { source, roots } = this;
-    // A run that was killed at the commit point may not have fsynced the rename of `format`.
+    // Make the commit durable before deleting the old copy. An earlier run may have been killed after it renamed
+    // `format`, but before the fsync.
     await roots.tree.syncDirectory(roots.tree.control("."));
     const top = (await source.list(source.control("."))) ?? [];
     const rest = this.isBack
@@ -141,7 +142,8 @@ export class HistoryMove {
     for (const name of [...(await this.names()), ...rest]) await removeAll(source.control(name));
     await source.syncAll();
     if (!this.isBack) return;
-    // Remove the history root's marker file last: a later run removes nothing from a directory without it.
+    // Remove the history root's marker file last. If this run is killed, the next run needs that marker to finish the
+    // cleanup.
     await removeAll(source.control(HISTORY_MARK));
     await source.syncDirectory(source.control("."));
   }

@@ -11,19 +11,28 @@ import { RebuildMark } from "../storage/recovery/rebuild-mark.js";
 import { thisHost } from "../volume/process.js";
 import type { Volume } from "../volume/volume.js";
 
-/** For how many heartbeats another replica is watched, and how often within each. */
+/**
+ * To find out whether another replica is running, it is watched for `BEATS` heartbeat intervals, and polled
+ * `POLLS_PER_BEAT` times in each.
+ */
 const BEATS = 3;
 const POLLS_PER_BEAT = 20;
-/** GlusterFS shows the times of a file as they were up to a second ago, so a heartbeat may not show for that long. */
+/**
+ * Extra time to watch on a network volume, where a heartbeat may show up late. GlusterFS, for example, caches file
+ * times for up to a second.
+ */
 const CACHED_MS = 3_000;
 
 /**
- * Decides whether the keys of a volume id in Redis belong to this directory or to another copy of it (I19).
+ * A copy of a volume has the same id as the original, and so would use the same keys in Redis. This class decides
+ * whether those keys belong to this directory or to another copy (I19). No identifier can prove that: a file system
+ * snapshot keeps every inode, and a remount changes the device number. So it uses two rules:
  *
- * No identifier proves that: a file system snapshot keeps every inode, and a remount changes the device. So if a
- * replica has a live heartbeat in Redis, the keys are ours exactly if its heartbeat also appears in this directory. If
- * none runs, the keys belong to another copy if they name an incarnation (run of a replica) or a record that is not
- * here, or another inode. A wrong guess then costs a rebuild of the index.
+ * - If a replica is sending heartbeats to Redis, the keys are ours exactly if its heartbeats also appear in this
+ *   directory.
+ * - Otherwise the keys belong to another copy if they mention something that does not exist here: an incarnation (one
+ *   run of a replica), a journal record, or another inode of `.safefile`. This is a heuristic, and a wrong guess costs
+ *   a rebuild of the index.
  */
 export class KeyOwner {
   /** Incarnations that an earlier check has accepted, and that need no second check. */
@@ -36,7 +45,9 @@ export class KeyOwner {
     private readonly limits: Pick<Config, "heartbeatMs" | "recordBytesMax">,
   ) {}
 
-  /** Throws INDEX_UNAVAILABLE. */
+  /**
+   * Whether the keys in `index` belong to this directory. `own` is the caller's incarnation. Throws INDEX_UNAVAILABLE.
+   */
   async isThisVolume(index: Index, own?: IncarnationId): Promise<boolean> {
     // Read Redis before the volume: an incarnation registers on the volume first, so a new one is not mistaken for a
     // foreign one.
@@ -49,7 +60,8 @@ export class KeyOwner {
       [...new Set([...mounts.keys(), ...watermarks.keys()])].filter(isNew),
       (id) => (id < rebuilt ? "earlier" : "users"),
     );
-    // This volume may have been rebuilt while the original, presumed lost, is still served elsewhere.
+    // `earlier` are the incarnations from before this volume was rebuilt. If one of them still runs elsewhere, the
+    // original volume was not lost after all, and the keys are the original's.
     if ((await this.runsHere(index, earlier)) === false) return false;
     const isSuspect = async (): Promise<boolean> =>
       users.some((id) => !known.has(id) || inodeOf(mounts.get(id) ?? this.mount) !== inodeOf(this.mount)) ||
@@ -60,7 +72,10 @@ export class KeyOwner {
     return isOwn === true;
   }
 
-  /** Whether these incarnations run on this directory or on another; undefined if none of them runs. */
+  /**
+   * True if one of these incarnations runs on this directory, false if one runs on another copy, undefined if none
+   * runs.
+   */
   private async runsHere(index: Index, incarnations: readonly IncarnationId[]): Promise<boolean | undefined> {
     const watched = [];
     for (const id of incarnations) {

@@ -10,11 +10,14 @@ import { ignoreRefusal, type Volume } from "../volume/volume.js";
 import { KeyOwner } from "./key-owner.js";
 
 /**
- * How long the start waits for Redis, since recovery must not depend on it. After a timeout, `claim` checks the keys
- * later.
+ * How long the start waits for Redis to check whether another copy of the volume uses the same keys. Recovery must not
+ * depend on Redis, so after a timeout the start goes on, and `KeySpace.claim` checks later.
  */
 const CONNECT_MS_MAX = 2_000;
-/** The most ids to try. Each copy that has the original's inode and shares its Redis needs one more. */
+/**
+ * The most volume ids to try. Copies with the same inode, such as file system snapshots, derive the same sequence of
+ * ids, so each further copy that shares a Redis needs one more try.
+ */
 const IDS_MAX = 10_000;
 const ULID_LETTERS = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
@@ -48,7 +51,7 @@ export class KeySpace {
     const stats = await volume.stat(volume.control("."));
     const mount = `${volume.bootId} ${stats?.device} ${stats?.inode}`;
     const space = new KeySpace(volume, mount, new KeyOwner(volume, mount, config), (await openFormat(volume)).volumeId);
-    // The index of another copy may have moved to any of the servers.
+    // Ask every Redis server, since the index of another copy may have failed over to any of them.
     const isTaken = async () => (await Promise.all(servers.map((each) => space.isTaken(each)))).includes(true);
     for (let tried = 1; await isTaken(); tried++) {
       if (tried === IDS_MAX) throw new FormatError(`${IDS_MAX} copies of the volume share a Redis; use another Redis`);
@@ -59,8 +62,8 @@ export class KeySpace {
   }
 
   /**
-   * Registers `own` in Redis as a user of the keys. It is repeated, since Redis may lose the entry. Returns a reason if
-   * the replica must restart.
+   * Registers `own`, this run of the replica (incarnation), in Redis as a user of the keys. It is called periodically,
+   * since Redis may lose the entry. Returns a reason if the replica must restart.
    */
   async claim(index: Index, own: IncarnationId): Promise<string | undefined> {
     const { volumeId } = await openFormat(this.volume);
@@ -85,7 +88,10 @@ export class KeySpace {
     return undefined;
   }
 
-  /** Removes closed incarnations from the membership. This incarnation's entry now identifies the volume. */
+  /**
+   * Removes closed incarnations from the list of users in Redis. Their entries showed which copy owns the keys, and the
+   * entry of this incarnation now does that.
+   */
   private async dropClosed(index: Index): Promise<void> {
     const closed = new Set(await this.volume.list(this.volume.control("closed")));
     await index.membership.remove([...(await index.membership.read()).mounts.keys()].filter((id) => closed.has(id)));
@@ -112,7 +118,7 @@ export class KeySpace {
     return this.volumeId.slice(0, 10) + Array.from(digest.subarray(0, 16), (byte) => ULID_LETTERS[byte % 32]).join("");
   }
 
-  /** Writes the new id to `format`. If the copy is full or read-only, it is still served under the new id. */
+  /** Writes the new id to `format`. A full or read-only volume is no error: the replica uses the new id anyway. */
   private async store(): Promise<void> {
     if (this.volumeId === this.formerId) return;
     await changeVolumeId(this.volume, this.volumeId).catch(ignoreRefusal);

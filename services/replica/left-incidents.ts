@@ -5,22 +5,25 @@ import { membersOf } from "../storage/journal/members.js";
 import type { Components } from "./assembly.js";
 
 /**
- * Conditions that another replica would not soon detect again. Their incidents stay open until a replica has seen the
- * condition end.
+ * An incident is open while some condition holds, such as a full volume. For the conditions in this list, a surviving
+ * replica may not notice for a long time that they still hold. So their incidents are resolved only when a replica has
+ * positively seen the condition end.
  */
 const UNTIL_CLOSED = ["VOLUME_FULL", "barrier", "foreign"];
-/** Any other condition that persists is detected again within this many rounds of its check. */
+/**
+ * For other conditions: how many periodic checks to wait. A condition that none of them has detected counts as over.
+ */
 const ROUNDS = 3;
 
 /** Resolves the open incidents of replicas that have stopped or died, once their conditions are over. */
 export class LeftIncidents {
   /** By condition: when this replica has last seen that it does not hold. */
   private readonly closedMs = new Map<string, number>();
-  /** By the monotonic clock. */
+  /** When `check` first ran, by the monotonic clock. */
   private firstCheckMs: number | undefined;
   /**
-   * The set of replicas at the last check that found no orphaned incident. Until it changes, the incidents need not be
-   * listed again.
+   * The set of replicas at the last check that found no open incident of an ended replica. While that set stays the
+   * same, no such incident can appear, so `check` returns early.
    */
   private settledWith: string | undefined;
 

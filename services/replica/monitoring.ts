@@ -24,10 +24,16 @@ import { fileSystemOf } from "../volume/file-system.js";
 import type { Engine } from "./engine.js";
 import type { ReplicaState } from "./state.js";
 
-/** Measuring the history's size pauses for this many times as long as it took, so it uses about 1 % of the time. */
+/**
+ * After measuring the size of the history, wait this many times as long as that took before measuring again. This
+ * limits the measuring to about 1 % of the time.
+ */
 const COUNT_PAUSE_FACTOR = 100;
 const PING_MS_MAX = 2_000;
-/** How long a replica whose store is lost tries to reach the webhook. No other replica can send that event later. */
+/**
+ * How long a replica that has lost its store keeps trying to notify the webhook before it exits. The event cannot be
+ * stored, so no other replica could send it later.
+ */
 const LAST_SEND = { msMax: 10_000, pauseMs: 100 };
 
 /** The parts of a replica that are monitored. */
@@ -43,7 +49,7 @@ export interface Monitored {
   underWay(): Pick<Gauges, "streams" | "restores">;
 }
 
-/** Joins report, metrics and webhook to a replica. Their failures are logged, and never disturb it. */
+/** Connects a replica to the status report, the metrics and the webhook. Their failures are only logged. */
 export class Monitoring {
   readonly reports: Reports;
   private readonly recorder: ReportRecorder;
@@ -114,7 +120,10 @@ export class Monitoring {
     });
   }
 
-  /** These tasks begin before the volume is recovered, so that other replicas show a long recovery. */
+  /**
+   * The periodic monitoring tasks. They start before the volume is recovered, so that the reports of other replicas can
+   * show that this one is still recovering.
+   */
   get periodicWork() {
     const { webhook } = this;
     return {
@@ -153,7 +162,8 @@ export class Monitoring {
   }
 
   private tick(): Promise<void> {
-    // Not awaited: a Redis server that hangs must not make this replica look silent.
+    // Do not await the pings. A hanging Redis server would delay the status update below, and other replicas would
+    // report this one as unresponsive.
     if (this.state === "SERVING") void this.pings.read();
     return this.recorder.tick();
   }
@@ -203,7 +213,7 @@ export class Monitoring {
         return { address: redisServer(url), role, isVoting: latencyMs !== undefined && !!voter?.isVoting, latencyMs };
       }),
     );
-    // A replica that starts may not have connected yet.
+    // Report no server as unreachable during the start, when the replica may simply not have connected yet.
     if (this.parts.state.hasRecovered)
       this.redisUnreachable = servers.filter(({ latencyMs }) => latencyMs === undefined).map(({ address }) => address);
     return servers;

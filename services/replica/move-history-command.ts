@@ -17,7 +17,7 @@ const copied = ({ files, sizeBytes }: StoreCopy): string => `Copied ${many(files
 export async function runMoveHistory(config: Config, isBack: boolean): Promise<number> {
   const { volumeRoot, historyRoot } = config;
   const { stdout, stderr } = process;
-  // A pipe that closes must not cut the move short.
+  // Ignore write errors such as EPIPE, so that a closed pipe does not abort the move.
   for (const stream of [stdout, stderr]) stream.on("error", () => undefined);
   try {
     if (historyRoot === undefined) throw new HistoryRootError("Name the history root with --history.");

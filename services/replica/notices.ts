@@ -24,8 +24,9 @@ const VOLUME_REASONS: Readonly<Record<string, string>> = {
 };
 
 /**
- * Turns what the parts of a replica report anyway into incidents: results of stages, failed calls, replay, rebuild. So
- * no stage needs to know of incidents, and no operation waits for one.
+ * Creates incidents, the stored reports for operators, by observing the replica: the results of write pipeline stages,
+ * failed calls, journal replays and index rebuilds. So the pipeline needs no knowledge of incidents, and never waits
+ * for one to be written.
  */
 export class Notices {
   private readonly damages = new Set<string>();
@@ -75,7 +76,8 @@ export class Notices {
     if (!failure) return;
     const { path = "", revision = "0", where = "" } = failure.metadata;
     const volume = VOLUME_REASONS[failure.reason];
-    // Without a cause, no call to the volume has failed: the service waits for another replica, as before an upgrade.
+    // VOLUME_UNAVAILABLE without a cause is no I/O failure, so it opens no incident. It means that the service is
+    // waiting for another replica, for example before an upgrade.
     const isWaiting = failure.reason === "VOLUME_UNAVAILABLE" && failure.cause === undefined;
     if (volume && !isWaiting) {
       const { errno } = failure.metadata;
@@ -127,7 +129,8 @@ export class Notices {
 
   rebuilt({ paths, records }: RebuiltIndex): void {
     if (records === 0) return; // A new volume has no index yet.
-    // Replicas also invalidate the index on purpose, and the one that rebuilds it cannot know why it was missing.
+    // The message lists several causes, because this replica cannot know whether the index was lost or invalidated on
+    // purpose.
     const message = `The index of ${paths} paths was rebuilt from the volume, and nothing is lost. That is expected after a repair, a rebuild or an upgrade. Otherwise check whether Redis has restarted or evicts keys, or whether one of its servers has failed.`;
     this.incidents.report({ kind: "INDEX", message });
   }
@@ -162,10 +165,10 @@ export class Notices {
     });
   }
 
-  /** Records that a file which a setting names was changed and cannot be used. `what` names the file. */
+  /** Records that a configured file, such as a certificate, has changed and is now unusable. `what` names the file. */
   fileRefused(what: string, problem: string): void {
     const message = `A changed file cannot be used, so the replica keeps what it had read before. ${problem}`;
-    // An incident about an earlier problem of the file would mislead.
+    // First close any incident about an earlier problem of this file, since its message is outdated.
     this.fileAccepted(what);
     this.incidents.open(`file ${what}`, { kind: "ACCESS", message });
   }
@@ -193,7 +196,9 @@ export class Notices {
     this.incidents.close("index");
   }
 
-  /** The incident is written once the volume answers again. */
+  /**
+   * Opens an incident for a hanging volume. It stays in memory until the volume answers again and it can be written.
+   */
   volumeSilent(): void {
     this.incidents.open("silent", { kind: "VOLUME", message: "The volume did not answer: calls were refused." }, false);
   }
@@ -220,8 +225,9 @@ export class Notices {
 
   private committed(operation: Operation, { record, unpublished }: Receipt): void {
     if (unpublished instanceof SafeOperationError) this.unpublished(operation.id, unpublished, operation.traceId);
-    // A delete commits even on a full volume, so it does not close VOLUME_FULL. Reopening the incident would use up the
-    // inode that the delete has freed (I20).
+    // A commit shows that the volume works again, so close its incidents. But a delete commits even on a full volume,
+    // and so does not close VOLUME_FULL. Reopening that incident would use up the inode that the delete has freed
+    // (I20).
     for (const reason of Object.keys(VOLUME_REASONS))
       if (reason !== "VOLUME_FULL" || !isFreeing(operation)) this.incidents.close(reason);
     if (record?.operation !== operation.id) return;
@@ -237,7 +243,11 @@ export class Notices {
   }
 }
 
-/** Whether the advice of `known` no longer holds. Of several obstacles, each try may meet another one first. */
+/**
+ * Whether the error `now` should replace the reported error `known`: the reported path is no longer blocked, or needs
+ * another remedy. A different first path alone is no reason, since each retry may hit the blocked paths in another
+ * order.
+ */
 function isOutdatedBy(known: SafeOperationError, now: SafeOperationError): boolean {
   const before = known.cause;
   const after = now.cause;

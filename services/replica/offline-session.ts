@@ -51,7 +51,7 @@ export class OfflineSession {
     }
   }
 
-  /** Opens journals, history and batons at the first call. */
+  /** Opens the storage layer on the first call, and returns the same instance afterwards. */
   storage(): Promise<Storage> {
     const { volume, config, incarnation, fail } = this;
     this.opened ??= readPackKeys(config).then((keys) =>
@@ -60,10 +60,10 @@ export class OfflineSession {
     return this.opened;
   }
 
-  /** Shows that this incarnation lives. Replicas end an incarnation that is silent for too long. */
+  /** Writes heartbeats until `ended`. Without them, replicas would declare this process dead. */
   private async beat(ended: AbortSignal): Promise<void> {
     while (!ended.aborted) {
-      // On a full volume the heartbeat cannot be written until recovery has freed space.
+      // Ignore a refused write: on a full volume, the heartbeat cannot be written until recovery has freed space.
       const isAlive = await this.incarnation.beat().catch((error: unknown) => {
         if (!refusalIn(error)) throw error;
         return true;

@@ -1,5 +1,6 @@
 /**
- * The calls that are served while the journal replay is unfinished, unless they read a file that it has yet to restore.
+ * The RPCs that are served even if the journal replay after a host restart is unfinished. They are still refused for a
+ * file that the replay has yet to restore.
  */
 export const READS: ReadonlySet<string> = new Set([
   ...["StatFile", "ReadFile", "ListFiles", "ListRevisions", "GetRevision", "ReadRevision", "DiffRevisions"],

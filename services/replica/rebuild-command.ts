@@ -16,7 +16,9 @@ import { VolumeRefusedError } from "../volume/volume.js";
 import { readPackKeys } from "./pack-keys.js";
 import { causeOf } from "./refusals.js";
 
-/** How often the progress shows: in place on a terminal, and as a line in a log. */
+/**
+ * The interval between progress updates. On a terminal each update overwrites the last; otherwise each is a new line.
+ */
 const PROGRESS_MS = { terminal: 250, log: 5_000 };
 const REFUSALS = [RebuildRefusedError, VolumeRefusedError, NamedFileError, FormatError, PackRefusedError, PackKeyError];
 const CLEAR_LINE = "\r\u001b[K";
@@ -89,7 +91,7 @@ function adviceOf(error: unknown): string {
 export async function runRebuild(config: Config, request: RebuildRequest): Promise<number> {
   const { stdout, stderr } = process;
   const { volumeRoot: directory, volumeKind, historyRoot, incarnationDeadMs } = config;
-  // A pipe that closes must not cut the rebuild short.
+  // Ignore write errors such as EPIPE, so that a closed pipe does not abort the rebuild.
   for (const stream of [stdout, stderr]) stream.on("error", () => undefined);
   const clear = (): unknown => stderr.isTTY && stderr.write(CLEAR_LINE);
   const print = (stream: NodeJS.WriteStream, text: string): Promise<unknown> => {
@@ -111,7 +113,8 @@ export async function runRebuild(config: Config, request: RebuildRequest): Promi
       request,
       report,
     ).finally(() => clearInterval(showing));
-    // The volume is complete by now, so a failure here must not advise another rebuild.
+    // Hand `.safefile` over to the replicas' user. An error is caught right here, because the outer handler would
+    // advise repeating a rebuild that is already complete.
     const given = await giveControlAway(directory, historyRoot).catch((error: unknown) => causeOf(error).trim());
     if (typeof given === "number")
       await print(

@@ -21,7 +21,7 @@ import { CONTROL } from "../volume/root.js";
 import { HistoryRootError, VolumeRefusedError } from "../volume/volume.js";
 
 export interface Refusal {
-  /** The line of the log. */
+  /** The log message. The other fields, except the exit `code`, are logged with it. */
   readonly what: string;
   readonly code: number;
   readonly error: string;
@@ -29,7 +29,10 @@ export interface Refusal {
   readonly advice?: string | undefined;
 }
 
-/** Errors after which the operator has to act, the line of the log for each, and whether a repair may be the remedy. */
+/**
+ * The start errors that need action by the operator. Each row has the error class, the log message, and whether to
+ * advise `repair`.
+ */
 const REFUSALS = [
   [HistoryRootError, "the history root cannot be used", false],
   [VolumeRefusedError, "volumeRoot cannot be used", false],
@@ -66,8 +69,8 @@ const hasDeniedCause = (error: unknown): boolean =>
   error instanceof Error && (isDenied(error) || hasDeniedCause(error.cause));
 
 /**
- * The message for a start that failed for lack of permission while `.safefile` contains a file of another user. It
- * replaces the advice to repair, since nothing is damaged.
+ * Explains a permission error at the start, if `.safefile` contains a file of another user. It advises `chown` instead
+ * of a repair, since nothing is damaged. Undefined for other failures.
  */
 export async function foreignFileOf(
   error: unknown,

@@ -26,7 +26,7 @@ export async function runRepair(config: Config, flags: readonly string[]): Promi
   const { volumeRoot } = config;
   const [dryRun, skipsContents, givesUpKeys] = REPAIR_FLAGS.map((flag) => flags.includes(flag));
   const options = { dryRun: dryRun === true, readsContents: !skipsContents, givesUpKeys: givesUpKeys === true };
-  // A pipe that closes must not cut the repair short.
+  // Ignore write errors such as EPIPE, so that a closed pipe does not abort the repair.
   process.stdout.on("error", () => undefined);
   const print = (line: string): void => void process.stdout.write(`${line}\n`);
   try {

@@ -48,11 +48,11 @@ export async function repairVolume(config: Config, options: RepairOptions, print
       `it holds no volume. If it is a mount point, mount the volume first. A repair cannot bring back a .safefile that is gone, but a mirror can. ${rebuildAdvice(config)}`,
     );
   await assertNewTreeMayBegin(config);
-  // Opening the directory would turn it into a volume.
+  // Check this before opening the directory, because opening would create a new volume in it.
   if (!(await unless(["ENOENT", "ENOTDIR"], hasControl(config.volumeRoot)))) throw noVolume();
   const keys = await readPackKeys(config);
   const store = await openMirrorStore(config);
-  // No handler for failed fsyncs is needed: the call itself rejects, which ends the repair.
+  // Pass no handler for failed fsyncs: the failing file call also throws, which ends the repair.
   const real = await openPaired(config, undefined, true);
   try {
     if (!(await wasServed(real))) throw noVolume();
@@ -98,8 +98,8 @@ interface Work {
 }
 
 /**
- * Repairs while a marker file keeps replicas from starting. `dead` are the registered incarnations that are known not
- * to run.
+ * Runs the repair while a marker file keeps replicas from starting. `dead` are the replica runs (incarnations) that are
+ * still registered on the volume, but known to have ended.
  */
 async function repairAlone(work: Work, dead: readonly string[]): Promise<void> {
   const { volume, config } = work;
@@ -112,7 +112,8 @@ async function repairAlone(work: Work, dead: readonly string[]): Promise<void> {
       await runRepair(work, session);
       await volume.syncAll();
     } catch (error) {
-      // No step leaves the volume worse than it was, so a repair that fails keeps no replica from starting.
+      // Release the marker after a failure, so that replicas can start: no repair step leaves the volume worse than it
+      // was. After a refusal, remove the marker only if this run has created it.
       const isRefused = error instanceof RepairRefusedError;
       await (isRefused ? isFirst && mark.withdraw() : mark.end().catch(() => undefined));
       throw error;
@@ -169,7 +170,10 @@ async function fetchFromMirror(
   if (report.dryRun && mirror.files > 0) report.note("the lines below do not count on the files from the mirror");
 }
 
-/** Returns the newest state. Throws RepairRefusedError where a repair would give up what the mirror may have. */
+/**
+ * Returns the newest state in the mirror. Throws RepairRefusedError if a local repair would declare data lost that the
+ * mirror may still have.
+ */
 async function consultMirror(volume: Volume, config: Config, reader: MirrorReader, report: Report) {
   const format = await unless(["EIO"], formatLeft(volume));
   const { current } = await surveyManifests(volume);

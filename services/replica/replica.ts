@@ -54,7 +54,10 @@ export class Replica implements ReplicaState {
   private readonly draining = new AbortController();
   /** Aborted when changes that have not reached the journal must stop. */
   private readonly stopping = new AbortController();
-  /** Aborted when no change is under way. The heartbeat goes on until then, or others would stop the changes. */
+  /**
+   * Aborted when no change is in progress any more. Heartbeats continue until then, or other replicas would declare
+   * this one dead and abort its changes.
+   */
   private readonly closing = new AbortController();
   /** Aborted when the last call is answered. */
   private readonly exiting = new AbortController();
@@ -122,7 +125,7 @@ export class Replica implements ReplicaState {
     };
     const ends = { drain: this.draining.signal, close: this.closing.signal, exit: this.exiting.signal };
     const onFailed = (name: PeriodicName, error: unknown, isRepeat: boolean): void => {
-      // Monitoring never disturbs the replica, and its failure is logged once.
+      // A failed monitoring task opens no incident, and repeats of its failure are not logged.
       const isMonitoring = name in this.components.monitoring.periodicWork;
       if (!isMonitoring) notices.failed(error);
       if (!isMonitoring || !isRepeat) this.log.warn({ error: String(error) }, `${name} failed; it is tried again`);
@@ -150,24 +153,26 @@ export class Replica implements ReplicaState {
   async serve(): Promise<string[]> {
     const { server, engine } = this.components;
     const { index, leases } = engine;
-    // The heartbeat comes first: recovery may take longer than other replicas wait for one.
+    // Start the heartbeat first, or other replicas could declare this one dead during a long recovery.
     await this.timetable.begin("built");
-    // Listens before it recovers, which may take long. So health and refused calls tell the reason meanwhile.
+    // Listen before the recovery, which may take long, so that callers and health checks learn why it is not serving.
     const addresses = await server.listen(this.config.listen);
     if (this.config.healthListen !== undefined) await server.listenForHealth(this.config.healthListen);
     this.components.monitoring.start(addresses);
     this.components.notices.publication.subscribe((published) => server.health.set({ published }));
-    // A volume that was made with a later format has never admitted version 0.1.0.
+    // Watch for replicas of version 0.1.0 only if the volume began as format 1. They cannot open any other volume.
     if (await isFromFormat1(engine.volume))
       this.old = new OldReplicas(engine.volume, engine.incarnation.host, this.config.incarnationDeadMs);
     await this.old?.assertNone();
     const repair = new RepairMark(engine.volume);
     await repair.assertNotBegun();
-    // Recovery does not wait for Redis: it needs only the volume, and other programs read these files already.
+    // Replay before waiting for Redis. The replay needs only the volume, and other programs may already be reading the
+    // files.
     await this.replay();
     await this.components.redis.usable();
     await this.availability.connect();
-    // Check who owns the keys before the first heartbeat in Redis, which later replicas take as proof of ownership.
+    // Check that no other copy of the volume uses our Redis keys. This must precede the first heartbeat in Redis, which
+    // later replicas take as proof of ownership.
     await this.claimKeys();
     await repair.clear(() => this.withRetries(() => index.invalidate()));
     this.isConnected = true;
@@ -225,8 +230,8 @@ export class Replica implements ReplicaState {
     // Start the audit trail and fill the reserved disk space before the first change is accepted.
     await this.timetable.begin("recovered");
     this.takesChanges = true;
-    // Acknowledge a barrier as soon as another replica asks. Failures are ignored here, since the periodic task reports
-    // them.
+    // Another replica may be waiting at a barrier for all replicas to acknowledge it. Do so as soon as it asks.
+    // Failures are ignored here, since the periodic task reports them.
     engine.leases.woken.subscribe(
       () => this.draining.signal.aborted || engine.history.barrier.note().catch(() => undefined),
     );
@@ -287,13 +292,13 @@ export class Replica implements ReplicaState {
       this.leave(await this.components.guard.explain("this replica was declared dead by another replica"));
       return;
     }
-    // Without Redis, the heartbeat on the volume is enough.
+    // Until Redis is connected, only the heartbeat on the volume is written.
     if (this.isConnected) await this.availability.beatInRedis();
   }
 
   /**
-   * Refuses calls while the volume does not answer, and answers those that wait for it. Their threads hang, but the
-   * event loop does not, so health checks go on (I14).
+   * While the volume hangs, refuses new calls and fails those that are waiting for it. Only I/O threads are blocked,
+   * not the event loop, so health checks are still answered (I14).
    */
   private checkVolume(): void {
     const isSilent = this.recovered && stallDetector.silentMs > this.config.volumeSilentMs;
@@ -369,7 +374,8 @@ export class Replica implements ReplicaState {
     const { server, volume } = this.components;
     const { leases, index } = this.components.engine;
     await this.drain(this.config.drainMs);
-    // Version 0.1.0 finds the request ids of this replica only after a rebuild of its own.
+    // Invalidate the index, so that the 0.1.0 replica rebuilds it. Otherwise it would not find this replica's request
+    // ids.
     if (this.isGivingWay) await index.invalidate().catch(() => undefined);
     // New reads are answered until here. Those under way may finish while there is time.
     await server.close(Math.max(0, this.drainedByMs - performance.now()));

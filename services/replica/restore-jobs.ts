@@ -34,7 +34,7 @@ export function buildRestores(engine: Engine, config: Config, options: RestoreOp
     const paths = [...new Set(drops.map(({ path }) => path))];
     const note = `dropped to make room, in job ${id}`;
     trail?.record({ kind: "call", method: methodOf(false), identity, traceId, paths, note, outcome: "COMMITTED" });
-    // The trail reports a failure, and writes the entry as soon as it can.
+    // Ignore a failure: the audit trail reports it, and retries the write by itself.
     await trail?.flush(true).catch(() => undefined);
   };
   return new Restores({

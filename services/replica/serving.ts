@@ -40,10 +40,13 @@ import { buildRestores } from "./restore-jobs.js";
 import type { ReplicaState } from "./state.js";
 import { buildTreeJobs } from "./tree-jobs.js";
 
-/** The largest directory that MoveFile and DeleteFile send through the pipeline, as the protos state it. */
+/**
+ * The most entries of a directory that MoveFile or DeleteFile handle as one ordinary operation. The .proto files
+ * document this number.
+ */
 const TREE_ENTRIES_MAX = 1000;
 
-/** The parts behind the handlers. */
+/** The components of the replica that the gRPC handlers use. */
 export interface Served {
   readonly engine: Engine;
   readonly notices: Notices;
@@ -158,7 +161,7 @@ export function serve(
     {
       error: (error, method) => log.error({ err: error, method }, "unexpected failure"),
       failed: (failure, traceId) => {
-        // Calls before the end of recovery are refused although nothing is wrong with the volume.
+        // Record no incident during recovery: calls are refused then although nothing is wrong with the volume.
         if (state.hasRecovered) notices.failed(failure, traceId);
       },
       scheduler: engine.scheduler,

@@ -28,7 +28,7 @@ import { ignoreRefusal, type Volume } from "../volume/volume.js";
 const DAMAGES_MAX = 10_000;
 
 export interface StorageOptions {
-  /** The keys of packs, and where they are compressed. */
+  /** The encryption keys of packs, and the executor that compresses them. */
   readonly packs: ConstructorParameters<typeof Packs>[1];
   /** The journal cannot be made durable. Nothing more may be acknowledged (I10). */
   onJournalFailed(error: unknown): void;
@@ -41,8 +41,8 @@ export interface StorageOptions {
 }
 
 /**
- * Throws ManifestLostError, PackKeyError or UnfinishedRepairError if a replica would do harm to the history (I19). It
- * runs before an incarnation begins, so that a refused start leaves nothing on the volume.
+ * Throws ManifestLostError, PackKeyError or UnfinishedRepairError if serving the volume would harm its history (I19).
+ * It runs before this process registers on the volume as an incarnation, so a refused start leaves no files behind.
  */
 export async function assertServable(volume: Volume, packs: StorageOptions["packs"] = {}): Promise<void> {
   await new RepairMark(volume).assertNotBegun();
@@ -69,7 +69,7 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
   const archive = new Archive(manifests, new Packs(volume, options.packs), onDamage);
   const cold = new ColdHeads(volume, archive, incarnation);
   await archive.refresh();
-  // On a full volume, the first change tries again.
+  // Ignore a refused write, as on a full volume: `join` is retried before the first change.
   await cold.join().catch(ignoreRefusal);
   const { onJournalFailed, onRescue, onCheckpointFailed } = options;
   const beforeBegin = () => cold.beforeJournal();

@@ -13,16 +13,19 @@ import { closeMode } from "../volume/store-mode.js";
 import type { Served } from "./serving.js";
 import { isHistoryLost, isOutdated, LOSSES, lossOf, type StoreLoss } from "./store-loss.js";
 
-/** A volume that hangs must not keep a replica from ending. */
+/**
+ * The time limit for finding out what happened to the store (`.safefile`). Without it, a hanging volume would keep the
+ * replica from exiting.
+ */
 const DIAGNOSIS_MS_MAX = 500;
 /**
- * Failed checks of `format` in a row before an incident. A network volume's caches may hide a replaced file for some
- * seconds.
+ * How many checks in a row must miss `.safefile/format` before an incident is opened. A network volume's cache may hide
+ * a file for some seconds after it was replaced.
  */
 const FORMAT_CHECKS = 3;
 /**
- * The wait before a loss is diagnosed again. The other program may still be running, and a replacement looks like a
- * deletion until it ends.
+ * After the store is found lost, the wait before a second diagnosis. Another program may be in the middle of replacing
+ * the store, which looks like a deletion until it has finished.
  */
 const SETTLE_MS = 1_000;
 /**
@@ -30,7 +33,10 @@ const SETTLE_MS = 1_000;
  * search takes.
  */
 const SEARCH_BEATS = { min: 30, perMs: 0.1, max: 1_800 };
-/** How long a `chmod -R` may take from the root of the volume to the store. */
+/**
+ * The longest time that a `chmod -R` of the volume is assumed to need to reach the store. An older change of the root
+ * directory counts as unrelated.
+ */
 const CHMOD_MS_MAX = 3_600_000;
 
 interface Guarded extends Pick<Served, "engine" | "notices" | "monitoring"> {
@@ -53,7 +59,10 @@ export class StoreGuard {
     private readonly log: Logger,
   ) {}
 
-  /** Ends the replica if its store is lost. The heartbeat finds the other losses. */
+  /**
+   * Checks the store's mode, `format` and history, and ends the replica if the store is lost. The loss of the replica's
+   * own registration files is detected by its heartbeat instead.
+   */
   async check(): Promise<void> {
     const { engine, notices, leave } = this.parts;
     await this.closeModes();
@@ -122,9 +131,9 @@ export class StoreGuard {
   }
 
   /**
-   * Estimates the time just before a `chmod -R` began. It changes the root first, and may reach the store long after
-   * many files. So the root's ctime dates its start, unless it equals the mtime: then a new or removed entry has set
-   * both.
+   * Estimates the time just before a `chmod -R` of the volume began, as a point to restore to. The command changes the
+   * root directory first, so the root's ctime is its start time. But if the ctime equals the mtime, both were set by a
+   * new or removed entry, and there is no estimate.
    */
   private async beforeRootChmodMs(): Promise<number | undefined> {
     const root = await this.parts.engine.volume.peek("." as FilePath).catch(() => undefined);

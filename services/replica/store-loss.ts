@@ -32,8 +32,8 @@ export async function lossOf(engine: Engine): Promise<StoreLoss | undefined> {
   if (!(await formatLeft(volume)) && !(await identityOf(volume, id)))
     return (await has("format")) ? "overwritten" : "wiped";
   if (await isOutdated(engine)) return "outdated";
-  // A replica that declares this one dead removes its staging directory, creates its entry in `closed/`, and then
-  // removes its membership file. Any other state is damage.
+  // Tell damage from the regular cleanup by a replica that has declared this one dead. That cleanup removes our staging
+  // directory, creates our entry in `closed/`, and then removes our membership file. Any other state is damage.
   if (!(await isMember(volume, id))) return (await has(closedName(id))) ? undefined : "partial";
   if (await has(stagingOf(id))) return undefined;
   return !(await has("staging")) || (await isAlone(volume, id)) ? "partial" : undefined;
@@ -48,8 +48,10 @@ export async function isHistoryLost({ volume }: Engine): Promise<boolean> {
 }
 
 /**
- * Whether the tree is older than its history root, or both the manifest and its witness (a separate record of the
- * manifest's epoch) are older than this replica has seen.
+ * Whether `.safefile` was replaced by an older copy. There are two signs:
+ *
+ * - The history is in a separate directory (the history root), and that is newer than `.safefile`.
+ * - The manifest is older than one that this replica has seen, and so is the witness, a separate record of its number.
  */
 export async function isOutdated({ volume, archive }: Engine): Promise<boolean> {
   if (await new Witness(volume).isTreeOutdated()) return true;

@@ -32,7 +32,7 @@ export async function checkPath(dependencies: RestoreDependencies, request: Rest
   if (path === "") return;
   const live = await dependencies.files.peekAnyway(path);
   if (tree && live) return;
-  // A damaged or removed record does not refuse the request: the job reports it.
+  // Accept the request if the record is damaged or removed. The job reports that error later.
   const then = await dependencies.timeline
     .at(path, await restorePointOf(dependencies, request, Date.now()))
     .catch(ignoreUnknown);

@@ -14,18 +14,18 @@ export interface ArchiveEntry {
   readonly hardLinkId?: string | undefined;
   /** The entry's offset in the spool file that holds the received archive. */
   readonly at: number;
-  /** It has attributes that an import leaves out. */
+  /** The archive entry has attributes that are not imported, such as an ACL. */
   readonly isStripped?: true | undefined;
 }
 
 /** The received archives that imports read. */
 export interface Archives {
-  /** Yields each target once. */
+  /** Yields the entries of the request's archive, one for each target path. */
   select(request: RestoreRequest): AsyncIterable<ArchiveEntry>;
-  /** The change that creates one entry. Each attempt needs a new one. */
+  /** The write request (intent) that creates the entry at offset `at`. An intent cannot be reused for a retry. */
   intent(request: RestoreRequest, target: FilePath, at: number): Promise<Intent>;
-  /** The owner and the extended attributes of that change. Reads no content. */
+  /** The owner and the extended attributes that `intent` would set for the entry. Reads no content. */
   attributes(request: RestoreRequest, at: number): Promise<Pick<Intent, "owner" | "xattrs">>;
-  /** Called at least once after the job has ended. */
+  /** Deletes the received archive. Called at least once after the job has ended. */
   remove(request: RestoreRequest): Promise<void>;
 }

@@ -5,18 +5,24 @@ import { rightsOf } from "../past/stored-rights.js";
 import type { Volume } from "../volume/volume.js";
 import { type Step, unowned } from "./step.js";
 
-/** Marks a completed step if its entry could not be given its owner or all of its attributes. */
+/**
+ * Returns the completed restore step, with `isUnowned` or `isStripped` set if the restored entry did not get its owner
+ * or all of its attributes.
+ */
 export async function withLosses(volume: Pick<Volume, "rights">, step: Step, receipt: Receipt): Promise<Step> {
   const done = receipt.unowned?.has(step.path) ? unowned(step) : step;
   const isStripped = receipt.stripped?.has(step.path) || (await hasOtherAttributes(volume, step));
   return isStripped ? { ...done, isStripped: true } : done;
 }
 
-/** Reads a directory's attributes back. Some are set only after the commit, so the receipt cannot report their loss. */
+/**
+ * Whether a restored directory lacks some of its wanted attributes. They are read back from disk, because some are set
+ * only after the commit, too late for the receipt to report a failure.
+ */
 async function hasOtherAttributes(volume: Pick<Volume, "rights">, { path, change }: Step): Promise<boolean> {
   const wanted = rightsOf(change?.rights);
   if (!wanted || !(change?.keepsDirectory || hasExtendedAttributes(wanted))) return false;
-  // The step has succeeded, whatever has happened to the directory since.
+  // Ignore errors: the step has already succeeded, even if the directory has been removed since.
   const found = await volume.rights(path).catch(() => undefined);
   if (!found) return false;
   const { systemXattrs = NO_XATTRS } = found;

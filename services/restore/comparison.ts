@@ -61,8 +61,9 @@ export class RestoreComparison {
       const live = found ? found.live : (lives ?? (await this.directories.entriesAt([path]))).get(path);
       const step = await this.decide(selected, live, { ...idle, revision: live?.revision ?? 0, seen: stateOf(live) });
       if (step.change && (await this.isChangedSinceStart(path, live))) return left(step, SINCE_START);
-      // Apply the rules for links and contents now, so that nothing is removed or created for a file that they reject.
-      // The entries of an archive are checked later, so that they are read only once.
+      // Check the configured link and content rules while planning. Otherwise other steps could remove obstacles or
+      // create parents for a file that is then rejected. Imported entries are checked later, to avoid reading them
+      // twice.
       if (
         step.change?.kind === "RESTORE" &&
         (type === "symlink" || (step.change.operation && this.dependencies.contents))
@@ -75,7 +76,8 @@ export class RestoreComparison {
       if (source?.hardLinkId && !selected.isAsThen) await this.noteName(source.hardLinkId, source, live, step);
       return step.change && hasContent(live?.type) ? { ...step, liveBytes: live?.sizeBytes } : step;
     } catch (error) {
-      // A drain is no failure of this path: the next runner makes the plan again.
+      // If the job was stopped, as by a shutdown, do not record a failure for this path. The replica that resumes the
+      // job plans again.
       this.stop.throwIfAborted();
       return failed(idle, error);
     }
@@ -94,7 +96,10 @@ export class RestoreComparison {
     }
   }
 
-  /** With the policy "never", a file that exists stays whatever it held. */
+  /**
+   * The step for a path that cannot be restored, for the reason `why`. With the overwrite policy "never", an existing
+   * file would stay anyway, so it is reported as KEPT instead of LEFT.
+   */
   private leaving(idle: Step, why: string, live: FileInfo | undefined): Step {
     const step = { ...idle, sizeBytes: live?.sizeBytes ?? 0 };
     return live && this.job.request.overwrite === "never" ? { ...step, action: "KEPT" } : left(step, why);
@@ -114,7 +119,10 @@ export class RestoreComparison {
     return { ...idle, type: live.type, action: "DELETED", change: { kind } };
   }
 
-  /** Whether the live file is now hard-linked with a path that was a different file at the point, or did not exist. */
+  /**
+   * Whether the live file shares its inode with a path that was a separate file, or did not exist, at the restore
+   * point. It must then be rewritten to break that hard link.
+   */
   private async isJoined({ source, knowsHardLinks }: Selected, live: FileInfo | undefined): Promise<boolean> {
     if (!live?.hardLinkId || this.job.request.overwrite !== "always") return false;
     return source?.hardLinkId
@@ -166,7 +174,10 @@ export class RestoreComparison {
       : "RESTORED";
   }
 
-  /** Whether the live file has all that the restore would give it. Only root can restore the owner. */
+  /**
+   * Whether the live file already has the content and attributes that the restore would give it. Returns "unowned" if
+   * only the owner or group differs, and the service lacks the privilege to restore that.
+   */
   private async isSame(source: SourceRevision, live: FileInfo): Promise<boolean | "unowned"> {
     const { sha256, mtimeNs = live.mtimeNs } = source;
     const { keepTimes, archive } = this.job.request;
@@ -189,7 +200,10 @@ export class RestoreComparison {
     return !isUnowned(then.owner, now.owner) || (volumeUser().uid !== 0 && "unowned");
   }
 
-  /** An import sets the owner and the extended attributes that its entry names, and leaves all others as they are. */
+  /**
+   * Whether the live file has the owner and extended attributes that its archive entry specifies. Other attributes are
+   * not compared, since an import leaves them alone.
+   */
   private async hasEntryAttributes({ at }: SourceRevision, live: FileInfo): Promise<boolean> {
     const path = live.path as FilePath;
     const wanted = at === undefined ? undefined : await this.dependencies.archives?.attributes(this.job.request, at);
@@ -199,7 +213,9 @@ export class RestoreComparison {
     return sameMetadata(now, { ...now, owner, xattrs: { ...now.xattrs, ...xattrs?.set } });
   }
 
-  /** A file of another program has no recorded digest, so it is read. */
+  /**
+   * Whether both have the same content. A file that another program wrote has no recorded digest, and is hashed here.
+   */
   private async hasBytes(source: SourceRevision, live: FileInfo): Promise<boolean> {
     if (source.link) return sameTarget(source.link, live.link);
     if (source.type !== "file" || live.type !== "file" || live.sizeBytes !== source.sizeBytes) return false;
@@ -213,8 +229,8 @@ export class RestoreComparison {
   }
 
   /**
-   * Call this after the stat of the live file, so that either this check or the step's precondition catches each
-   * change.
+   * Whether the path has changed since the job started. Call this after the stat of the live file: this check then
+   * catches a change before the stat, and the step's precondition catches a change after it.
    */
   private async isChangedSinceStart(path: FilePath, live: FileInfo | undefined): Promise<boolean> {
     const { request, createTimeMs } = this.job;
@@ -233,5 +249,5 @@ export class RestoreComparison {
   }
 }
 
-/** Versions up to 0.3.0 have set times only to a microsecond. */
+/** Compares mtimes with a tolerance, because versions up to 0.3.0 set them only with microsecond precision. */
 const sameTime = (oneNs: bigint, otherNs: bigint): boolean => Math.abs(Number(oneNs - otherNs)) < 2_000;

@@ -1,4 +1,7 @@
-/** Resolves contradictions between the histories of individual paths. Both passes need the paths in listing order. */
+/**
+ * A restore determines the past state of each path separately, so the states of a parent and its children may
+ * contradict each other. The two filters here resolve that. Both need their input in pre-order.
+ */
 import { hasContent } from "../model/link.js";
 import { isWithin } from "../model/path.js";
 import type { Items } from "../model/sequences.js";
@@ -6,15 +9,15 @@ import type { SourceRevision } from "../past/held.js";
 import type { Spill, SpillList } from "../volume/spill/spill.js";
 import type { Step } from "./step.js";
 
-/** The step of a selected path, and what the path held at the point. */
+/** The planned step for a path, and what the path held at the restore point. */
 export interface Compared {
   readonly step: Step;
   readonly source: Pick<SourceRevision, "type" | "timeMs" | "hardLinkId"> | undefined;
 }
 
 /**
- * The history may show both a file and paths below it at the point, if another program replaced one by the other
- * unnoticed. Keeps only the newer side.
+ * The history may show both a file `a` and a path `a/b` at the restore point. That happens if another program swapped a
+ * file for a directory, or the reverse, and the deletion was never recorded. This keeps only the newer of the two.
  */
 export async function* withoutCovered(spill: Spill, compared: Items<Compared>): AsyncGenerator<Compared> {
   let file: Compared | undefined;
@@ -43,7 +46,10 @@ async function* newerOf(spill: Spill, file: Compared, list: SpillList<Compared>)
   if (!isFileNewer || newestMs < 0) yield* withoutCovered(spill, below);
 }
 
-/** Drops the removal of each directory that had entries at the point. An implicit parent has no revision of its own. */
+/**
+ * Drops the steps that would remove a directory that had entries at the restore point. Such steps arise because an
+ * implicitly created directory has no revision, and so seems not to have existed.
+ */
 export async function* withoutNeeded(compared: Items<Compared>): AsyncGenerator<Compared> {
   /** The removals of directories above the present path, the nearest last. */
   let removals: Compared[] = [];

@@ -32,7 +32,8 @@ const warningOf = (log: string): string =>
   `${log} stays as it is now, and a database would apply it to this file. Before you open the database, restore that file too, or move it away.`;
 
 /**
- * The non-empty files among `logs`. Errors are ignored: they also fail the restore of the database, which reports them.
+ * The non-empty files among `logs`. Stat errors are ignored: the same error also hits the database file next to the
+ * log, and is reported there.
  */
 async function found(files: Pick<Files, "peekAll">, logs: readonly FilePath[]): Promise<FileInfo[]> {
   const oneByOne = async () => (await allOf(logs.map((log) => files.peekAll([log]).catch(() => [])))).flat();
@@ -48,7 +49,10 @@ export async function logsBeside(
   return (await found(files, logsOf(path).filter(mayRead))).map((log) => warningOf(log.path));
 }
 
-/** Warns of logs outside a restore's selection. `Selection` reports the logs inside it that stay. */
+/**
+ * Warns when a restore selects a database but not its log. Selected logs that are left in place are reported by
+ * `Selection` instead.
+ */
 export class DatabaseLogs {
   private readonly globs: readonly TreeGlobs[];
 

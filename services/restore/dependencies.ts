@@ -23,7 +23,7 @@ import type { RestoreStore } from "./restore-store.js";
 
 export type { JobAction };
 
-/** What jobs work with. */
+/** The dependencies of restore, undo and import jobs. */
 export interface RestoreDependencies extends JobsDependencies<RestoreRequest, RestoreLogEntry>, PastParts {
   readonly jobs: RestoreStore;
   readonly archive: Archive;
@@ -32,10 +32,13 @@ export interface RestoreDependencies extends JobsDependencies<RestoreRequest, Re
   readonly store: Store;
   readonly reserve: Pick<Reserve, "growth">;
   readonly outcomes: Outcomes;
-  /** Undefined without content rules. */
+  /** Checks files against the configured content rules; undefined if there are no rules. */
   readonly contents: Contents | undefined;
   readonly archives?: Archives;
-  /** A hold keeps retention from removing what a file or tree has held since a time, or holds in a snapshot. */
+  /**
+   * `hold` protects the revisions that a job needs from retention, until `release`. It covers the states of `path`
+   * since a time, or its state in a snapshot.
+   */
   readonly history: Pick<History, "compact" | "dropping" | "rebuiltMs" | "upgrade"> & {
     hold(id: string, path: FilePath | "", since: number | Snapshot): Promise<void>;
     release(id: string): Promise<void>;

@@ -11,13 +11,14 @@ import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreProgress } from "./job.js";
 import type { DirectoryState, Step } from "./step.js";
 
-/** Errors that mean that a directory is gone, or belongs to another user. Its time is then left alone. */
+/** Error codes that mean that a directory is gone or inaccessible. Its mtime is then neither recorded nor restored. */
 const OUT_OF_REACH = ["ENOENT", "ENOTDIR", "EACCES", "EPERM"];
 const UNDATED_NAMED = 3;
 
 /**
- * Records the current states of the `touched` directories for a later undo, and adds the parents of missing ones to
- * `touched`. Without `withTimes`, records only the missing directories.
+ * Records the current state of each directory that a restore will change (`touched`), so that an undo can bring it
+ * back. If a directory is missing, creating it changes its parent, so the parent is added to `touched`. Without
+ * `withTimes`, only the missing directories are recorded.
  */
 export async function statesBefore(
   dependencies: RestoreDependencies,

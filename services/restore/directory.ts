@@ -9,7 +9,10 @@ import type { Volume } from "../volume/volume.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { StepChange } from "./step.js";
 
-/** Whether a live directory has this mode and these rights. Only root can restore the owner. */
+/**
+ * Whether a live directory has the wanted mode and rights (owner, ACLs and attributes). The owner is compared only if
+ * the service runs as root, since it could not restore the owner otherwise.
+ */
 export async function hasRights(
   volume: Pick<Volume, "rights">,
   live: FileInfo,
@@ -28,9 +31,9 @@ export async function hasRights(
 }
 
 /**
- * Why the rights of an existing directory cannot be restored; undefined if they can. Recording that change needs
- * storage format 3. A restore must neither trigger that irreversible upgrade, nor fail because an older replica blocks
- * it.
+ * Why the rights of an existing directory cannot be restored; undefined if they can. Recording such a change needs
+ * storage format 3. On an older format the restore skips the change and does not upgrade, because the upgrade is
+ * irreversible, and a running older replica could block it.
  */
 export function whyNotInPlace({ journals }: Pick<RestoreDependencies, "journals">, mode = 0): string | undefined {
   if (journals.packed.allows("directoryRights")) return undefined;

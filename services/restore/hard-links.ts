@@ -17,19 +17,22 @@ interface Name {
   readonly change?: StepChange | undefined;
 }
 
-/** `id` is the `hardLinkId` that the file had at the point. */
+/** `id` identifies the file that the path linked to at the restore point. */
 type FileName = Name & { readonly id: string };
 
 /**
- * Groups the paths of a plan that were hard links to one file. One path of each group is already correct, or is
- * restored as usual. The others are linked to it in a later wave of steps.
+ * Restores hard links. It groups the paths of a restore plan that were links to the same file. One path of each group
+ * is already correct, or is restored as usual. Later steps link the other paths to that one.
  */
 export class HardLinks {
   /** The paths that already have the right content. `applyTo` adds those that the plan restores. */
   private readonly names: SpillList<FileName>;
   /** The paths that need a change. They join their group only if the plan keeps their steps. */
   private readonly changing: SpillMap<FilePath, FileName>;
-  /** Maps the id of a hard-linked live file to the id of the one past file that it may represent. */
+  /**
+   * Maps the id of a hard-linked live file to the id of the past file that it is reused for. One inode must not serve
+   * two past files, or paths that were separate would stay linked.
+   */
   private readonly claims: SpillMap<string, string>;
 
   constructor(private readonly spill: Spill) {
@@ -50,7 +53,8 @@ export class HardLinks {
   }
 
   /**
-   * Adds an unchanged hard link of each file, to link to. An undo needs this, since it visits only the changed paths.
+   * For each file, finds one of its hard links that is still intact, so that the restored paths can be linked to it. An
+   * undo needs this search, since it otherwise visits only the changed paths.
    */
   async addSurvivors(
     { archive, files, revisions, rights }: RestoreDependencies,
@@ -91,7 +95,10 @@ export class HardLinks {
   }
 }
 
-/** Prefers a live file that has further hard links as the link target, since some may lie outside the plan. */
+/**
+ * Sort order within a group, whose first path becomes the link target: live files with hard links, other live files,
+ * then paths to restore. The first kind is preferred, since this preserves its links outside the plan.
+ */
 const rankOf = ({ path, liveId }: Name): number => (liveId === undefined ? 2 : Number(liveId === path));
 
 const byFile = (one: FileName, other: FileName): number =>

@@ -15,7 +15,10 @@ import type { Step, StepChange } from "./step.js";
 
 const precondition = { etag: undefined, ifRevision: undefined };
 
-/** Turns the steps of one job into intents, and says whether its caller may ask for them. */
+/**
+ * Turns the planned steps of a restore job into intents, the single-path requests that the write pipeline takes. It
+ * also checks that the job's caller has permission for each step.
+ */
 export class RestoreIntents {
   constructor(
     private readonly dependencies: RestoreDependencies,
@@ -26,7 +29,10 @@ export class RestoreIntents {
     return linkRightsOf(this.dependencies.rights, this.job);
   }
 
-  /** Throws PERMISSION_DENIED. A parent directory needs only the right to the path that it is made for. */
+  /**
+   * Throws PERMISSION_DENIED unless the caller may run the step. A step that creates a missing parent is checked
+   * against the path that needs the parent (`serves`).
+   */
   permit({ path, change, discards, serves = path }: Step): void {
     const { dependencies, job } = this;
     const { target, archive, undo } = job.request;
@@ -53,8 +59,8 @@ export class RestoreIntents {
   }
 
   /**
-   * Builds a file's intent from its step alone; undefined if the step lacks the metadata. This avoids a read here: the
-   * transaction later reads the record together with the path's head.
+   * Builds a file's intent from the metadata in its step; undefined if the step lacks that metadata. Unlike `of`, it
+   * does not read the source revision's record. The transaction does that later, together with its other reads.
    */
   planned({ path, type, sizeBytes, sourceRevision: revision, change }: Step): Intent | undefined {
     if (!change?.operation || type !== "file" || change.mode === undefined) return undefined;
@@ -136,8 +142,8 @@ export class RestoreIntents {
   }
 
   /**
-   * Reads a revision from the record of `operation`, which spares the baton and the index. If that fails, it looks the
-   * revision up in the usual way, which throws the right error.
+   * Reads a revision directly from the record of `operation`, which is faster than a lookup by path. If that fails, it
+   * falls back to the lookup by path, which throws the appropriate error.
    */
   async revision(path: FilePath, revision: number, operation: OperationId | undefined): Promise<RevisionInfo> {
     const made = operation && (await this.dependencies.heads.headAt(path, operation, revision).catch(() => undefined));

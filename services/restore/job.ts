@@ -30,9 +30,9 @@ const NO_COUNTS = {
 
 /** The findings of the planner that belong to no single step. */
 export interface Remarks {
-  /** How many files did not exist at the point, and stay. */
+  /** How many live files did not exist at the restore point, and are not deleted. */
   filesExtra?: number | undefined;
-  /** A few of them. */
+  /** A few examples of the files that `filesExtra` counts. */
   extraPaths?: readonly string[] | undefined;
   pointNote?: string | undefined;
   room?: RestoreSpace | undefined;
@@ -62,7 +62,10 @@ export type RestoreProgress = typeof NO_COUNTS &
 /** The state of a job after one entry of its log. */
 export interface RestoreStatus extends jobs.JobStatus {
   readonly progress: RestoreProgress;
-  /** The files of the plan; undefined until it is complete. Nothing is changed before that. */
+  /**
+   * The name and the number of the files that store the plan; undefined until planning is complete. The plan's steps
+   * run only after this is set.
+   */
   readonly plan?: { readonly name: string; readonly pages: number };
   /** The numbers of the log entries that hold the first `FAILURES_MAX` failed items. */
   readonly failedIn: readonly number[];
@@ -97,8 +100,8 @@ export const RESTORES: jobs.JobKind<RestoreRequest, RestoreLogEntry> = {
 };
 
 /**
- * Why the job is incomplete, if it is. Unrestored owners and directory mtimes are no reason: without root, a second run
- * could not restore them either.
+ * Why the job counts as incomplete; undefined if it does not. Owners and directory mtimes that could not be restored
+ * are ignored here: without root, a second run could not restore them either.
  */
 function incomplete({ job, status }: RestoreView): jobs.Incomplete | undefined {
   const { filesTotal, filesFailed, filesLeft, hardLinksNotKept = 0, room } = status.progress;
@@ -133,7 +136,8 @@ function incomplete({ job, status }: RestoreView): jobs.Incomplete | undefined {
 export const requestPrefixOf = (id: string): string => `${id}:`;
 export const requestIdOf = ({ id }: RestoreJob, position: number): string => `${requestPrefixOf(id)}${position}`;
 /**
- * The job that a change with this request id is a part of. Callers choose their request ids, so this proves nothing.
+ * Extracts the job id from the request id of a job's change. Treat it as a hint: any caller can choose such a request
+ * id.
  */
 export const restoreIdIn = (requestId: string): string | undefined => /^([0-9A-Z]{26}):\d+\+?$/.exec(requestId)?.[1];
 export const transactionIdOf = (job: RestoreJob, transaction: number): string => `${requestIdOf(job, transaction)}+`;

@@ -19,21 +19,25 @@ const LOOK_AHEAD = 1_000;
 
 /** How a kind of job treats entries that are in its way, and missing parents. */
 export interface LayoutRules {
-  /** Whether a file or link may replace a directory, and the reverse. */
+  /** Whether a file or link may replace a directory, and a directory may replace a file or link. */
   readonly mayReplace: boolean;
-  /** The value of `StepChange.undoTo` for a path that an undo removes only because it is in the way. */
+  /** For an undo: the revision number to record as `StepChange.undoTo` when it removes an entry that is in its way. */
   clearedAt?(path: FilePath): Promise<number>;
-  /** Whether an empty directory stays, although the job would remove the one around it. */
+  /** Whether this empty directory must be kept, even though that prevents the removal of its parent. */
   mustStay?(directory: FilePath): Promise<boolean>;
-  /** Mode and rights for a missing parent. Without them, it is made together with its first entry. */
+  /**
+   * The mode and rights for a missing parent directory. If undefined, the parent gets no step of its own, and is
+   * created implicitly with its first entry.
+   */
   parentOf?(directory: FilePath): Promise<Parent | undefined>;
 }
 
 type Parent = Pick<StepChange, "mode" | "rights">;
 
 /**
- * Fits the steps for single paths into one tree. It adds the steps that clear the way and make parents, and finds those
- * that cannot work, so that a dry run reports them as the job does.
+ * A restore plans each path separately. This class makes those steps work together as a tree: it adds steps that remove
+ * entries in the way and that create missing parents. It also marks the steps that cannot succeed, so that a dry run
+ * reports the same failures as a real run.
  */
 export class TreeLayout {
   /** The type that a path has after the steps so far; "" for nothing. */
@@ -53,7 +57,9 @@ export class TreeLayout {
     this.steps = spill.list(byWave);
   }
 
-  /** Returns all steps, sorted by wave (see waves.ts). Call it only once. */
+  /**
+   * Returns all steps in execution order, sorted by wave (a set of steps that may run concurrently). Call it only once.
+   */
   async arrange(wanted: Items<Step>, stop: AbortSignal): Promise<SpillList<Step>> {
     using _types = this.types;
     using sorted = await this.spill.listOf(wanted, byWave);
@@ -126,7 +132,10 @@ export class TreeLayout {
     throw new PathNotPlainError({ path, what: "directory with entries that stay" });
   }
 
-  /** Collects the steps that remove the empty directories below one. False when anything else stays there. */
+  /**
+   * Adds to `steps` the removal of the empty directories below `directory`. Returns false if any other entry would
+   * remain.
+   */
   private async findEmpty(directory: FilePath, steps: SpillList<Step>): Promise<boolean> {
     for await (const entry of this.dependencies.listing.entriesBelow(directory, true, new Uint8Array())) {
       if (isLeftOut(entry)) return false;

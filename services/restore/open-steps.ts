@@ -36,7 +36,8 @@ export class OpenSteps implements AsyncIterable<Placed> {
   }
 
   /**
-   * Yields the steps of one transaction at a time. Steps outside transactions come by wave, up to `BULK.steps` at once.
+   * Yields the unfinished steps, one transaction at a time. Steps outside transactions are grouped by wave (a set of
+   * steps that may run concurrently), at most `BULK.steps` at a time.
    */
   async *groups(): AsyncGenerator<Placed[]> {
     const group: Placed[] = [];

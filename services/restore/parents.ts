@@ -24,7 +24,9 @@ export class Parents {
     this.unread = spill.set();
   }
 
-  /** `directory` is a path of the target. Undefined when nothing is known of it. */
+  /**
+   * The past attributes for `directory`, which is a path at the restore's destination. Undefined if they are unknown.
+   */
   async at(directory: FilePath): Promise<SourceRevision | undefined> {
     const { path, target = path } = this.request;
     // In a restore to another path, the ancestors of the target correspond to no source directory.
@@ -43,7 +45,10 @@ export class Parents {
     return (await this.at(directory).catch(async () => void (await this.unread.add(directory))))?.mtimeNs;
   }
 
-  /** A LEFT step for each directory whose history was unreadable, unless one of `steps` already reports it. */
+  /**
+   * Returns a step with the action LEFT (not restored) for each directory whose history was unreadable, to warn the
+   * user. Directories that `steps` already reports are skipped.
+   */
   async leftBeside(steps: Items<Step>): Promise<Items<Step>> {
     if (this.unread.size === 0) return [];
     for await (const { path, action } of steps)

@@ -49,7 +49,7 @@ export class Planner {
   unlisted = { files: 0, bytes: 0 };
   private examined = 0;
   private readonly intents: RestoreIntents;
-  /** With `makeRoom`: the paths that have no step, and may have revisions to drop. */
+  /** With `makeRoom`: the paths that need no step. Their revisions may still be discarded to free space. */
   private stepless: SpillList<FilePath>;
   private directories: FoundDirectories;
   private hardLinks: HardLinks;
@@ -88,12 +88,15 @@ export class Planner {
       hasHardLinks ||= step.change?.hardLink !== undefined;
       return directoriesOf(step);
     });
-    // If an older replica blocks this feature, hard links are restored as copies, each with a note.
+    // Enable the format feature that hard links need. If an older replica blocks it, they are restored as copies, each
+    // with a note.
     if (hasHardLinks) await history.tryExactTrees(this.stop);
-    // Transactions need storage format 3, and a job must not trigger that irreversible upgrade for them.
+    // Use transactions only if the volume already has storage format 3. A job must not trigger that irreversible
+    // upgrade.
     const hasTransactions = !allowWriters && (await large.isReady());
-    // Use smaller transactions for an undo, which leases each path; for an import, which holds its small files in
-    // memory; and on a network volume, where progress would stall for minutes.
+    // Use the largest (bulk) transactions only for a tree restore on a local volume. An undo would need a lease for
+    // each path, and an import would hold too many files in memory. On a network volume, progress would stall for
+    // minutes.
     const isBulk = tree && !undo && !archive && volume.kind === "local";
     const grouped = repeatable(() => withTransactions(spill, steps, limits.restoreGroupMin, isBulk));
     return {
@@ -105,8 +108,8 @@ export class Planner {
   }
 
   /**
-   * Checks read permission again, since a plan reveals each path of its tree and may be made long after the call. An
-   * undo by id checks each path instead.
+   * Checks read permission for the tree again: a plan reveals all its paths, and may be made long after the request.
+   * The undo of a specific job or operation checks each path instead.
    */
   private demandRead(): void {
     const { path, tree, undo } = this.job.request;
@@ -114,7 +117,8 @@ export class Planner {
   }
 
   /**
-   * Plans again after each level of inaccessible directories is opened. An applied dry run keeps its original steps.
+   * Plans, restores the modes of the inaccessible directories that it found, and repeats until none is left. A job that
+   * applies the plan of a dry run also restores those modes, but keeps the dry run's steps.
    */
   private async reopened(reopening: Reopening): Promise<Outline> {
     const first = await this.outline();
@@ -210,7 +214,10 @@ export class Planner {
     return flattened(compared);
   }
 
-  /** A dry run lists every file, since the job that applies it reports each one that has changed meanwhile. */
+  /**
+   * Collects the steps, omitting unchanged files beyond `UNCHANGED_LISTED`. A dry run omits none: the job that later
+   * applies its plan must report every file that has changed in between.
+   */
   private async stepsOf(compared: Items<Compared>): Promise<SpillList<Step>> {
     const { dryRun, planId, makeRoom } = this.job.request;
     const steps = this.spill.list<Step>();

@@ -1,6 +1,6 @@
 /**
- * Recreates missing parent directories for a rollback or an undo, which have no point in time to take their rights
- * from.
+ * Recreates missing parent directories for a rollback or an undo. Unlike a restore, these do not refer to a point in
+ * time, so each directory gets the mode and rights that were last recorded for it.
  */
 
 import { AlreadyExistsError } from "../errors/index.js";
@@ -11,9 +11,12 @@ import { changeOf } from "../model/record.js";
 import type { Files } from "../read/query/files.js";
 import type { Revisions } from "../read/query/revisions.js";
 
-/** The rights are nearly always in one of the two newest revisions. More follow if a file has had the name since. */
+/**
+ * The most revisions that are searched for a directory's rights. They are nearly always in one of the newest two,
+ * unless a file has used the directory's name since.
+ */
 const REVISIONS_MAX = 64;
-/** An attempt is repeated when a concurrent call has created one of the parents. */
+/** The most attempts of `withRecordedParents`. It retries when a concurrent call has created one of the parents. */
 const ATTEMPTS_MAX = 16;
 const precondition = { etag: undefined, ifRevision: undefined };
 

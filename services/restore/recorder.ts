@@ -4,7 +4,10 @@ import { FAILURES_MAX, type RestoreLogEntry, type RestoreProgress, type RestoreS
 import type { RestoreRequest } from "./request.js";
 import { type Drop, itemOf, type RestoreItem, type Step } from "./step.js";
 
-/** A runner waits when this many completed steps are unlogged. That bounds the lookups after a takeover. */
+/**
+ * The most completed steps that may be missing from a job's log before the job waits. A replica that takes over the job
+ * must look up each such step, so this bounds its work.
+ */
 export const UNLOGGED_MAX = 1_000;
 /**
  * The most drops (contents that `--make-room` discards) per log entry. They must fit one watch message and one audit
@@ -14,7 +17,7 @@ const DROPS_MAX = 500;
 /** The fixed cost of changing a file, in equivalent bytes written, for the estimate of the remaining time. */
 const FILE_BYTES = 128 * 1024;
 
-/** How long a step takes, in bytes written. */
+/** The estimated cost of a step, in equivalent bytes written. */
 export const workOf = ({ change, sizeBytes }: Step): number => (change ? FILE_BYTES + sizeBytes : 0);
 
 const COUNTS = {
@@ -26,7 +29,7 @@ const COUNTS = {
   LEFT: "filesLeft",
 } as const;
 
-/** Adds to each entry the steps that were done since the one before. */
+/** Writes the log of a restore job. Each log entry lists the steps that were completed since the previous entry. */
 export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
   private readonly done: number[] = [];
   private readonly items: RestoreItem[] = [];
@@ -71,8 +74,8 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
   }
 
   /**
-   * Records how much the running transaction has staged. If it fails, the counts hold until its retried steps pass
-   * them.
+   * Adds what the running transaction has staged to the displayed progress. The counts never decrease: if the
+   * transaction fails, they stand still until the retried steps have caught up.
    */
   staged(files: number, bytes: number): void {
     const { progress } = this;
@@ -97,7 +100,10 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
     return this.done.length + this.drops.length > 0 || hasMoved("filesExamined") || hasMoved("filesProcessed");
   }
 
-  /** Logs each drop no later than its step. After a takeover, only the drops of unlogged steps are rediscovered. */
+  /**
+   * Builds the next log entry. Steps are held back until all pending drops fit into the entry, so a drop is never
+   * logged later than its step. A replica that takes over could not rediscover the drop of a logged step.
+   */
   protected override entryOf(status: RestoreStatus): RestoreLogEntry {
     if (this.drops.length === 0) return this.stepsEntryOf(status);
     const drops = this.drops.slice(0, DROPS_MAX);
@@ -113,8 +119,8 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
   }
 
   /**
-   * Only a completed step resets the crash count `fruitless`. Planning is no progress, since each runner starts it
-   * over.
+   * Builds the entry for the completed steps. `fruitless` counts crashes without progress, and only a completed step
+   * resets it. Planning does not count as progress, since it starts over after each crash.
    */
   private stepsEntryOf(status: RestoreStatus): RestoreLogEntry {
     const { done, items, status: before } = this;

@@ -1,6 +1,7 @@
 /**
- * The restore of a deployed path ends by switching its symbolic link to the restored release. These steps lie outside
- * the job's tree, and so outside its lease.
+ * A deployed path is a symbolic link to a numbered release directory. Its restore first restores that directory, and
+ * then switches the link to it. This file builds the switch steps. Their paths lie outside the release directory, so
+ * the job's lease does not cover them.
  */
 import { hash } from "node:crypto";
 import type { Intent } from "../model/operation-request.js";
@@ -44,7 +45,10 @@ async function isWhole(steps: Items<Step>): Promise<boolean> {
   return hasSteps;
 }
 
-/** Returns a switch step as LEFT if an earlier step failed or was left. Undefined if the step may run. */
+/**
+ * Prevents the switch to an incomplete release: if an earlier step failed or was skipped, returns the switch step as
+ * LEFT (not carried out). Undefined if the step may run.
+ */
 export const withheldSwitch = (step: Step, done: { filesFailed: number; filesLeft: number }): Step | undefined =>
   step.change?.switchText && done.filesFailed + done.filesLeft > 0 ? left(step, INCOMPLETE) : undefined;
 

@@ -11,8 +11,8 @@ import { itemOf, left, type Step } from "./step.js";
 
 const LIST_AND_ENTER = 0o500;
 /**
- * Request ids contain a step's position in the plan. These steps precede the plan, so they use numbers beyond any
- * position.
+ * The lowest position for a step that makes an inaccessible directory accessible. A step's request id contains its
+ * position in the restore plan. These steps run before the plan exists, so they use numbers that no plan reaches.
  */
 const POSITION_MIN = 2 ** 48;
 
@@ -28,7 +28,10 @@ export const reopens = (mode: number, uid: number | undefined, wanted: number): 
   (mode & LIST_AND_ENTER) !== LIST_AND_ENTER &&
   (wanted & LIST_AND_ENTER) === LIST_AND_ENTER;
 
-/** A directory that the job will open is no failure of its dry run, although it could not be listed. */
+/**
+ * For a dry run: replaces the listing error of an inaccessible directory with a note, if the real job would first
+ * restore that directory's mode.
+ */
 export async function withoutListingErrors(spill: Spill, steps: Items<Step>): Promise<Items<Step>> {
   const closed = await spill.setOf(steps, ({ path, change }) => (change?.reopens ? [path] : []));
   if (closed.size === 0) return steps;

@@ -9,8 +9,8 @@ export type Cause =
   | { readonly by: "restore"; readonly id: string; readonly identity: string }
   | { readonly by: "operation"; readonly id: string }
   /**
-   * Never stored: the planner derives it from an operation of a capture. All records of that capture have the trace id
-   * `mark`, and none is older than `sinceMs`.
+   * All changes of one capture. The planner derives this variant from an operation of that capture, so it is never
+   * stored. All records of the capture have the trace id `mark`, and none is older than `sinceMs`.
    */
   | { readonly by: "capture"; readonly id: string; readonly mark: string; readonly sinceMs: number }
   | {
@@ -26,26 +26,35 @@ export interface RestoreRequest {
   readonly tree: boolean;
   /** Milliseconds since 1970. Each path gets its newest revision at or before this time. */
   readonly asOfMs: number;
-  /** The paths that this operation changed get exactly what it left. */
+  /** An operation id. The paths that this operation changed are restored to their state right after it. */
   readonly asOfOperation?: string;
   /** Each path gets its revision in this snapshot. The job has its own copy, since the snapshot may be deleted. */
   readonly snapshot?: Snapshot;
   /** Makes the job an undo, which has no use for `asOfMs`. */
   readonly undo?: Cause;
-  /** The dry run whose plan the job carries out. The other fields are copies from that one. */
+  /** The id of a dry run whose plan this job carries out. The other fields are copied from the dry run's request. */
   readonly planId?: string;
   /** Makes the job an import into `path`. `name` is the file below `.safefile/` that holds the archive. */
   readonly archive?: { readonly name: string; readonly sha256: string; readonly keepOwners: boolean };
-  /** `path` is this release of a deployed path, and the job ends by pointing the link to it. */
+  /**
+   * Set for a deployed path, which is a symbolic link to a numbered release directory. `path` is then the directory of
+   * `release`, and the job ends by pointing `link` to it.
+   */
   readonly switchTo?: { readonly link: FilePath; readonly release: number } | undefined;
-  /** The release to which a deployed path's link points, if the snapshot contains only the link. */
+  /**
+   * Set if the snapshot has the link of a deployed path but not the release directory behind it: the path of that
+   * directory.
+   */
   readonly missingRelease?: FilePath | undefined;
-  /** The directory of the volume on the host that took the request, for excludes that begin with it. */
+  /**
+   * The volume's absolute path on the host that took the request. It is used to recognize excludes written as absolute
+   * paths.
+   */
   readonly hostRoot?: string;
   readonly warnings?: readonly string[];
-  /** The job takes no lease on its tree. */
+  /** Lets other callers write in the tree during the job, which then takes no lease on it. */
   readonly allowWriters?: boolean;
-  /** The job may drop what other programs wrote after the point, if it does not fit otherwise. */
+  /** If space is short, the job may discard contents that other programs wrote after the restore point. */
   readonly makeRoom?: boolean;
   readonly include: readonly string[];
   readonly exclude: readonly string[];

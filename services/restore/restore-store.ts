@@ -8,7 +8,10 @@ import { noSpaceForRestore } from "./space/refusal.js";
 import type { Drop, RestoreItem, RestorePlan } from "./step.js";
 import { StoredPlan } from "./stored-plan.js";
 
-/** Only a job with `makeRoom` may write to reserved space, since it must run on a full volume (I20). */
+/**
+ * Runs `write`, and falls back to the reserved disk space if the job has `makeRoom`. Such a job frees space, and so
+ * must be able to run on a full volume (I20).
+ */
 const withReserve = <T>({ request }: RestoreJob, write: () => Promise<T>): Promise<T> =>
   request.makeRoom ? orFromReserve(write) : write();
 
@@ -23,7 +26,8 @@ export class RestoreStore extends JobStore<RestoreRequest, RestoreLogEntry> {
   constructor(
     volume: Volume,
     /**
-     * Audits the contents that `--make-room` has dropped, before they are logged. A crash in between audits them twice.
+     * Writes audit entries for the contents that `--make-room` has discarded. It is called before they go into the
+     * job's log, so a crash in between duplicates audit entries and loses none.
      */
     private readonly onDrops: (job: RestoreJob, drops: readonly Drop[]) => Promise<void> = async () => undefined,
   ) {

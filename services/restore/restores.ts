@@ -54,8 +54,8 @@ export class Restores extends Jobs<RestoreRequest, RestoreLogEntry> {
   }
 
   /**
-   * A job that failed before it had a plan, as during a rebuild of the index, has changed nothing. A retry starts a new
-   * one.
+   * Whether a retried request gets this job as its answer. A job that failed before it had a plan, for example during a
+   * rebuild of the index, has changed nothing. A retry then starts a new job.
    */
   protected override answersRetries({ error, plan }: RestoreStatus): boolean {
     return !error || plan !== undefined;

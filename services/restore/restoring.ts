@@ -33,7 +33,10 @@ export class Restoring {
   readonly intents: RestoreIntents;
   /** The start of the current series of transient errors; undefined after any other result. */
   private refusedSinceMs: number | undefined;
-  /** By path: the unsuccessful step that should have removed an entry in its way. */
+  /**
+   * Maps a path to the step that failed to remove an entry in that path's way. The path's remaining steps get the same
+   * result.
+   */
   private readonly blocked: SpillMap<FilePath, Step>;
   /**
    * Whether changes require the state that the planner saw, as a precondition. Otherwise they replace whatever they
@@ -77,7 +80,7 @@ export class Restoring {
     return result;
   }
 
-  /** Whether `error` ends the run, and leaves its step open. */
+  /** Whether `error` interrupts the whole job. The current step then stays unfinished, and does not count as failed. */
   isEndedBy(error: unknown, signal: AbortSignal): boolean {
     return signal.aborted || this.standing?.lost.aborted || isLockOver(error);
   }
@@ -111,7 +114,10 @@ export class Restoring {
     return ready;
   }
 
-  /** For the undo of a move: an old path that must be restored before this step, and has not been. */
+  /**
+   * For the undo of a move: returns an old name of the file that this job has not restored yet. The step must not run
+   * while there is one, or the file would exist under neither name.
+   */
   private async awaitedBy({ after = [] }: Step): Promise<FilePath | undefined> {
     const { dependencies, job } = this;
     for (const origin of after)
@@ -121,8 +127,8 @@ export class Restoring {
   }
 
   /**
-   * Retries a step whose precondition failed only because a capture stored the file, which changes its etag. The file
-   * is now a revision, so it is no longer discarded.
+   * Handles a failed precondition. A capture may have stored the file since planning, which changes its etag but not
+   * its content. In that case, retry with the new etag, and clear `discards`, since the file is already saved.
    */
   private async afterConflict(step: Step, position: number, signal: AbortSignal): Promise<Step> {
     const { volume, revisions } = this.dependencies;
@@ -141,9 +147,11 @@ export class Restoring {
   }
 
   /**
-   * Retries after transient errors, so that a short outage, as of Redis, does not leave files out. After an unknown
-   * outcome, that error is reported instead of later ones, except for a conflict: a conflict proves that the request id
-   * was looked up and had not committed. Without `isPatient`, it retries only after an unknown outcome.
+   * Retries `attempt` after transient errors, so that a short outage of Redis, for example, does not fail files. If
+   * `isPatient` is false, it retries only after an attempt whose outcome is unknown.
+   *
+   * If it gives up after such an attempt, it throws that attempt's error, because the change may have committed. The
+   * exception is a later conflict, which proves that the request id was looked up and had not committed.
    */
   async withRetries<Result>(attempt: () => Promise<Result>, signal: AbortSignal, isPatient = true): Promise<Result> {
     for (let doubt: unknown; ; ) {
@@ -184,7 +192,8 @@ export class Restoring {
         ...(step.discards && {
           large: { intents: [{ ...inTransaction(only, undefined), discards: true }], yields: !standing },
         }),
-        // Identical for every runner, which makes the step idempotent across takeovers (I5).
+        // The request's fingerprint. It is the same on every replica, so the step stays idempotent after a takeover
+        // (I5).
         asked: [requestId, path],
         labels: this.labelsOf(step),
       });

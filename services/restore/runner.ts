@@ -33,7 +33,7 @@ import { revisionsBy, Transacting } from "./transacting.js";
 import { BULK, type Placed, USUAL } from "./transactions.js";
 import { SMALL_BYTES_MAX, waveOf } from "./waves.js";
 
-/** How many small files count as one for `restoreParallel`. */
+/** Small files are restored with this many times the concurrency that the setting `restoreParallel` gives. */
 const SMALL_FILES = 32;
 const PARALLEL_MAX = 512;
 
@@ -51,18 +51,24 @@ const PARALLEL_MAX = 512;
  */
 export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
   declare readonly recorder: RestoreRecorder;
-  /** Watchers get each file soon after its change. */
+  /**
+   * The longest interval between log entries. It is short, so that clients watching the job soon see each restored
+   * file.
+   */
   protected override readonly entryMsMax = 2_000;
   private readonly reclaiming: Reclaiming;
   private plan: RestorePlan | undefined;
   private open = new OpenSteps([]);
-  /** For the estimate of the time: the sum of `workOf` for the open steps. */
+  /** The estimated cost (`workOf`) of all unfinished steps, from which the remaining time is computed. */
   private openWork = 0;
-  /** Holds the runner's own collections. The planner has a separate one, which is disposed of before the steps run. */
+  /**
+   * Holds the runner's collections, which overflow to disk. The planner has its own `Spill`, freed before the steps
+   * run.
+   */
   private readonly spill: Spill;
   /**
-   * This memory is accounted for but never refused: a running job holds little. Only planning can fail for lack of
-   * memory.
+   * Counts the memory of `spill` in the replica's budget. It is small and never refused, so only planning can fail for
+   * lack of memory.
    */
   private readonly spillMemory = memory.draw("plans", 0);
 
@@ -108,7 +114,8 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       Object.assign(recorder.progress, await dateDirectories(dependencies, after));
     }
     const { filesFailed, filesLeft } = recorder.progress;
-    // The command `restore` up to version 0.4.0 reports files that were left alone only in the state SUCCEEDED.
+    // A restore that left files alone still ends as SUCCEEDED, because CLI versions up to 0.4.0 list such files only
+    // then.
     return filesFailed > 0 || (job.request.undo && filesLeft > 0) ? "PARTIALLY_FAILED" : "SUCCEEDED";
   }
 
@@ -122,8 +129,8 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       );
       return state;
     }
-    // A new job without a plan fails at once, so its caller sees the error. A job with a plan is resumed, and so is one
-    // that was taken over and met a transient error.
+    // RUNNING means that the job will be resumed. That applies if it has a plan, or if it was taken over and hit a
+    // transient error. Otherwise it fails at once, so that its caller sees the error.
     return plan || (this.isResumed && mayPassAfterMs(error) !== undefined) ? "RUNNING" : "FAILED";
   }
 
@@ -147,22 +154,25 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
   }
 
   /**
-   * Keeps retention from removing the source revisions. Best effort: without the hold, only files that lose theirs
-   * fail.
+   * Keeps retention from removing the source revisions. If the hold fails, the job goes on: at worst, a file fails
+   * because its revision was removed meanwhile.
    */
   private async hold(): Promise<void> {
     const { id, request } = this.job;
     const { history, warn } = this.dependencies;
     if (request.dryRun || request.archive) return;
     await history.hold(id, request.path, request.snapshot ?? request.asOfMs).catch((error: unknown) => {
-      // The snapshot is deleted, so the tombstones of its paths may have expired, and a new plan would silently omit
-      // them.
+      // Do not plan from a deleted snapshot. The histories of its deleted files may have expired, and the plan would
+      // silently omit those files.
       if (error instanceof SnapshotNotFoundError && !this.plan && !request.planId) throw error;
       warn("a restore goes on without a hold on its revisions", id, error);
     });
   }
 
-  /** With a lease on the tree, other changes in it come before the whole restore or after it. */
+  /**
+   * Takes a lease on the target tree, if the job needs one. Other changes there then come before or after the whole
+   * restore.
+   */
   private async claim(): Promise<TreeLease | undefined> {
     const { tree, dryRun, undo, allowWriters, path, target = path } = this.job.request;
     return tree && !dryRun && !undo && !allowWriters
@@ -237,7 +247,8 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     const byTransactions = new Map<number, Map<FilePath, number> | undefined>();
     const find = async (transaction: number, path: FilePath) => {
       const request = { identity, requestId: transactionIdOf(job, transaction), isRepeatable: true };
-      // Version 0.2.0 used ordinary transactions, which may be missing from the index.
+      // The second lookup is for jobs begun by version 0.2.0. It used ordinary transactions, which may not be indexed
+      // yet.
       const record = (await dependencies.large.earlier(request)) ?? (await dependencies.outcomes.find(request, path));
       return record && (await revisionsBy(dependencies, record));
     };
@@ -262,7 +273,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
   }
 
   private async carryOut(restoring: Restoring): Promise<void> {
-    // A drain lets the changes under way finish.
+    // This signal does not fire at the start of a drain, so that changes in progress can finish.
     const signal = AbortSignal.any([this.dependencies.aborting, this.halt]);
     const transacting = new Transacting(this.dependencies, this.job, restoring, (files, bytes) =>
       this.recorder.staged(files, bytes),
@@ -312,7 +323,10 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     });
   }
 
-  /** A job that ends early still restores each path whose old entry it has already removed for a replacement (I16). */
+  /**
+   * Replacing an entry may take two steps: a removal and a restore. If the job ends early between the two, this runs
+   * the second step, so that the path is not left empty (I16).
+   */
   private async fillCleared(lockId: LeaseId | undefined): Promise<void> {
     const steps = this.job.request.dryRun ? [] : (this.plan?.steps ?? []);
     using cleared = this.spill.set<FilePath>();

@@ -15,15 +15,15 @@ const EXTRA_NAMED = 3;
 /** One file or directory of a restore, and what it should become. */
 export interface Selected {
   readonly target: FilePath;
-  /** Undefined to delete what is there now, unless `left` or `problem` says that it stays. */
+  /** The revision to restore. Undefined means that the target is deleted, unless `left` or `problem` is set. */
   readonly source: SourceRevision | undefined;
   /** The live entry at the target, if the selection has already examined it. */
   readonly found?: { readonly live: FileInfo | undefined };
-  /** The live entry is unchanged since the point, and so is its own source. */
+  /** The live entry has not changed since the restore point, so it needs no change. */
   readonly isAsThen?: boolean;
   /** A capture has recorded whether the source had hard links. */
   readonly knowsHardLinks?: boolean;
-  /** Why the target stays as it is, although that may not be as it was at the point. */
+  /** Set if the target is left alone even though it may differ from its past state: the reason, for the user. */
   readonly left?: string;
   /** Why the file's state at the point cannot be read. The file then stays as it is and counts as failed. */
   readonly problem?: unknown;
@@ -34,12 +34,12 @@ export interface Selected {
 /** Turns what the paths of a restore held at the point into what their targets should become. */
 export class Selection {
   /**
-   * The last unchanged file without a revision. It is selected only if the history has a path below it; see `rivalsOf`.
+   * The most recent file that was skipped because it is unchanged and has no revision. `rivalsOf` may still select it.
    */
   private lastAsThen: Selected | undefined;
   /** The last path that was a file at the point and is a directory now. All paths below it are selected. */
   private replacedFile: FilePath | undefined;
-  /** The files that did not exist at the point, and stay. */
+  /** The live files that did not exist at the point and are not deleted: their count, and a few examples. */
   readonly extra = { filesExtra: 0, extraPaths: [] as string[] };
 
   constructor(
@@ -63,7 +63,7 @@ export class Selection {
         if (each.held.is === "nothing" && (await spared.has(each.path))) selected = { ...selected, left: SPARED };
         if (!selected.isAsThen) batch.push(...this.rivalsOf(selected), selected);
         else if (each.live?.externallyChanged || this.isBelowReplaced(each.path)) batch.push(selected);
-        // A volume may have millions of files that the service never changed. They get no step.
+        // Skip unchanged files that have no revision. A volume may have millions, which would bloat the plan.
         else if (hasContent(selected.source?.type)) {
           untouched ??= selected;
           this.lastAsThen = selected;
@@ -77,8 +77,9 @@ export class Selection {
   }
 
   /**
-   * A path cannot have been both a file and a parent. `withoutCovered` needs both entries to choose one, so this
-   * returns a skipped file that is an ancestor of the given entry. Relies on paths arriving in pre-order.
+   * Returns the skipped file `lastAsThen` if it is an ancestor of the given entry. A path cannot have been both a file
+   * and a directory, and the later pass `withoutCovered` must see both entries to choose one. This relies on paths
+   * arriving in pre-order.
    */
   private rivalsOf({ target, source, found }: Selected): Selected[] {
     if (!source || !found) return [];
@@ -103,11 +104,11 @@ export class Selection {
     switch (held.is) {
       case "nothing":
         if (!deleteExtra && isInPlace && tree && hasContent(live?.type)) this.noteExtra(path);
-        // Only a capture proves that a directory was not there.
+        // Delete a directory only if a capture proves that it did not exist. It may have existed without a revision.
         if (!deleteExtra || !(hasContent(live?.type) || (live?.type === "directory" && isCaptured))) return undefined;
         return isAhead ? { ...plain, left: AHEAD } : plain;
       case "special":
-        // A path that the caller has named is refused, as by every other call.
+        // If the caller named this special file directly, report an error, as all other calls do.
         if (isInPlace && !tree) return { ...plain, problem: new PathNotPlainError({ path, what: "special" }) };
         return isInPlace ? undefined : { ...plain, left: `${path} ${held.what}, which is not copied.` };
       case "unknown":
@@ -122,7 +123,8 @@ export class Selection {
     if (isAhead && hasContent(live?.type)) return { ...plain, left: AHEAD };
     const isPlainDirectory =
       source.type === "directory" && source.revision === 0 && !source.rights && live?.type === "directory";
-    // The capture could not enter this directory. Older recorded rights might make it more accessible than it was.
+    // The capture could not enter this directory, so keep its current permissions. The recorded ones are older, and
+    // might be more permissive than those at the point.
     if (isInPlace && held.isDoubtful && source.type === "directory" && live?.type === "directory")
       return { ...plain, left: `It ${this.past.uncaptured}. It keeps its rights.` };
     // Snapshots of version 0.3.0 have no hard links.

@@ -9,8 +9,9 @@ export const SPARED =
   "An exclude seems meant for it, so it was not deleted. Excludes count from the top of the tree: write **/PATTERN for any depth, or /PATTERN for the top only.";
 
 /**
- * Protects paths from deletion that no exclude matches here, but that one would match as `sync`, rsync or restic read
- * it.
+ * Guards against misunderstood exclude patterns. A user may write a pattern as `safefile sync`, rsync or restic would
+ * interpret it, which differs from how a restore does. A path that would be excluded under such an interpretation is
+ * spared: the restore does not delete it.
  */
 export class Spared {
   private globs: Promise<TreeGlobs> | undefined;

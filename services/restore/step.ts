@@ -1,4 +1,4 @@
-/** What a plan consists of. All of it is stored as JSON. */
+/** The types that make up the plan of a restore, an undo or an import. All of them are stored as JSON. */
 import { errorOf, type StoredError, storedError } from "../jobs/stored-error.js";
 import { UNSTEADY } from "../model/content.js";
 import type { FileInfo } from "../model/file-info.js";
@@ -7,7 +7,7 @@ import type { FilePath } from "../model/path.js";
 import type { Items } from "../model/sequences.js";
 import type { StoredRights } from "../past/stored-rights.js";
 
-/** What became of one file or directory, or will. */
+/** The planned or actual result for one file or directory. */
 export interface RestoreItem {
   readonly path: FilePath;
   readonly type: "file" | "directory" | "symlink";
@@ -17,19 +17,22 @@ export interface RestoreItem {
   readonly sizeBytes: number;
   readonly error?: StoredError | undefined;
   readonly note?: string | undefined;
-  /** It lacks the owner or the group that it had. */
+  /** The entry's owner or group could not be restored. */
   readonly isUnowned?: true;
-  /** It lacks another attribute that it had. */
+  /** Some other attribute of the entry could not be restored. */
   readonly isStripped?: true;
   /** The restored revision was a fuzzy read: the file changed while it was captured. */
   readonly isUnsteady?: true;
-  /** It has come back as a copy, and not as a hard link. */
+  /** The file was a hard link, but was restored as a separate copy. */
   readonly isUnlinked?: true;
 }
 
 /** An item, with the one operation that brings it about. */
 export interface Step extends RestoreItem {
-  /** What the plan expects at the path, as `stateOf` names it. Undefined when that does not matter. */
+  /**
+   * The live state that the planner saw at the path: an etag, a type, or "" for nothing. Undefined if it does not
+   * matter.
+   */
   readonly seen?: string | undefined;
   /** The size of the file that the change replaces, if the planner had it at hand. */
   readonly liveBytes?: number | undefined;
@@ -41,15 +44,21 @@ export interface Step extends RestoreItem {
   readonly change?: StepChange | undefined;
   /** The path for which this step removes an obstacle or creates a parent. Such a step is not reported as an item. */
   readonly serves?: FilePath;
-  /** The first entry of a missing directory, which is made together with it. */
+  /** This step also creates the entry's missing parent directory. */
   readonly makesParent?: boolean;
   /** Identifies the step's transaction, by the position in the plan of that transaction's first step. */
   readonly group?: number;
-  /** Like `group`, for the smaller transactions that replace a bulk transaction if it fails. */
+  /**
+   * Like `group`, for a subdivision of that transaction. If the whole group fails, each part is tried as a smaller
+   * transaction.
+   */
   readonly part?: number;
-  /** Steps of a later round come after all others. Undefined means the first round, 0. */
+  /** All steps of one round run before any step of the next. Undefined means round 0. */
   readonly round?: number;
-  /** The old names of a file that had moved here. The step runs only if the job has restored all of them. */
+  /**
+   * For the undo of a move: the old names of the file at this path. The step runs only if the job has restored them
+   * all.
+   */
   readonly after?: readonly FilePath[] | undefined;
 }
 
@@ -63,11 +72,14 @@ export interface StepChange {
   readonly keepsDirectory?: boolean;
   /** With `keepsDirectory`: the service cannot list or enter the directory before this change. */
   readonly reopens?: true;
-  /** The path of the source revision, when that is another one. */
+  /** The path of the source revision, if it differs from the step's path. */
   readonly from?: FilePath | undefined;
   /** The operation whose record holds the source revision. */
   readonly operation?: OperationId | undefined;
-  /** Set when the source has no revision: the state that the live file must still have. */
+  /**
+   * Set if the source is a live file without a revision: a fingerprint that the file must still match when it is
+   * copied.
+   */
   readonly stamp?: string | undefined;
   /** For an import: the entry's offset in the received archive's spool file. */
   readonly at?: number | undefined;
@@ -113,8 +125,8 @@ export const failed = (step: Step, error: unknown): Step => ({
 export { errorOf, type StoredError, storedError };
 
 /**
- * The existence and mtime of a directory. Revisions record neither implicit parents nor mtimes that changes of entries
- * set.
+ * The existence and mtime of a directory. The plan stores them because revisions do not: an implicitly created
+ * directory has no revision, and adding or removing an entry changes the mtime without making one.
  */
 export interface DirectoryState {
   readonly path: FilePath;
@@ -127,10 +139,10 @@ export interface DirectoryState {
 /** A content that another program wrote, and that `--make-room` discards. */
 export interface Drop {
   readonly path: FilePath;
-  /** 0 for the live file, which is no revision. */
+  /** The revision to discard, or 0 for the live file. */
   readonly revision: number;
   readonly operation?: OperationId;
-  /** No revision follows it until the restore has changed the path. */
+  /** This is the path's newest revision, so it can be erased only after the restore has added a newer one. */
   readonly isNewest?: boolean;
   readonly sizeBytes: number;
   /** The space that the content takes in the history, or would take if it were saved. */
@@ -143,7 +155,7 @@ export interface Drop {
  * All that a job will do. A dry run reports it, and any other job carries it out. Each list can be iterated repeatedly.
  */
 export interface RestorePlan {
-  /** In the order of their waves. */
+  /** The steps in execution order (see waves.ts). */
   readonly steps: Items<Step>;
   /** The directories as the job found them, for its undo. */
   readonly before: Items<DirectoryState>;

@@ -11,27 +11,28 @@ export const PLAN_PAGE = { entries: 5_000, bytes: 4 * 1024 * 1024 };
 
 const FIELDS = ["drops", "steps", "before", "after"] as const;
 type Field = (typeof FIELDS)[number];
-/** Versions up to 0.4.0 write no `drops`. */
+/** One page, with a part of each list of the plan. Fields are optional, since versions up to 0.4.0 write no `drops`. */
 type Page = Partial<Record<Field, unknown[]>>;
 
 const emptyPage = (): Required<Page> => ({ steps: [], before: [], after: [], drops: [] });
 
 /**
- * A plan on the volume, of which one page at a time is in memory. Each of its lists is the concatenation of that field
- * of all pages, however the writer has spread it. So every version reads the plans of every other.
+ * A restore plan that is stored on the volume and read one page at a time. Each list, such as `steps`, is the
+ * concatenation of that field over all pages. The reader assumes nothing about how the lists are split across pages, so
+ * it can read the plans of any version.
  */
 export class StoredPlan implements RestorePlan {
   readonly steps = repeatable(() => this.read<Step>("steps"));
   readonly before = repeatable(() => this.read<DirectoryState>("before"));
   readonly after = repeatable(() => this.read<DirectoryState>("after"));
   readonly drops = repeatable(() => this.read<Drop>("drops"));
-  /** The fields that have entries, for each page that was written or read. */
+  /** For each page seen so far, the fields that are not empty. `read` uses this to skip pages. */
   private readonly fields: Field[][] = [];
 
   constructor(
     private readonly files: JobFiles,
     private readonly id: string,
-    /** The default is an empty plan. */
+    /** The file name prefix and the number of the pages. The default is a new, empty plan. */
     public location: NonNullable<RestoreStatus["plan"]> = { name: `plan.${ulid()}`, pages: 0 },
   ) {}
 

@@ -11,19 +11,20 @@ import { type RestoreJob, transactionIdOf } from "./job.js";
 import { isInDoubt, type Restoring } from "./restoring.js";
 import { failed, isFileState, type Step } from "./step.js";
 
-/** How often a transaction begins again without the path for which it was refused. */
+/** If one path makes a restore's transaction fail, it is retried without that path. This is the most such retries. */
 const REPEATS_MAX = 2;
 /**
  * Exponential backoff: after a failed transaction, the next 1, 2, 4, … transactions are skipped, up to this many. Their
  * steps run individually.
  */
 const RESTS_MAX = 16;
-/** A transaction may block other writers for this fraction of `lockWaitMs`, and waits a fifth as long for its lease. */
+/**
+ * The time limit of a transaction, as a fraction of `lockWaitMs`, so that the writers it blocks do not time out. It
+ * waits for its own lease for a fifth of that limit.
+ */
 const WAIT_SHARE = 1 / 4;
 
-/**
- * This many bytes count as one step towards `restoreGroupMin`, so that a few large files also justify a transaction.
- */
+/** A transaction is used for at least `restoreGroupMin` steps, or for fewer if they total that many times this size. */
 const STEP_BYTES = 64 * 1024;
 
 /** The revision of each path that an operation has changed. */
@@ -54,8 +55,9 @@ export class Transacting {
   ) {}
 
   /**
-   * Returns the results of the steps that the transaction has decided. Throws as `Restoring.carryOut` does. A bulk
-   * transaction gets one attempt, since the caller falls back to smaller ones.
+   * Runs `steps` as one transaction, and returns the results of those that need not be run individually. Throws as
+   * `Restoring.carryOut` does. An extra large (`isBulk`) transaction gets one attempt, since the caller falls back to
+   * smaller ones.
    */
   async carryOut(
     transaction: number,
@@ -93,7 +95,8 @@ export class Transacting {
         break;
       }
       this.rests = { left: 0, next: 1 };
-      // From the receipt, since an earlier runner may have committed this transaction with other steps (I5).
+      // Take the results from the receipt, not from `intents`. Before a takeover, another replica may have committed
+      // this transaction with a different set of steps (I5).
       const revisions = await revisionsBy(dependencies, receipt.record as OperationRecord, receipt.named);
       const results = new Map<Step, Step>();
       for await (const step of inSlices(steps)) {
@@ -107,8 +110,9 @@ export class Transacting {
 
   private async intentsOf(steps: readonly Step[]): Promise<Map<FilePath, TreeIntent>> {
     const { dependencies, restoring } = this;
-    // A guarded transaction publishes a missing file by link(2), so as to replace nothing. A file server may perform
-    // that link even after the staged name is removed, which defeats fencing (I3). So such steps run individually.
+    // On a network volume, a step that must not replace an existing file runs individually. A transaction would create
+    // that file by link(2). A file server may perform a delayed link even after the staged name was removed, which
+    // defeats fencing (I3).
     const isSingle = ({ seen, type }: Step) =>
       restoring.isGuarded && dependencies.volume.kind === "network" && type !== "directory" && !isFileState(seen);
     return await restoring.readyIntents(steps.filter((step) => !isSingle(step)));
@@ -130,8 +134,8 @@ export class Transacting {
     const timer = setTimeout(giveUp, waitMs);
     const onProgress = ({ stage, doneCount, pathCount }: LargeProgress): void => {
       if (stage !== "execute") return;
-      // If the job leases the whole tree, or space is low, the timeout covers only the wait for other replicas and for
-      // compaction, which is over once staging begins.
+      // Staging has begun, so the waits for other replicas and for compaction are over. Cancel the time limit if giving
+      // up would not help: the job's lease blocks other writers anyway, or space is too low for individual steps.
       if (restoring.standing || isTight) clearTimeout(timer);
       if (doneCount > 0) onStaged(doneCount / pathCount);
     };

@@ -8,8 +8,8 @@ import type { Step } from "./step.js";
 const MIB = 1024 * 1024;
 
 /**
- * The limits of one transaction, whose contents need space twice until it ends. A file above `fileBytes` is restored
- * individually.
+ * The limits of one transaction of a restore. Its contents take twice their space until it ends. A file larger than
+ * `fileBytes` is restored outside of any transaction.
  */
 interface Size {
   readonly steps: number;
@@ -19,8 +19,8 @@ interface Size {
 
 export const USUAL: Size = { steps: PART_CHANGES_MAX, bytes: 32 * MIB, fileBytes: MIB };
 /**
- * Larger limits, to amortize each transaction's two file system flushes and head table. They are still small enough
- * that watchers and the audit trail get each path.
+ * Larger limits, which amortize the fixed cost of a transaction: two file system syncs and one index table. They are
+ * still small enough that watch events and the audit trail can name every path.
  */
 export const BULK: Size = { steps: NAMED_CHANGES_MAX, bytes: 256 * MIB, fileBytes: 16 * MIB };
 /** Each character of a path counts as this many bytes, so that a transaction's paths fit into one audit entry. */
@@ -30,8 +30,9 @@ const CHARACTER_BYTES = 64;
 export type Placed = readonly [place: number, step: Step];
 
 /**
- * A step's phase: the deletions ("clear") or creations ("make") of one round. The steps of a phase are consecutive in a
- * plan, and may share transactions. Undefined for a step that must run individually.
+ * Names the phase of a step. A plan runs in rounds, and each round has a phase of deletions ("clear") and then one of
+ * creations ("make"). Only steps of the same phase may share a transaction. Undefined for a step that must run
+ * individually.
  */
 export function phaseOf({ change, round = 0 }: Step): string | undefined {
   if (!change || change.keepsDirectory || change.hardLink?.of || change.switchText) return undefined;
@@ -46,8 +47,8 @@ class Cutter {
   constructor(private readonly size: Size) {}
 
   /**
-   * Assigns a step to a transaction, and returns the position of its first step. Starts a new one if the current one is
-   * full or began before `from`.
+   * Assigns the step at `position` to a transaction, and returns the position of that transaction's first step. It
+   * starts a new transaction if the current one is full, or began before the position `from`.
    */
   firstFor({ path, sizeBytes, change }: Step, position: number, from = 0): number {
     const bytes = sizeBytes + CHARACTER_BYTES * (path.length + (change?.from?.length ?? 0));

@@ -9,18 +9,24 @@ import type { RestoreDependencies } from "./dependencies.js";
 import type { Cause } from "./request.js";
 
 /**
- * A capture's mark (the trace id of its records) begins with its start time. This allows for clock skew between the
- * replicas that ran it.
+ * The allowed clock skew between the replicas that ran a capture. All records of a capture share a trace id, its
+ * *mark*, which begins with the capture's start time. The search for its records begins this much earlier.
  */
 const CLOCKS_MS_MAX = 3_600_000;
-/** A mark that decodes to a time more than this before its record is a random trace id of version 0.3.0. */
+/**
+ * The longest plausible duration of a capture. A mark that implies a longer one holds no start time: version 0.3.0 used
+ * random trace ids.
+ */
 const CAPTURE_MS_MAX = 30 * 86_400_000;
 
 export type CaptureCause = Extract<Cause, { by: "capture" }>;
 
-/** What the undo of a capture needs beside the histories of its paths. A large capture has many operations. */
+/**
+ * Supports the undo of all changes that one capture has recorded, which may span many operations. It finds the affected
+ * paths, and tells whether a path existed before the capture.
+ */
 export class UndoCapture {
-  /** Caches the earlier captures for the last `foundMs`, since the paths of one operation are consecutive. */
+  /** A one-entry cache for `wasAbsent`. It is effective because consecutive paths mostly have the same `foundMs`. */
   private before: { readonly foundMs: number; readonly captures: Promise<PointCaptures> } | undefined;
 
   private constructor(
@@ -59,8 +65,8 @@ export class UndoCapture {
   }
 
   /**
-   * Whether a path that was first captured at `foundMs` was absent before, and not merely uncaptured. Only a capture
-   * that had ended by then can prove this, since later ones include that very revision.
+   * Whether a path that was first captured at `foundMs` provably did not exist before. The proof is an earlier complete
+   * capture that covered the path. That capture must have ended before `foundMs`, since a later one includes the path.
    */
   async wasAbsent(path: FilePath, foundMs: number): Promise<boolean> {
     if (this.before?.foundMs !== foundMs) {

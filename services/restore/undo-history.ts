@@ -9,10 +9,13 @@ import { isOutside } from "../read/query/timeline.js";
 import { requestPrefixOf } from "./job.js";
 import type { Cause } from "./request.js";
 
-/** The label of a revision that an undo made: the number of the revision whose state it brings back, or 0 for none. */
+/**
+ * The key of a label on each revision that an undo makes. Its value is the number of the revision whose state was
+ * brought back, or 0 for the state before the first revision.
+ */
 export const UNDO_TO = "undo-to";
 
-/** The label of a revision whose restore has dropped the live file: the id of that job. */
+/** The key of a label that marks a restore which discarded the live file (`--make-room`). Its value is the job's id. */
 export const DROPPED = "dropped";
 
 /** What an undo needs of a revision. Whole records would not fit into memory (I14). */
@@ -40,8 +43,8 @@ export interface UndoRevision extends Pick<RevisionInfo, "revision"> {
 }
 
 /**
- * Stands for revisions that are lost, or that retention has removed. Any caller may have made them, so an undo never
- * goes past them.
+ * A placeholder for revisions that are lost, or that retention has removed. They may be another caller's work, so an
+ * undo never goes back past them.
  */
 const removed = (revision: number, disposition = "is no longer kept"): UndoRevision => ({
   revision,
@@ -66,8 +69,8 @@ function isCaused(info: RevisionInfo, cause: Cause): boolean {
 }
 
 /**
- * A file that `--make-room` dropped is recorded as deleted. An undo must not take that for the state before the
- * restore.
+ * Whether the revision stands for a file that `--make-room` discarded. That is recorded as an external deletion, but an
+ * undo must not conclude that the path was empty before the restore.
  */
 const wasDropped = ({ kind, record }: RevisionInfo): boolean =>
   kind === "EXTERNAL_DELETE" && isJobId(record.labels[DROPPED] ?? "");
@@ -76,7 +79,8 @@ function undoToOf(info: RevisionInfo): number | undefined {
   const label = info.record.labels[UNDO_TO] ?? "";
   if (isOutside(info) || !/^\d+$/.test(label)) return undefined;
   const target = Number(label);
-  // Any caller can set labels. New content must not pass for an undo, or the next undo would replace it.
+  // Any caller can set the label, so check that the revision really restored `target` or has no content. Otherwise new
+  // content could be mistaken for an undo, and a later undo would overwrite it.
   const isUndo = !info.sha256 || (target > 0 && changeOf(info.record, info.path)?.sourceRevision === target);
   return isUndo && target < info.revision ? target : undefined;
 }
@@ -84,7 +88,7 @@ function undoToOf(info: RevisionInfo): number | undefined {
 function revisionOf(info: RevisionInfo, cause: Cause): UndoRevision {
   const { revision, kind, operation, record } = info;
   const directory = kind.endsWith("_DIRECTORY") ? changeOf(record, info.path) : undefined;
-  // A large transaction can put a file in the place of a directory.
+  // Read `directoryBefore` for changes of any kind, since a large transaction can replace a directory with a file.
   const before = isOutside(info) ? undefined : changeOf(record, info.path)?.directoryBefore;
   const caller = record.labels.agent ? `agent=${record.labels.agent}` : record.identity || "another caller";
   return {
@@ -106,7 +110,10 @@ function revisionOf(info: RevisionInfo, cause: Cause): UndoRevision {
   };
 }
 
-/** The revisions of one path, newest first, back to the state before the changes that the undo selects (its cause). */
+/**
+ * The revisions of one path that an undo needs, newest first. The undo's *cause* is the job, operation, capture or
+ * labels whose changes it reverts, and those changes are *selected*. The list reaches back to the state before them.
+ */
 export class UndoHistory {
   private constructor(private readonly revisions: ReadonlyMap<number, UndoRevision>) {}
 
@@ -124,7 +131,8 @@ export class UndoHistory {
       if (each.revision < expected) found.set(expected, removed(expected));
       found.set(each.revision, each);
       expected = each.revision - 1;
-      // The changes of one job or operation lie next to each other.
+      // The changes of one job or operation are consecutive, so stop at the first unselected revision before them.
+      // Changes selected by labels may be scattered, so only their age ends the search.
       if (cause.by === "labels" ? isTooOld(info, cause) : !each.isSelected && (hasSelected || isTooOld(info, cause)))
         return new UndoHistory(found);
       hasSelected ||= each.isSelected;
@@ -141,12 +149,15 @@ export class UndoHistory {
     return [...this.revisions.values()].some(({ isSelected }) => isSelected);
   }
 
-  /** Whether the cause has made revisions here, but only minor ones that an undo ignores. */
+  /**
+   * Whether the path has selected revisions, but all are minor (such as a directory's new mtime) and skipped by an
+   * undo.
+   */
   get hasOnlyMinor(): boolean {
     return this.hasSelected && [...this.revisions.values()].every((each) => !each.isSelected || this.isPassed(each));
   }
 
-  /** The time that a directory had before the cause, if that is known and nothing has followed. */
+  /** A directory's mtime before the selected changes. Undefined if it is unknown, or if other changes have followed. */
   get directoryTimeBefore(): bigint | undefined {
     const oldest = this.head?.isSelected && [...this.revisions.values()].findLast(({ isSelected }) => isSelected);
     if (!oldest) return undefined;
@@ -184,8 +195,8 @@ export class UndoHistory {
   }
 
   /**
-   * Whether to skip a minor revision. None blocks an undo, and a selected one is reverted only for a new mtime or hard
-   * link.
+   * Whether the undo skips this revision because it is minor. A minor revision that is not selected is always skipped,
+   * so it never blocks an undo. A selected one is reverted only if it changed the mtime or made a hard link.
    */
   private isPassed(each: UndoRevision): boolean {
     const timeOf = (held: Held) => (held.is === "content" ? held.source.mtimeNs : undefined);
@@ -193,7 +204,10 @@ export class UndoHistory {
     return !(each.isSelected && (timeOf(each.held) !== timeOf(this.heldBefore(each)) || this.isJoined(each)));
   }
 
-  /** Whether the path has become a hard link to another inode. The path that had that inode before needs no change. */
+  /**
+   * Whether this revision turned the path into a hard link to a different inode. False for a path that kept its inode
+   * and merely gained a link.
+   */
   private isJoined(each: UndoRevision): boolean {
     const isLinked = each.held.is === "content" && each.held.source.hardLinkId !== undefined;
     return isLinked && each.inode !== (this.before(each)?.inode ?? each.inode);
@@ -203,7 +217,8 @@ export class UndoHistory {
   private undoneTo(each: UndoRevision): number | undefined {
     const { undoTo, isSelected } = each;
     if (undoTo === undefined || !isSelected) return undoTo;
-    // A selected undo of changes that are not selected is itself to be taken back.
+    // This undo is itself selected. If the changes that it reverted are selected too, the two cancel out. Otherwise it
+    // counts as an ordinary change, and is reverted.
     const undone = this.revisions.get(undoTo + 1);
     return undone !== each && undone?.isSelected ? undoTo : undefined;
   }

@@ -5,13 +5,16 @@ import { type Items, mapped } from "../model/sequences.js";
 import type { Spill, SpillList, SpillMap, SpillSet } from "../volume/spill/spill.js";
 import { left, type Step } from "./step.js";
 
-/** One of the two changes of a move. */
+/** One end of a move. A move is recorded as two changes: a removal at its source, and a creation at its target. */
 export interface UndoMoveEnd {
   readonly operation: OperationId;
   readonly side: "source" | "target";
   /** The digest of the moved file, by which the two ends are paired; "" if retention has removed it. */
   readonly digest: string;
-  /** What the undo would do with the change if it stood alone. `undone`: an earlier undo took it back. */
+  /**
+   * What the undo would do with this end, ignoring the other end: revert it ("taken back"), leave it ("stays"), or
+   * nothing, because an earlier undo has reverted it ("undone").
+   */
   readonly disposition: "taken back" | "stays" | "undone";
 }
 
@@ -22,7 +25,7 @@ export interface UndoPath {
   readonly ends: readonly UndoMoveEnd[];
 }
 
-/** An end is undefined when it is not known, or the caller may not read it. */
+/** The two ends of a move. An end is undefined if it is unknown, or the caller may not read it. */
 export interface UndoMove {
   readonly source: { readonly path: FilePath; readonly disposition: UndoMoveEnd["disposition"] } | undefined;
   readonly target: UndoMove["source"];
@@ -68,9 +71,9 @@ export async function movesOf(spill: Spill, paths: Items<UndoPath>): Promise<Spi
  * in the meantime.
  */
 export class UndoMoves {
-  /** The paths that stay because of a move, with the reason. */
+  /** The paths that are not reverted because the other end of their move is not, each with the message for the user. */
   private readonly staying: SpillMap<FilePath, string>;
-  /** For each path, the other ends that are taken back only together with it. */
+  /** Maps a path to the other ends of its moves. Those can be reverted only if this path is. */
   private readonly partners: Paths;
   private readonly sources: Paths;
 

@@ -32,8 +32,9 @@ import { UndoHistory, type UndoRevision } from "./undo-history.js";
 import { movesOf, type UndoMove, type UndoMoveEnd, UndoMoves, type UndoPath } from "./undo-moves.js";
 
 /**
- * Bounds the passes of `arrange`: a move that cannot be reverted may block another. Stopping early is safe, since the
- * step for a new name still checks at run time that the old name is restored.
+ * The most passes of `Undo.arrange`. Several may be needed, since a move that cannot be reverted may block another.
+ * Stopping early is safe: before a moved file is removed from its new name, the job checks that its old name is
+ * restored.
  */
 const PASSES_MAX = 4;
 
@@ -116,7 +117,8 @@ export class Undo {
   }
 
   /**
-   * The final mtimes of directories. In the undo of a capture, one without a recorded change keeps its current mtime.
+   * The mtimes to set on directories at the end. When a capture is undone, a directory for which it recorded no change
+   * keeps its current mtime.
    */
   private timesAfter(steps: Items<Step>) {
     const directories = new FoundDirectories(this.dependencies);
@@ -152,7 +154,8 @@ export class Undo {
   }
 
   /**
-   * Filters out paths that the caller may not read before globs and counts see them, since those could leak the names.
+   * Yields the paths that match the globs. Paths that the caller may not read are set aside first, since the effect of
+   * globs on the counts could leak their names.
    */
   private async *selected(paths: Items<FilePath>, onPath: () => void) {
     for await (const path of paths) {
@@ -202,8 +205,9 @@ export class Undo {
   }
 
   /**
-   * The moves of the selected paths. An end outside the selection is not reverted. The exception is the undo of a
-   * single file's last change, which includes the other end (`others`), since such a request cannot select both.
+   * The moves of the selected paths. A move has two ends, its source and its target, and an end outside the selection
+   * is normally not reverted. But a request to undo a single file's last change cannot name both ends. In that case the
+   * other end is reverted too, and returned in `others`.
    */
   private async movesAt(found: Items<UndoPath>): Promise<{ moves: Items<UndoMove>; others?: Items<UndoPath> }> {
     const { cause, job, spill } = this;
@@ -224,7 +228,9 @@ export class Undo {
     return { moves: await movesOf(spill, chained(found, kept)) };
   }
 
-  /** The other paths of the operations that have moved the selected ones. */
+  /**
+   * The unselected paths that were changed by the same operations as the selected moves. They include the other ends.
+   */
   private async pathsBeside(found: Items<UndoPath>): Promise<Items<UndoPath>> {
     const { dependencies, job, spill } = this;
     using paths = spill.set<FilePath>();
@@ -274,7 +280,8 @@ export class Undo {
     const isLastOnly = cause.by === "labels" && cause.isLastOnly;
     const oldest = changes[(isLastOnly ? Math.min(onTop, 1) : onTop) - 1];
     const step = oldest && (await this.stepBefore(path, history, oldest));
-    // A job or an operation is known to have touched the path, so its revision may be among the removed ones.
+    // If the change to undo is not the newest, retention may have removed its revision. Assume so unless the cause is
+    // labels, since any other cause is known to have touched this path.
     const mayBeRemoved = onTop === 0 && cause.by !== "labels" && other?.kind !== "REMOVED";
     const isBuried =
       other && changes.slice(onTop).some(({ isSelected, kind }) => isSelected || (mayBeRemoved && kind === "REMOVED"));
@@ -290,7 +297,8 @@ export class Undo {
     const before = history.heldBefore(oldest);
     const undoTo = oldest.revision - 1;
     if (before.is === "unknown" && !oldest.before) return left(idle(path), before.why);
-    // A directory that was made as the parent of a file has no revision until it is removed.
+    // Infer a directory from `oldest` itself: an implicitly created directory has no earlier revision that `before`
+    // could show.
     const type = oldest.kind === "REMOVE_DIRECTORY" || oldest.before ? "directory" : typeOf(before);
     if (type === "" && typeOf(head.held) === "") return undefined;
     const live = await this.liveAt(path);
@@ -316,7 +324,7 @@ export class Undo {
     return why ? left({ ...idle(path), type }, why) : { ...step, change: { ...change, keepsDirectory: true } };
   }
 
-  /** Removes a directory that the restore made as a parent, without a revision. */
+  /** The step that removes a parent directory which the undone restore had created implicitly, without a revision. */
   private async withoutParent(path: FilePath): Promise<Step[]> {
     const live = await this.liveAt(path);
     if (live?.type !== "directory" || (await this.isMadeOnPurpose(path))) return [];
@@ -364,8 +372,8 @@ function endsOf(history: UndoHistory, fromRevision = Number.POSITIVE_INFINITY): 
 }
 
 /**
- * Whether the live entry still matches the given head. Directories are ignored, since implicit parents have no
- * revisions.
+ * Whether the live entry still matches the path's newest revision. A live directory matches any revision without
+ * content, since implicitly created directories have no revisions.
  */
 const isLeftBy = ({ held, revision }: UndoRevision, live: FileInfo | undefined): boolean =>
   hasContent(typeOf(held)) ? live?.revision === revision : !live || live.type === "directory";

@@ -6,9 +6,9 @@ export const SMALL_BYTES_MAX = 64 * 1024;
 const DEPTHS = 10_000;
 
 /**
- * The wave of a step. Waves are carried out one after the other, the steps of one wave side by side. Deletions come
- * before the rest, since a file may stand where a directory must be, or the reverse. Directories are removed from the
- * leaves up, and made from the root down, so that each gets its own mode.
+ * The number of a restore step's wave. Waves run in ascending order, and the steps of one wave run concurrently.
+ * Deletions come first, since a file may be in the way of a directory, or the reverse. Directories are removed from the
+ * leaves up. They are created from the root down, so that none is created implicitly with a default mode.
  */
 export const waveOf = (step: Step): number => 3 * DEPTHS * (step.round ?? 0) + waveInRound(step);
 
@@ -22,7 +22,8 @@ function waveInRound({ path, change, sizeBytes, makesParent }: Step): number {
       return DEPTHS - path.split("/").length;
     case "MAKE_DIRECTORY":
       if (!change.keepsDirectory) return DEPTHS + path.split("/").length;
-      // A service that is not root needs all rights to a directory while it works in it.
+      // Change the mode of an existing directory early if the new mode gives the owner rwx, and otherwise last. Unless
+      // it is root, the service needs those permissions to work in the directory.
       return ((change.mode ?? 0) & 0o700) === 0o700 ? 1 : 3 * DEPTHS - path.split("/").length;
     case "RESTORE":
       if (change.hardLink?.of) return 2 * DEPTHS + 4;

@@ -19,7 +19,10 @@ export interface DevOptions {
 
 const REPLICAS = 3;
 const FREE_PORT = "127.0.0.1:0";
-/** Only the first replica can listen at the addresses that the user names. An empty variable counts as not set. */
+/**
+ * Environment overrides for all replicas but the first, which alone can listen at the user's addresses. An empty
+ * variable counts as unset.
+ */
 const FURTHER_REPLICA = {
   SAFEFILE_LISTEN: FREE_PORT,
   SAFEFILE_CONSOLE_LISTEN: "",
@@ -48,7 +51,7 @@ export async function serveDev(directory: string | undefined, options: DevOption
         `  Console    ${consoleUrl}`,
         `  Volume     ${volume}${isTemporary ? "  (removed at the end)" : ""}`,
         "\nFor the command and the clients, in another terminal:\n",
-        // A list of addresses cannot hold a Unix socket.
+        // Clients do not accept a Unix socket within a list of addresses, so print a socket alone.
         `  export SAFEFILE_ADDRESS=${addresses[0]?.startsWith("unix:") ? addresses[0] : addresses.join(",")}`,
       ].join("\n");
     },

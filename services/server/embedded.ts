@@ -23,8 +23,8 @@ const SEVERAL_REPLICAS = `Several replicas need a shared Redis. End that server,
 For development, one command starts them all: safefile-server dev DIR --replicas 2`;
 
 /**
- * Serves a volume with a Redis of its own. The files of Redis are on the volume, so that a snapshot or a container
- * needs no second directory, and a restored volume never meets the index of a later one.
+ * Serves a volume with a private Redis. Redis keeps its files on the volume, so a backup or a container needs no second
+ * directory. And restoring an old copy of the volume also restores the matching index.
  */
 export async function serveEmbedded(
   config: Config,
@@ -39,8 +39,8 @@ export async function serveEmbedded(
   const state = path.join(volume, ".safefile/server");
   const redisProgram = findRedis(process.env);
   const checkAddresses = () => checkListen(config.listen, "--listen 127.0.0.1:7430");
-  // Check the ports early for a new directory, so that a refused start leaves it untouched. On a used one, an orphaned
-  // replica may hold the port until `takeVolume` ends it.
+  // For a new volume, check the ports first, so that a refused start leaves the directory untouched. For an existing
+  // volume the check must wait: an orphaned replica may hold the port until `takeVolume` ends it.
   if (!existsSync(state)) await checkAddresses();
   const runFile = await takeVolume(config, volume, state, notices).catch((error: Error) => {
     if (error instanceof UnfinishedRebuildError) throw new StartError(`${error.message}.`);
@@ -58,7 +58,10 @@ export async function serveEmbedded(
   await supervise({ config, volume, state, runFile, redisProgram, dev, notices, invitation });
 }
 
-/** Replicas with different Redis servers would share neither leases nor the index, so this one must be alone. */
+/**
+ * Locks the volume for this server, and throws if another replica serves it. That replica would use a different Redis,
+ * and so would share neither leases nor the index.
+ */
 async function takeVolume(
   config: Config,
   root: string,
@@ -66,7 +69,7 @@ async function takeVolume(
   notices: SupervisedRun["notices"],
 ): Promise<RunFile> {
   await assertNotLost(config);
-  // No handler for failed fsyncs is needed: the call itself rejects, and nothing is acknowledged here.
+  // Pass no handler for failed fsyncs: the failing file call also throws, and no client is served yet.
   const volume = await openPaired({ ...config, volumeRoot: root });
   await openFormat(volume);
   const { volume: reserved } = await Reserve.open(volume, config);

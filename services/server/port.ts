@@ -2,7 +2,10 @@ import { type AddressInfo, createServer } from "node:net";
 import { hostAndPortOf } from "../config/address.js";
 import { StartError } from "./start-error.js";
 
-/** Finds out whether a port is free, by listening for a moment. Returns the port: for 0, one that is free. */
+/**
+ * Checks that a port is free by briefly listening on it, and rejects otherwise. Returns the port; for 0, the OS picks
+ * one.
+ */
 export function tryPort(host: string, port: number): Promise<number> {
   const { promise, resolve, reject } = Promise.withResolvers<number>();
   const server = createServer().once("error", reject);

@@ -25,8 +25,8 @@ interface Options {
 const { env } = process;
 
 /**
- * Refuses an empty or padded argument. It becomes an environment variable, which is trimmed and counts as unset if
- * empty.
+ * Refuses an argument that is empty or has surrounding spaces. Arguments are passed on as environment variables, where
+ * spaces would be silently trimmed, and an empty value would count as unset.
  */
 function exact(value: string): string {
   if (value !== "" && value === value.trim()) return value;
@@ -57,7 +57,9 @@ function settings(directory: string | undefined, options: Options): Config {
   return config;
 }
 
-/** The directory is not made here: a mistyped name or a missing mount would become an empty volume. */
+/**
+ * Throws if the directory is missing. Creating it would turn a mistyped name or a missing mount into an empty volume.
+ */
 function assertExists(directory: string, rebuild?: string): void {
   if (existsSync(directory)) return;
   throw new StartError(
@@ -124,8 +126,9 @@ function replicaCount(value: string): number {
 }
 
 /**
- * Up to 0.4.0 the word `dev` named a directory. Such a command line must never get a temporary volume in its place,
- * and a project's unrelated ./dev must not become a volume.
+ * Whether `safefile-server dev` means the directory ./dev, as it did up to 0.4.0, and not the subcommand. An old
+ * command line must keep serving its volume. But an unrelated ./dev must not become a volume, so the ambiguous case
+ * throws.
  */
 function isDevDirectory(options: Options): boolean {
   const advice = "Write `safefile-server ./dev` for the directory, or add `--replicas 3` for a development cluster.";
@@ -198,7 +201,10 @@ program
     become(REPLICA_MAIN, "move-history", ...(back ? ["--back"] : []));
   });
 
-/** Runs a command that writes or changes a set-up, and prints its lines. Serving loads none of their code. */
+/**
+ * Runs `init`, `add-replica` or `renew`, and prints its output. Their code is imported lazily, so serving does not load
+ * it.
+ */
 async function setUp(command: (all: typeof import("./setup/commands.js")) => Promise<string[]>): Promise<void> {
   if (program.opts<Options>().config) throw new StartError("--config has no effect here: the settings are in DIR.");
   process.stdout.write(`${(await command(await import("./setup/commands.js"))).join("\n")}\n`);

@@ -2,7 +2,10 @@ import { spawnSync } from "node:child_process";
 import path from "node:path";
 import { StartError } from "./start-error.js";
 
-/** The last is in Debian's redis-tools, which installs no service. Under the name redis-server it is a server. */
+/**
+ * The programs to try, in order. `redis-check-rdb` is the same binary as the server, and acts as one if started with
+ * the name redis-server. It comes with Debian's redis-tools, which installs no system service.
+ */
 const PROGRAMS = ["redis-server", "valkey-server", "redis-check-rdb"];
 const ANSWER_MS_MAX = 30_000;
 const ADVICE = `Install Redis 6.2 or newer, or Valkey (Debian, Ubuntu: apt-get install redis-tools; Fedora: dnf install valkey),
@@ -18,7 +21,7 @@ export function findRedis(env: NodeJS.ProcessEnv): string {
   for (const program of named ? [named.includes("/") ? path.resolve(named) : named] : PROGRAMS) {
     const { stdout } = spawnSync(program, ["--version"], { argv0: "redis-server", env, timeout: ANSWER_MS_MAX });
     const [, major, minor] = / v=(\d+)\.(\d+)/.exec(String(stdout)) ?? [];
-    // The command SET has the option PXAT since version 6.2.
+    // Require Redis 6.2, because Safefile uses the option PXAT of SET.
     if (Number(major) > 6 || (Number(major) === 6 && Number(minor) >= 2)) return program;
     if (major !== undefined) problem = `${program} has version ${major}.${minor}, which is too old.`;
   }

@@ -13,16 +13,16 @@ const LOCK_EX = 2;
 const LOCK_NB = 4;
 const flock = koffi.load("libc.so.6").func("int flock(int fd, int operation)");
 
-/** How the messages about a run file reach the user. */
+/** Describes the command that starts a server with its child processes (a *run*), for the messages of `RunFile`. */
 interface Launcher {
-  /** How the user starts a run. */
+  /** The command's name, such as "make run". */
   readonly command: string;
-  /** A further line for the user whose second run is refused. */
+  /** A line that is appended to the error if another run is already active. */
   readonly advice?: string;
   readonly notices: NodeJS.WritableStream;
 }
 
-/** Identifies a process even after its number was given to another one. */
+/** Identifies a process by its pid and its start time, which guards against pid reuse. */
 interface ProcessName {
   readonly pid: number;
   /** Clock ticks from the start of the host to that of the process. */
@@ -31,7 +31,8 @@ interface ProcessName {
 
 function nameOf(pid: number): ProcessName | undefined {
   try {
-    // The fields after the command's name, which may hold anything, count from 3; the start time is field 22.
+    // The command name (field 2) may contain spaces, so split after its closing parenthesis. `fields[0]` is then field
+    // 3, the state, and `fields[19]` is field 22, the start time.
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     return fields[0] === "Z" ? undefined : { pid, startTicks: fields[19] ?? "" };
@@ -100,7 +101,8 @@ export class RunFile {
     try {
       writeSync(this.fd, text.padEnd(fstatSync(this.fd).size), 0);
     } catch (error) {
-      // The lock holds without the text, and a run must start on a full volume (I20).
+      // Ignore a full disk: the lock works without the file's content, and the server must start on a full volume
+      // (I20).
       if (!isFull(error)) throw error;
     }
   }

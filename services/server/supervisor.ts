@@ -16,12 +16,12 @@ import { tryPort } from "./port.js";
 import type { RunFile } from "./run-file.js";
 import { StartError } from "./start-error.js";
 
-/** After more restarts per replica within the window, another one will not help either. */
+/** The supervisor gives up after more than this many restarts per replica within `RESTARTS_WINDOW_MS`. */
 const RESTARTS_MAX = 5;
 const RESTARTS_WINDOW_MS = 60_000;
-/** Another process may take the free port before Redis does. */
+/** The most attempts to start Redis. An attempt can fail because another process takes the chosen port first. */
 const REDIS_STARTS_MAX = 5;
-/** Loading a large append-only file takes a while. */
+/** How long to wait for Redis to become ready. Loading a large append-only file takes a while. */
 const REDIS_READY_MS_MAX = 60_000;
 const REDIS_STOP_MS_MAX = 10_000;
 /** How much longer a replica may take to stop than its settings allow for draining. */
@@ -41,11 +41,11 @@ export interface ReadyReplica {
   readonly consoleUrl: string | undefined;
 }
 
-/** What `safefile-server dev` adds to a run. Its replicas also start again after a drain. */
+/** The extra options of `safefile-server dev`. In that mode, a replica is restarted even after a graceful shutdown. */
 export interface DevCluster {
   /** For each replica, the variables in which it differs from this process. */
   readonly replicas: readonly NodeJS.ProcessEnv[];
-  /** Ends the run, as a signal does. */
+  /** When this resolves, the cluster shuts down as it would after SIGTERM. */
   readonly until: Promise<unknown> | undefined;
   onSpawned(child: ChildProcess): void;
 }
@@ -55,7 +55,7 @@ interface Supervised {
   readonly name: string;
   readonly variables: NodeJS.ProcessEnv;
   child?: ChildProcess;
-  /** Set when it is first ready. */
+  /** The replica's addresses, set when it first becomes ready. */
   listen?: string;
   consoleUrl?: string;
 }
@@ -86,7 +86,7 @@ export async function supervise(run: SupervisedRun): Promise<void> {
   };
   const supervisor = new Supervisor(run, leave);
   process.on("exit", () => supervisor.killNow());
-  // A closed terminal or pipe must not cut the drain short.
+  // Ignore write errors, so that a closed terminal or pipe does not abort the graceful shutdown.
   for (const output of [process.stdout, process.stderr]) output.on("error", () => undefined);
   void run.dev?.until?.then(() => leave(0, "Stopping."));
   let signals = 0;
@@ -101,7 +101,7 @@ export async function supervise(run: SupervisedRun): Promise<void> {
 
 /** Starts Redis and the replicas, restarts them when they end, and stops them. */
 class Supervisor {
-  /** Redis needs a password: other users of this host can reach the port of Redis, and Redis can write files. */
+  /** The password of Redis. Without one, other users of this host could connect and make Redis write files. */
   readonly #password = randomBytes(32).toString("hex");
   #stopping = false;
   #redis: ChildProcess | undefined;
@@ -159,12 +159,13 @@ class Supervisor {
     if (this.#stopping) return;
     const dir = path.join(this.run.state, "redis");
     const durable = ["--appendonly", this.#isInMemory ? "no" : "yes", "--appendfsync", "always", "--save", ""];
-    // All versions know this older name of hash-max-listpack-value.
+    // Keep hashes with longer values in the compact encoding. This old name of hash-max-listpack-value works in all
+    // versions.
     const compact = ["--hash-max-ziplist-value", "128"];
     const child = spawn(
       this.run.redisProgram,
       [
-        // Reads the password from stdin: every user can see arguments.
+        // "-" makes Redis read settings from stdin. The password goes there, since arguments are visible to all users.
         "-",
         "--bind",
         "127.0.0.1",
@@ -178,7 +179,7 @@ class Supervisor {
       // In its own process group: Ctrl-C signals the whole group of the terminal, but Redis must outlive the replica.
       { cwd: this.#isInMemory ? this.run.state : dir, detached: true, argv0: "redis-server" },
     );
-    // A Redis that ends before it reads this is reported below.
+    // Ignore a write error: it means that Redis has exited early, which is reported below.
     child.stdin.on("error", () => undefined).end(`requirepass ${this.#password}\n`);
     this.#redis = child;
     this.#register(child);
@@ -228,7 +229,7 @@ class Supervisor {
   async #giveUpFiles(): Promise<void> {
     this.#isInMemory = true;
     this.#say("The volume is full. Redis goes on without its files until the next start, and the index is rebuilt.");
-    // A later start must not load what is out of date by then.
+    // Remove the files, so that a later start does not load their stale data.
     await this.#removeFiles();
   }
 
@@ -256,7 +257,8 @@ class Supervisor {
     const { config, dev } = this.run;
     const url = `redis://:${this.#password}@127.0.0.1:${this.#redisPort}`;
     const child = spawn(process.execPath, [...NODE_ARGUMENTS, ...heapLimitFor(config), REPLICA_MAIN], {
-      // In its own process group: `stop` sends the signal, and a second one would end the replica at once.
+      // Use a separate process group. Otherwise Ctrl-C would signal the replica directly, and the second signal from
+      // `stop` would end it without draining.
       detached: true,
       stdio: ["ignore", "pipe", "inherit"],
       env: {
@@ -266,7 +268,8 @@ class Supervisor {
         SAFEFILE_VOLUME_ROOT: this.run.volume,
         SAFEFILE_REDIS_URLS: url,
         SAFEFILE_INDEX_URL: url,
-        // The line "ready" has level info, so the replica always has to log that. `#logged` decides what to show.
+        // Log at least at level info, because the supervisor waits for the info line "ready". `#logged` filters the
+        // output.
         SAFEFILE_LOG_LEVEL: config.logLevel === "debug" ? "debug" : "info",
         // A restarted replica keeps its ports, because clients know them.
         ...(replica.listen && { SAFEFILE_LISTEN: replica.listen }),
@@ -279,7 +282,7 @@ class Supervisor {
     replica.child = child;
     this.#register(child);
     const lines = createInterface({ input: child.stdout! }).on("line", (line) => this.#logged(replica, line));
-    // The last line says why the replica ended.
+    // Also wait for the end of the output, since its last line says why the replica ended.
     void Promise.all([ended(child), once(lines, "close")]).then(([exit]) => {
       const isDrained = child.exitCode === 0 || child.exitCode === EXIT_CUT_OFF;
       if (child.exitCode === EXIT_LEFT || child.signalCode !== null || (dev && isDrained))

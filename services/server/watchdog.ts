@@ -1,8 +1,14 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 
-/** Removes the directory $1. It may hold read-only directories, and a killed replica may finish one more file call. */
+/**
+ * A shell script that removes the directory $1. It retries, with a chmod in between, because subdirectories may be
+ * read-only, and a killed replica may still complete one file call.
+ */
 const REMOVE = `for pause in 0 0 1 1 1; do sleep $pause; rm -rf -- "$1" && break; chmod -R u+rwX -- "$1"; done`;
-/** Each line of stdin lists all running children. The kernel closes stdin when this process ends. */
+/**
+ * A shell script that waits for the end of its stdin, which comes when this process dies. It then kills the pids on the
+ * last line. Each line lists all children that are running.
+ */
 const KILL = `trap '' HUP INT TERM; pids=; while read -r line; do pids=$line; done; [ -z "$pids" ] || kill -KILL $pids`;
 
 /** A shell that kills the children of this process and removes its temporary directory, even after a SIGKILL. */
@@ -12,13 +18,13 @@ export class Watchdog {
 
   constructor(temporary: string | undefined) {
     const argumentsOf = (script: string) => ["-c", script, "safefile-watchdog", temporary ?? ""];
-    // In its own process group, so that it survives a kill of this one.
+    // The shell gets its own process group, so that it survives when the group of this process is killed.
     const shell = spawn("/bin/sh", argumentsOf(temporary ? `${KILL}; ${REMOVE}` : KILL), {
       detached: true,
       stdio: ["pipe", "ignore", "ignore"],
     });
     this.#pipe = shell.stdin.on("error", () => undefined);
-    // A caller that has waited for an orderly end must find the directory gone.
+    // On a normal exit, remove the directory synchronously, so that it is gone when a waiting parent process continues.
     if (temporary) process.on("exit", () => spawnSync("/bin/sh", argumentsOf(REMOVE), { stdio: "ignore" }));
   }
 
@@ -27,7 +33,7 @@ export class Watchdog {
     if (pid === undefined) return;
     this.#pids.add(pid);
     this.#send();
-    // The kernel may give the id of an ended child to another program.
+    // Forget a child that has exited. Its pid may be reused, and the shell would then kill an unrelated process.
     child.once("exit", () => {
       this.#pids.delete(pid);
       this.#send();

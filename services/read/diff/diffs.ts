@@ -7,25 +7,30 @@ import { type Pair, type UnifiedDiff, unified } from "./unified.js";
 
 /** Larger contents are compared by their digests only. */
 export const SIDE_BYTES_MAX = 8 * 1024 * 1024;
-/** Most diffs are small, and take less time than the start of a thread. */
+/**
+ * Diffs up to this size are first tried on the event loop, for at most `SMALL_MS_MAX`. Most finish in less time than a
+ * worker thread needs to start.
+ */
 const SMALL_BYTES_MAX = 128 * 1024;
 const SMALL_MS_MAX = 10;
-/** The overhead of a worker thread, expressed as the size of input that takes as much memory. */
+/** Added to the input size when memory is reserved for a large diff, to cover the overhead of the worker thread. */
 const THREAD_BYTES = 4 * 1024 * 1024;
 
-/** By default, a thread would let a hundred megabytes of short-lived lines pile up before it collects them. */
+/** Caps the worker's young heap. By default, a hundred megabytes of short-lived strings would pile up before a GC. */
 const resourceLimits = { maxYoungGenerationSizeMb: 8 };
 
 /** The quota of concurrent large diffs, shared by all calls of the process. */
 const LARGE = new Shares("diffs", {});
-/** A large diff takes seconds, so a slot is free long before this time. */
+/**
+ * How long and how often to poll for a slot in that quota. A large diff takes only seconds, so the limit is generous.
+ */
 const WAIT = { msMax: 300_000, pauseMs: 20 };
 
 /** Compares contents without holding up the event loop. */
 export class Diffs {
   /**
-   * `whenFull` applies when all slots for large diffs are taken. A patch of a tree waits, because a refusal would waste
-   * all that it has sent.
+   * `whenFull` says what to do when all slots for large diffs are taken. A call that streams the patch of a whole tree
+   * uses "wait", because failing midway would waste the output that it has already sent.
    */
   constructor(private readonly whenFull: "refuse" | "wait") {}
 
@@ -51,7 +56,7 @@ export class Diffs {
 
 async function inThread(pair: Pair, signal: AbortSignal): Promise<UnifiedDiff> {
   const transferList = [pair.base, pair.target].flatMap((side) => (side ? [side.buffer as ArrayBuffer] : []));
-  // Without the arguments of the process, which would start telemetry in the thread.
+  // `execArgv` is empty because the process's Node.js arguments would start telemetry in the worker, too.
   const worker = new Worker(new URL("./worker.js", import.meta.url), {
     workerData: pair,
     transferList,

@@ -1,6 +1,6 @@
 import { diffArrays } from "diff";
 
-/** Whole lines of a text, from one character up to another. */
+/** A range of whole lines in a text, as character offsets. `to` is exclusive. */
 export interface LineSpan {
   readonly from: number;
   readonly to: number;
@@ -13,8 +13,8 @@ export interface LineEdit {
 }
 
 /**
- * How many lines of each side are compared at once. The search takes some hundred bytes for a line, and a side may have
- * millions. Beyond this, the edits are right, but may be longer than necessary.
+ * How many lines of each text are compared at once. This bounds memory: the diff needs a few hundred bytes per line,
+ * and a text may have millions. For longer texts the edits are still correct, but may not be minimal.
  */
 const WINDOW_LINES = 50_000;
 
@@ -22,8 +22,8 @@ const WINDOW_LINES = 50_000;
 export const endOfLine = (text: string, from: number): number => text.indexOf("\n", from) + 1 || text.length;
 
 /**
- * Finds the edits in their order, until they have more than `charsMax` characters. Returns undefined when that takes
- * longer than `searchMsMax`, since the time grows with the square of the differences.
+ * Returns the edits that turn `base` into `target`, in order, and stops once they exceed `charsMax` characters. The
+ * time is quadratic in the number of differences, so it gives up after `searchMsMax` and returns undefined.
  */
 export function editsOf(base: string, target: string, charsMax: number, searchMsMax: number): LineEdit[] | undefined {
   const untilMs = performance.now() + searchMsMax;
@@ -71,7 +71,10 @@ function withoutCommon(base: string, target: string): { base: string; target: st
   };
 }
 
-/** Characters of the two sides that are the same, or that differ. */
+/**
+ * A run of lines that are common to both texts, removed, or added. `removed` and `added` are its lengths in characters
+ * in the older and the newer text.
+ */
 interface Run {
   readonly removed: number;
   readonly added: number;

@@ -63,7 +63,10 @@ function* signed(sign: string, text: string, { from, to }: LineSpan): Generator<
   }
 }
 
-/** Turns the spans of one text, in their order, into the ranges of hunks. */
+/**
+ * Converts character spans of one text into the `line,count` ranges of hunk headers. Spans must come in ascending
+ * order.
+ */
 class Ranges {
   private at = 0;
   private lines = 0;
@@ -73,7 +76,7 @@ class Ranges {
   of({ from, to }: LineSpan): string {
     const before = this.linesUpTo(from);
     const count = this.linesUpTo(to) - before;
-    // An empty range names the line before it.
+    // In the unified format, an empty range starts at the number of the preceding line.
     return `${count === 0 ? before : before + 1},${count}`;
   }
 

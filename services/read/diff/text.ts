@@ -5,8 +5,8 @@ export interface Text {
 }
 
 /**
- * Decodes UTF-8, and UTF-16 with a byte-order mark. Returns undefined for anything else: a guess of a code page could
- * show the wrong letters. A mark of UTF-8 stays in the text, so that `patch` can apply the diff to the file.
+ * Decodes UTF-8, or UTF-16 that has a byte-order mark (BOM). Returns undefined for anything else, since guessing a code
+ * page could show the wrong letters. A UTF-8 BOM stays in the text, so that `patch` can apply the diff to the file.
  */
 export function textOf(bytes: Uint8Array): Text | undefined {
   const mark = ((bytes[0] ?? 0) << 8) | (bytes[1] ?? 0);
@@ -21,7 +21,10 @@ export function textOf(bytes: Uint8Array): Text | undefined {
 
 const withoutMark = (text: string): string => text.replace(/^\ufeff/, "");
 
-/** Compares in place: a replacement of millions of line endings would take many times the size of the text. */
+/**
+ * Whether the texts are equal except for their line endings. It compares character by character, because normalizing
+ * millions of line endings with `replace` would take many times the text's size in memory.
+ */
 function differInEndingsOnly(base: string, target: string): boolean {
   const letterAt = (text: string, at: number) => (text[at] === "\r" ? "\n" : text[at]);
   const next = (text: string, at: number): number => at + (text[at] === "\r" && text[at + 1] === "\n" ? 2 : 1);
@@ -34,7 +37,9 @@ function differInEndingsOnly(base: string, target: string): boolean {
   return left === base.length && right === target.length;
 }
 
-/** Sentences about differences that a person cannot see in a diff. The bytes of the two sides differ. */
+/**
+ * Notes on differences that are invisible in a diff, such as the encoding. Call it only if the two sides' bytes differ.
+ */
 export function notesOn(base: Text, target: Text): string[] {
   const encodings = [...new Set([base, target].filter(({ text }) => text !== "").map(({ encoding }) => encoding))];
   const notes: string[] = [];

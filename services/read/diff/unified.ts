@@ -37,7 +37,9 @@ export function unified(pair: Pair, searchMsMax: number): UnifiedDiff {
   return { binary: false, ...fitting(names, lines), note: notes.join(" "), isShortest: edits !== undefined };
 }
 
-/** As git writes it: a tab tells `patch` where a name with spaces ends. */
+/**
+ * The file name for a `---` or `+++` line. As in git, a name with spaces ends in a tab, so that `patch` finds its end.
+ */
 const nameOf = (side: string, path: string, bytes: Uint8Array | undefined): string =>
   bytes ? `${side}/${path}${path.includes(" ") ? "\t" : ""}` : "/dev/null";
 

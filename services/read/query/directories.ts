@@ -12,13 +12,13 @@ import type { LiveEntry, Stat, Volume } from "../../volume/volume.js";
  */
 const LARGE_ENTRIES = 2_000;
 /**
- * How old a directory's ctime must be to validate the cache. Some file systems round it to a second, which hides a
- * second change in that time.
+ * A cached listing is validated by the directory's ctime, but only if that ctime was at least this old when the
+ * directory was read. Some file systems round it to a second, so another change within that second would not alter it.
  */
 const QUIET_MS = 2_000;
 /**
- * The same for a ctime with a fraction of a second. That comes from the kernel's clock, which ticks at least every 10
- * ms.
+ * Replaces `QUIET_MS` if the ctime has a fractional part. Such a ctime comes from the kernel's clock, which ticks at
+ * least every 10 ms.
  */
 const QUIET_FINE_MS = 100;
 /** How many paged listings are tracked. An evicted one reads its directory once more. */
@@ -26,27 +26,36 @@ const LISTINGS_MAX = 10_000;
 
 interface Sorted {
   readonly entries: readonly LiveEntry[];
-  /** The directory as it was while its entries were read; undefined when that is not certain. */
+  /** The directory's stat when its entries were read; undefined if it cannot be trusted to validate the cache. */
   readonly stat: Stat | undefined;
-  /** The value of `reads` with which this read of the directory began. */
+  /** The sequence number of this read of the directory, from the counter `Directories.reads`. */
   readonly read: number;
 }
 
 /**
- * Reads live directories, sorted by the bytes of their escaped names. A large one is cached, or each page would read
- * and sort all of it. The cached names serve every listing that began before they were read, since a listing may leave
- * out what is created after its first page. On a local volume they also serve later ones while the change time stays
- * the same.
+ * Reads live directories, sorted by the bytes of their escaped names. Large directories are cached, because otherwise
+ * each page of a listing would read and sort the whole directory again.
+ *
+ * A listing may use the cached names in two cases:
+ *
+ * - The listing began before the names were read. A listing is allowed to omit entries created after its first page.
+ * - The volume is local, and the directory's ctime has not changed.
  */
 export class Directories {
   private readonly large: Cache<string, Sorted>;
-  /** By the id of a listing: the value of `reads` when this replica first saw that id. No clock is compared. */
+  /**
+   * Maps a listing's id to the value of `reads` when this replica first saw it. The counter orders listings and
+   * directory reads without relying on clocks.
+   */
   private readonly listings = new LRUCache<string, number>(entriesAtMost(LISTINGS_MAX));
   private reads = 0;
 
   constructor(
     private readonly volume: Volume,
-    /** The most entries of one directory, and of all that are cached. A larger one is refused with LIMIT_EXCEEDED. */
+    /**
+     * Limits both the entries of one directory and the total in the cache. A larger directory fails with
+     * LIMIT_EXCEEDED.
+     */
     private readonly entriesMax: number,
     private readonly nowMs = (): number => Date.now(),
   ) {
@@ -71,7 +80,7 @@ export class Directories {
     const read = this.reads++;
     const startMs = this.nowMs();
     const probe = () => this.volume.peek(directory as FilePath);
-    // `listLive` reports what is wrong with the path.
+    // Ignore an error of this stat: `listLive` below reports any problem with the path.
     const before = this.volume.kind === "local" ? await probe().catch(() => undefined) : undefined;
     if (known && isSame(known.stat, before)) return known.entries;
     const found = await this.volume.listLive(directory);
@@ -88,7 +97,7 @@ export class Directories {
   }
 }
 
-/** No slice: that would copy the rest of the directory for each page. */
+/** Iterates from the index `first`. `slice` would copy the rest of the directory for each page. */
 function* startingAt(entries: readonly LiveEntry[], first: number): Generator<LiveEntry> {
   for (let at = first; at < entries.length; at++) yield entries[at] as LiveEntry;
 }

@@ -23,14 +23,16 @@ import { asInvalid } from "./tree.js";
 
 /** The most attempts for a path whose file is replaced between the stat and the search for its revision. */
 const READS_MAX = 5;
-/** The volume's thread returns at most this much with one call, so only smaller files are read in one. */
+/** The largest file that `Files.whole` reads. The volume's I/O thread returns at most this much from one call. */
 const WHOLE_BYTES_MAX = 64 * 1024;
 /**
- * Paths in one survey: a batch of stats in one round trip to the I/O thread. Changes queue behind it, for about a
- * millisecond.
+ * The most paths in one survey, which is a batch of stats in one round trip to the I/O thread. A survey of this size
+ * delays writes by about a millisecond.
  */
 const SURVEY_PATHS = 125;
-/** The I/O thread runs one batch while the event loop processes the result of another. */
+/**
+ * How many surveys are in flight. With two, the I/O thread runs one while the event loop processes the other's result.
+ */
 const SURVEY_PARALLEL = 2;
 /** Enough concurrent stats to keep the volume's thread and the event loop busy at the same time. */
 const PEEK_PARALLEL = 32;
@@ -103,8 +105,8 @@ export class Files {
   }
 
   /**
-   * The revision of a cold file (one without a baton on disk) whose entry in the head tables proves that nothing has
-   * touched it. Reads no record.
+   * Identifies a file's revision from the head tables (the index of newest packed revisions), without reading a record.
+   * This works only for a cold path, which has no baton on disk, and only if the stat matches the table's entry.
    */
   private async byEntry(path: FilePath, { stat, baton }: Surveyed): Promise<FileInfo | undefined> {
     if (typeof baton !== "object" || !baton.isCold) return undefined;
@@ -126,7 +128,8 @@ export class Files {
     await using live = found?.live;
     if (head && live && (await this.heads.isLive(head, live, found?.stat, true))) return info;
     const now = await this.peek(path);
-    // A file that cannot be read is still presumed to be its revision.
+    // If the file cannot be read, `peek` still presumes that it is the same revision. That could not be verified, so
+    // report it as externally changed.
     return now?.operation === operation && found?.stat ? noRevisionOf(path, found.stat, true) : now;
   }
 
@@ -157,8 +160,8 @@ export class Files {
   }
 
   /**
-   * Reads a whole small file by two calls to the volume at the same time. This works only when this replica has seen
-   * before which revision the file is. Otherwise, and in any unusual case, it returns undefined: use `open` or `stat`.
+   * A fast path that reads a whole small file and its baton concurrently. It works only if this replica has already
+   * matched the file to its revision. Otherwise, and in any unusual case, it returns undefined: use `open` or `stat`.
    */
   async whole(path: FilePath): Promise<{ info: FileInfo; bytes: Uint8Array } | undefined> {
     const known = await this.statAndRead(path, WHOLE_BYTES_MAX);
@@ -166,10 +169,11 @@ export class Files {
   }
 
   private async statAndRead(path: FilePath, bytesMax: number) {
-    // A network volume has no such call, and reading the baton would waste round trips.
+    // A network volume does not support `Volume.statAndRead`, so do not waste round trips on reading the baton.
     if (this.volume.kind === "network") return undefined;
-    // The order of the two calls does not matter. The file is this revision because its attributes are still those that
-    // it had when its bytes were compared; and if it is replaced between the calls, it was this revision until then.
+    // The file and the baton can be read in either order. `hasSeen` checks that the file's stat is the same as when its
+    // bytes were verified against the revision. If the file is replaced between the two calls, the bytes that were read
+    // still belong to that revision.
     const [found, baton] = await Promise.all([this.volume.statAndRead(path, bytesMax), this.batons.see(path)]);
     if (!found || !baton) return undefined;
     const { stat, extended, bytes } = found;
@@ -203,7 +207,8 @@ export class Files {
       if (!stats) return undefined;
       const { type, mode, mtimeNs, owner } = stats;
       if (!origin) return { ...directory, path, type, mode, mtimeNs, owner };
-      // The attributes are taken from the record: by now the path may hold a later revision with others.
+      // Take the extended attributes from the record. By now the path may hold a later revision with different
+      // attributes.
       if (origin.by === "SERVICE") {
         const { content } = origin.head.change;
         const shown = withXattrs && content && shownAttributesOf(await this.completed(content, live as LiveName));
@@ -286,7 +291,8 @@ const plainOf = (path: FilePath, stat: Stat) => ({
   ...(stat.links > 1 && { hardLinkId: liveHardLinkId(stat) }),
 });
 
-// Written out: spreading objects would be most of a large listing's time.
+// Describes a file that matches no revision. It repeats the fields of `plainOf`, because an object spread would
+// dominate the time of a large listing.
 const noRevisionOf = (path: FilePath, stats: Stat, externallyChanged: boolean): FileInfo => ({
   path,
   type: "file",
@@ -314,7 +320,8 @@ function withoutHistory(path: FilePath, { stat, baton }: Surveyed): FileInfo | u
   const { type, mode, mtimeNs, owner } = stat;
   if (type === "symlink") return undefined;
   if (type !== "file") return { ...directory, path, type, mode, mtimeNs, owner };
-  // The baton was looked for after the file: a change that made the file has left a baton, or a head, by then.
+  // The baton was looked up after the stat. Had the service created the file, a baton or a packed revision would have
+  // existed by then. So "none" proves that the file has no history.
   return baton === "none" ? noRevisionOf(path, stat, false) : undefined;
 }
 

@@ -4,20 +4,26 @@ import type { FilePath } from "../../model/path.js";
 import type { MoveEndFinder, MoveEnds } from "./move-ends.js";
 import type { Revisions } from "./revisions.js";
 
-/** How many paths one log follows at once. The cursor of each is in the page token. */
+/**
+ * The most paths that a log reads at once while it follows a file through its former names. The limit keeps the page
+ * token small, which holds one cursor per path.
+ */
 export const CURSORS_MAX = 64;
 const READ_AHEAD = 16;
 
 /** Where a log stands in the revisions of one path. */
 export interface PathCursor {
   readonly path: FilePath;
-  /** Its next revision is the newest one below this; 0 for the head. */
+  /** The log continues with the newest revision below this number. 0 means that it starts at the newest of all. */
   readonly before: number;
   /**
-   * - `all`: the requested path, with all its revisions.
-   * - `file`: a former name of the file. Reading stops at a revision that moved another file away from that name.
-   * - `back`: like `file`, but the revision just read was a restore or rollback, so a move right before it does not
-   *   stop the reading.
+   * Which revisions of the path belong to the log:
+   *
+   * - `all`: every revision. This is the requested path.
+   * - `file`: the path is a former name of the file. Reading stops at a revision that moved a file away from this name,
+   *   because older revisions belong to that other file.
+   * - `back`: like `file`, but the revision just read was a restore or rollback. It may have brought the moved file
+   *   back, so a move right before it does not stop the reading.
    */
   readonly scope: "all" | "file" | "back";
 }
@@ -97,7 +103,7 @@ export class FollowedLog {
   private async read({ path, before, scope }: PathCursor): Promise<RevisionInfo[]> {
     const isKnown = before === 0 || (before > 1 && (await this.revisions.head(path)) !== undefined);
     if (!isKnown) return [];
-    // Most earlier names are temporary ones with a single revision.
+    // Read ahead less for a former name: most are temporary names with a single revision.
     return (await this.revisions.page(path, before, scope === "all" ? READ_AHEAD : READ_AHEAD / 4)).revisions;
   }
 }

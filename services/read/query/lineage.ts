@@ -10,9 +10,11 @@ import type { LiveName, Stat, Volume } from "../../volume/volume.js";
 const CHANGES_MAX = 256;
 
 /**
- * Where a file comes from. SERVICE: the change `head` made it, which is certainly the newest one if `isNewest`.
- * OUTSIDE: another program made it; `isManaged` says that the path has a history. OVERTAKEN: it was replaced, and no
- * recent change made it. The reader then retries.
+ * Who wrote the file that a reader found:
+ *
+ * - SERVICE: the change `head` wrote it. `isNewest` means that this is certainly the path's newest change.
+ * - OUTSIDE: another program wrote it. `isManaged` says that the path has a history.
+ * - OVERTAKEN: the file has been replaced meanwhile, and matches no recent change. The reader must retry.
  */
 export type FileOrigin =
   | { readonly by: "SERVICE"; readonly head: Head; readonly isNewest: boolean }
@@ -42,21 +44,24 @@ export class FileLineage {
     const baton = await this.batons.see(live.path);
     if (!baton) return { by: "OUTSIDE", isManaged: false };
     const newest = await this.newest(baton, live).catch(async (error: unknown): Promise<Head[] | undefined> => {
-      // Since the baton was read, the path may have changed and retention may have removed what was its head (H6).
+      // A missing record need not be real damage. Since the baton was read, the path may have changed, and retention
+      // may have removed its former newest record (H6).
       if (!isDamage(error)) throw error;
-      // A file whose record is lost is treated like one that another program wrote (I18).
+      // So if the baton has moved on, let the reader retry. Otherwise the record is really lost, and the file is
+      // treated as written by another program (I18).
       if ((await this.batons.probe(live.path))?.last !== baton.last) return undefined;
       this.journals.onDamage(error);
       return [];
     });
     if (!newest) return { by: "OVERTAKEN" };
-    // The baton's owner may have written the same bytes again. Then only the inode distinguishes its file from the
-    // previous one.
+    // Check first the change whose inode matches. The unfinished change may have written the same bytes as the previous
+    // one, and then only the inode tells their files apart.
     for (const head of newest[1]?.change.inode === stats.inode ? newest.toReversed() : newest)
       if (head.change.content && (await this.heads.isLive(head, live, stats)))
         return { by: "SERVICE", head, isNewest: head.record.operation === baton.owner };
     const isThere = await this.isThere(live, stats);
-    // A file that is still there and is not the head is from outside.
+    // Search older changes only if the file has been replaced. If it is still at the path and does not match the newest
+    // change, another program wrote it.
     const found = isThere ? undefined : await this.earlier(newest, stats);
     if (found) return { by: "SERVICE", head: found, isNewest: false };
     return isThere ? { by: "OUTSIDE", isManaged: !isFinished(baton) || baton.last !== "-" } : { by: "OVERTAKEN" };
@@ -65,7 +70,8 @@ export class FileLineage {
   /** The changes that may have left the live file: the last finished one, and one published but not finished yet. */
   private async newest(baton: Baton, { path }: LiveName): Promise<Head[]> {
     const last = await this.heads.headAt(path, baton.last);
-    // A large transaction commits before it publishes, and a waiting baton names a change that is not published.
+    // The last change may be committed but not yet renamed into place (published). That is so while the baton is in the
+    // waiting state, or a large transaction is publishing. The live file may then still be from the change before.
     const isAhead = isWaiting(baton) || this.batons.cold.claims?.isPublishing(path);
     const before = last && isAhead && (await this.heads.before(last.change));
     if (last && before) return [before, last];
@@ -89,7 +95,8 @@ export class FileLineage {
     if (made) return made;
     let [at] = newest;
     for (let probed = 0; at && probed < CHANGES_MAX; probed++) {
-      // A file of another program may equal an earlier revision in all attributes, inode and times included.
+      // Stop at an external write. The reader may have found that external file, which can match an earlier revision in
+      // all attributes, including inode and times.
       if (at.change.external?.deleted === false) return undefined;
       at = await this.heads.before(at.change);
       if (at && isMadeBy(at, stats)) return at;

@@ -2,13 +2,16 @@ import { ancestorsOf, type FilePath, problemOfPath } from "../../model/path.js";
 import { releaseOf } from "../../model/release.js";
 import type { Files } from "./files.js";
 
-/** The symbolic link at or above a path. */
+/**
+ * A symbolic link that is a path itself or one of its ancestors. A deploy creates such a link, and points it at the
+ * numbered release directory `<link>.releases/<n>`.
+ */
 export interface LinkAbove {
   readonly link: FilePath;
   readonly target: Uint8Array;
-  /** What follows the link in the path, with its slash. */
+  /** The rest of the path after the link, with a leading slash; "" if the path is the link. */
   readonly rest: string;
-  /** The release that it leads to. Undefined for a link that no deploy has made. */
+  /** The number of the release that the link points to. Undefined if no deploy has made the link. */
   readonly current: number | undefined;
 }
 
@@ -29,11 +32,11 @@ export async function linkAbove(files: Files, path: string): Promise<LinkAbove |
 
 export interface Deployment extends LinkAbove {
   readonly current: number;
-  /** The path in the release that is served. */
+  /** The path with the link resolved: its location in the current release. */
   readonly served: FilePath;
 }
 
-/** Undefined unless `path` is deployed, and also if the replica cannot reach it. */
+/** Resolves a path at or below the link of a deploy. Undefined for any other path, and if the lookup fails. */
 export async function deploymentOf(files: Files, path: string): Promise<Deployment | undefined> {
   const above = await linkAbove(files, path).catch(() => undefined);
   return above?.current ? { ...above, current: above.current, served: inRelease(above, above.current) } : undefined;

@@ -7,16 +7,19 @@ import { codeOf, type EntryType, type LiveEntry, NotPlainError, unless, type Vol
 import { Directories } from "./directories.js";
 import type { Files } from "./files.js";
 
-/** Entries are yielded in batches, because a step of an asynchronous generator costs more than an entry. */
+/** The most entries per yielded batch. Batching is faster, because a `yield` costs more than processing one entry. */
 const RUN_ENTRIES = 128;
 
-/** An entry that no request can name: its path is too long, or the file system owns it. Listings report it. */
+/**
+ * A directory entry that the API cannot address, for example because its path is too long or it is the file system's
+ * snapshot directory. Listings report such entries separately from the files.
+ */
 export interface LeftOut {
   readonly directory: FilePath | "";
   /** The name in its escaped form (model/spelling.ts), in UTF-8. */
   readonly name: Uint8Array;
   readonly type: EntryType;
-  /** What is wrong with the name, worded to follow "it". */
+  /** What is wrong with the name, as a phrase without a subject, such as "holds the snapshots of the file system". */
   readonly problem: string;
   /**
    * Marks a placeholder for the contents of a directory that the service may not list. It comes right after that
@@ -48,8 +51,8 @@ export class Listing {
   }
 
   /**
-   * Returns up to `count` entries after `after`. Entries with unusable names count and are reported, never skipped. The
-   * pages of one listing have one `id`, and need not show what was created since the first.
+   * Returns up to `count` entries after the path `after`. `LeftOut` entries count towards that limit. Pass the same
+   * `id` for all pages of a listing. Later pages may omit entries that were created after the first page.
    */
   async page(
     directory: FilePath | "",
@@ -63,7 +66,7 @@ export class Listing {
     const wanted = found.slice(0, options.count);
     const paths = wanted.flatMap((each) => (isLeftOut(each) ? [] : [each.path]));
     const files = (await this.files.peekAll(paths)).filter((info) => info !== undefined);
-    // Entries removed meanwhile are missing from the page. The next page begins after the last name that was found.
+    // Take the cursor from the listed names, because `files` lacks the entries that were removed before their stat.
     const last = found.length > options.count ? wanted.at(-1) : undefined;
     return { files, leftOut: wanted.filter(isLeftOut), next: last && bytesOfPath(last) };
   }
@@ -148,7 +151,8 @@ function inDirectory(directory: FilePath | "", entry: LiveEntry): ListedPath {
 }
 
 /**
- * The name under which a page token remembers that an unreadable directory was reported. It sorts before all others.
+ * A dummy entry name that sorts before all real names. The cursor `<directory>/<REPORTED>` in a page token means that
+ * the unreadable directory has already been reported.
  */
 const REPORTED = Buffer.from([1]);
 

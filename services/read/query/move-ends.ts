@@ -6,13 +6,19 @@ import type { Journals } from "../../storage/journal/journals.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import type { Revisions } from "./revisions.js";
 
-/** In records of older versions, sources and targets are not matched if the transaction has more moves than this. */
+/**
+ * The most moves of one transaction that are searched to pair a move's source with its target. Only records of older
+ * versions need that search.
+ */
 const CANDIDATES_MAX = 128;
 
 export type MoveEnds = Pick<PathChange, "movedFrom" | "movedTo">;
 type Outline = Pick<PathChange, "path" | "kind" | "revision">;
 
-/** Finds the other end of a move. Records of older versions do not name it, but it is among their other changes. */
+/**
+ * A move is recorded as two changes, one at the source path and one at the target path. Given one, this class finds the
+ * other. Current records name it. For records of older versions, it is inferred from the operation's other changes.
+ */
 export class MoveEndFinder {
   constructor(
     private readonly journals: Pick<Journals, "find">,

@@ -29,7 +29,8 @@ export class Outcomes {
       const end = await this.index.coverage.endAt(at, request, known);
       if (end) return end.earlier && (await this.recordOf(end.earlier, request));
       if (isSameRequest(at.record, request)) return at.record;
-      // The record of an operation that is indexed is not needed here, and may be damaged.
+      // Stop before reading the indexed operation's record: the index has already answered for it, and it may be
+      // damaged.
       if (at.change.baseOperation === indexed) return undefined;
       at = await this.heads.before(at.change);
     }
@@ -43,7 +44,7 @@ export class Outcomes {
   async withChangesAt(receipt: Receipt, paths: readonly FilePath[]): Promise<Receipt> {
     const { record } = receipt;
     if (!record?.large) return receipt;
-    // The outcome is certain, so a volume that does not answer here must not turn it into an error (I5).
+    // Ignore read errors: the transaction has committed, so the call must not report a failure (I5).
     const found = await Promise.all(
       paths.map((path) => this.journals.find(record.operation, path).catch(() => undefined)),
     );

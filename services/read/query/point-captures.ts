@@ -7,16 +7,19 @@ import { globsOf } from "./snapshot-scope.js";
 import type { TreeGlobs } from "./tree-globs.js";
 
 /**
- * The size of the cache for `of`. It exceeds the paths in a reader's concurrent batches, each of which is looked up
- * several times.
+ * How many paths the cache of `PointCaptures.of` holds. A reader looks up each path several times, so the cache is
+ * larger than all batches that a reader has in progress.
  */
 const REMEMBERED_MAX = 4096;
 
-/** The last complete capture of a tree before a point. */
+/**
+ * The last complete capture (a scan that records a tree in the history) before the point, which is the past time that a
+ * caller wants to read.
+ */
 export interface LastCapture extends CapturedState, Omit<CapturedTree, "states"> {
   /** An external change belongs to the state at the point only if it was detected by this time. */
   readonly foundMs: number;
-  /** Whether the point is that very capture. */
+  /** Whether the point refers to this capture itself, and not to some time after it. */
   readonly isAt: boolean;
   /** Whether no capture of the tree has ended since the point. */
   readonly isNewest: boolean;
@@ -31,7 +34,10 @@ export class PointCaptures {
   private constructor(
     private readonly trees: readonly CapturedTree[],
     private readonly tree: string,
-    /** The time of the point. A point at any operation of a complete capture means the whole capture. */
+    /**
+     * The time of the point. If the point names an operation of a complete capture, the time is advanced to include
+     * that whole capture.
+     */
     readonly timeMs: number,
     private readonly globs: ReadonlyMap<LastCapture, TreeGlobs>,
   ) {
@@ -54,8 +60,8 @@ export class PointCaptures {
     for (const last of lasts) {
       const top = isWithin(last.path, tree) ? last.path : tree;
       let isOutdated = false;
-      // An older capture is not used for paths that a newer one excludes, unless they form a subtree with captures of
-      // its own.
+      // A newer capture that contains `top` supersedes the older capture `last`. The exception is when `last` captured
+      // a subtree that the newer capture excludes.
       for (const [{ path }, globs] of deciding)
         if (isWithin(top, path)) isOutdated ||= !isBelow(last.path, path) || (await globs.selects(last.path));
       // If the point is an operation of an interrupted capture, include what that capture had found by then.
@@ -100,8 +106,8 @@ export class PointCaptures {
 }
 
 /**
- * The state of the capture that wrote the record; undefined if that capture was interrupted, or its state was merged
- * with others.
+ * The captured state to which the operation's record belongs. Undefined if its capture was interrupted, or that state
+ * has since been merged with others.
  */
 function stateWith(trees: readonly CapturedTree[], { changes, timeMs }: OperationRecord): CapturedState | undefined {
   return trees

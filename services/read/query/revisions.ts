@@ -19,11 +19,11 @@ import { RevisionRemovedError } from "./removed.js";
 const READ_PARALLEL = 16;
 const BACK_PAGE_MAX = 256;
 /**
- * From this page size on, a walk loads the path's periods from all packs: runs of revisions with their time ranges, by
- * which it can skip ahead.
+ * Once the pages of `Revisions.back` have grown to this size, it loads the path's periods from all packs. A period is a
+ * run of revisions with their time range, which lets the search skip the whole run.
  */
 const PERIODS_FROM = 64;
-/** How often the baton of a busy path is read again when its owner has changed and has not committed yet. */
+/** The most attempts of `Revisions.head` on a busy path, where each attempt finds a new, uncommitted operation. */
 const READS_MAX = 16;
 
 /**
@@ -49,20 +49,22 @@ export class Revisions {
     for (let attempts = 1; baton && !isFinished(baton) && !isWaiting(baton) && attempts < READS_MAX; attempts++) {
       const decided = await this.decidedBy(baton.owner, path);
       if (decided) return decided;
-      // If the owner's incarnation was closed meanwhile, its staged files are gone and no longer show whether it
-      // committed. But the baton was passed on before that. So "not committed" is valid only if the baton is unchanged.
+      // "Not committed" may be a false answer. If the owner's process was cleaned up meanwhile, the staged files that
+      // prove a commit are gone. That cleanup renames the baton first, so trust the answer only if the baton is
+      // unchanged.
       const now = await this.batons.probe(path);
       if (now && batonName(now) === batonName(baton)) break;
       baton = now;
     }
-    // Publish a committed change before reporting it, so that the caller cannot then find the old file. If publishing
-    // fails, the change is still reported.
+    // If a large transaction has committed but not yet put this file in place (published it), do that now. Otherwise
+    // the caller could learn of the change and then read the old file. The change is reported even if publishing fails.
     const { claims } = this.batons.cold;
     if (claims?.isPublishing(path)) await claims.publishAt(path).catch(() => undefined);
     try {
       return baton && (await this.heads.lastOf(path, baton.last));
     } catch (error) {
-      // Since the baton was read, the path may have changed and retention may have removed what was its head (H6).
+      // Retry if the record is missing and the baton has moved on: the path has changed since the baton was read, and
+      // retention may have removed the former head (H6).
       const now = error instanceof MissingRecordError && (await this.batons.probe(path));
       if (!now || now.last === baton?.last) throw error;
       return await this.head(path);
@@ -77,8 +79,8 @@ export class Revisions {
     const batons = await this.batons.seeFinished(paths);
     const cold = paths.filter((_, at) => batons[at]?.isCold);
     const indexed = cold.length > 0 ? await this.index.lookUp("", cold).catch(() => undefined) : undefined;
-    // A path whose baton was lost looks like a cold one, whose baton was retired. Only a different head in the index
-    // reveals the loss (I18).
+    // A cold path has no baton on disk, because its baton was retired. A path whose baton was lost looks the same. So
+    // trust the head of a cold path only if the index does not name a different one (I18).
     const isAtRest = (path: FilePath, { last }: Baton): boolean =>
       indexed !== undefined &&
       (indexed.heads.get(path) || last) === last &&
@@ -145,9 +147,10 @@ export class Revisions {
   }
 
   /**
-   * All kept revisions from `head` on, newest first. It reads little at first, since most callers need only a few.
-   * `skips` names revisions that the caller does not need: all above a number, or the periods that match a predicate.
-   * Of each such run, possibly only the oldest is yielded.
+   * Yields the kept revisions from `head` backwards. Pages start small, since most callers need only a few revisions.
+   *
+   * `skips` is a hint about revisions that the caller does not need: all above a number, or the periods that match a
+   * predicate. Such a run of revisions may be skipped, except for its oldest one.
    */
   async *back(
     path: FilePath,
@@ -195,8 +198,9 @@ export class Revisions {
     let from = head;
     let missed = 0;
     for (let at = 0; at < wanted.length; ) {
-      // Without a hint from the index, read one at a time: each record names its predecessor, and so its pack. A search
-      // by number would ask all packs.
+      // Read in parallel only if the index names the operations. Otherwise follow the chain one record at a time: each
+      // record names its predecessor, which locates the pack. A lookup by revision number would have to search all
+      // packs.
       const some = wanted.slice(at, at + (known?.has(wanted[at] ?? 0) ? READ_PARALLEL : 1));
       at += some.length;
       const reads = some.map((revision) => this.full(path, revision, from, known?.get(revision)).catch(ignoreRemoved));
@@ -210,7 +214,10 @@ export class Revisions {
     if (missed > 0) yield* this.below(from, wanted.at(-1) ?? 0, missed);
   }
 
-  /** The `wanted` revisions if they are the newest ones and all in memory, as those of a busy path are. */
+  /**
+   * Returns the `wanted` revisions from the cache, if they are the path's newest and all cached. That is usual for a
+   * busy path.
+   */
   private cached(head: Head, wanted: readonly number[]): RevisionInfo[] | undefined {
     const found: RevisionInfo[] = [];
     for (const at of this.heads.cachedFrom(head))
@@ -289,8 +296,8 @@ export class Revisions {
 }
 
 function entryOf({ record, change }: Head, revision: number): RevisionEntry | undefined {
-  // The placeholder for lost records represents all revisions after its base, but knows only the operation of the last
-  // one.
+  // One placeholder stands in for a whole run of lost revisions. Only the last one's operation is known, so the earlier
+  // ones get `UNKNOWN_OPERATION`.
   if (change.isLost && change.baseRevision < revision && revision < change.revision)
     return entriesOf({ ...record, operation: UNKNOWN_OPERATION }, { ...change, revision })[0];
   return entriesOf(record, change).find((entry) => entry.revision === revision);
@@ -311,7 +318,10 @@ const infoOf = (path: FilePath, { entry, record, change }: Found): RevisionInfo 
   ...(change.captured?.isMinor && { isMinor: true }),
 });
 
-/** The revisions that one change added, oldest first: a change from outside that it found, then its own. */
+/**
+ * The revisions that one change added, oldest first. There are two if the change found that another program had
+ * modified the path: one for that external state, and one for the change itself.
+ */
 export const revisionsOf = (path: FilePath, { record, change }: Head): RevisionInfo[] =>
   entriesOf(record, change).map((entry) => infoOf(path, { entry, record, change }));
 

@@ -16,7 +16,10 @@ import type { Revisions } from "./revisions.js";
 /** A point in the past to which a restore goes back. */
 export interface Point {
   readonly timeMs: number;
-  /** When the restore was requested. Every revision that exists by then was made before, whatever its date says. */
+  /**
+   * When the restore was requested. This is an upper bound for the true time of existing revisions, so a date well
+   * after it is impossible.
+   */
   readonly askedMs: number;
   /** When given, the paths that this operation changed go back to exactly what it left. */
   readonly operation?: OperationRecord | undefined;
@@ -25,8 +28,8 @@ export interface Point {
   /** Without a snapshot: the complete captures before the point, which decide when external changes take effect. */
   readonly captures?: PointCaptures | undefined;
   /**
-   * Whether the time is that of an in-place rebuild. The point then means the state in the rebuilt history, whatever
-   * the live files were.
+   * Whether `timeMs` is the time at which the history was rebuilt in place from the mirror. The point then means the
+   * state in the rebuilt history, regardless of the live files at that time.
    */
   readonly isRebuild?: boolean;
 }
@@ -39,22 +42,30 @@ export interface Then {
   readonly revision: RevisionInfo | undefined;
   /** The revision after that one. */
   readonly next: RevisionInfo | undefined;
-  /** The newest revision with an impossible date that may have been made before the point, or after it. */
+  /** The newest revision that cannot be placed before or after the point, because its date is impossible. */
   readonly undated: RevisionInfo | undefined;
 }
 
-/** No revision is older than Safefile. An earlier date comes from a host whose clock was reset while it was off. */
+/**
+ * The earliest possible date of a revision, since Safefile did not exist before. An earlier date comes from a host
+ * whose clock was reset.
+ */
 export const FIRST_MS = Date.UTC(2025, 0, 1);
 
 /**
- * Finds what paths held at a point in time. Numbers give the order of revisions. Their dates come from the clocks of
- * many hosts, any of which may have been wrong for a while. So a revision counts as made no later than the one after
- * it, and one with an impossible date as made at the same time as the one after it.
+ * Finds what paths held at a point in time. Revision numbers define the order. Dates are less reliable, since they come
+ * from the clocks of many hosts. Two rules handle wrong dates:
+ *
+ * - A revision counts as made no later than its successor.
+ * - A revision with an impossible date counts as made at the same time as its successor.
  */
 export class Timeline {
   constructor(
     private readonly revisions: Pick<Revisions, "head" | "back" | "gapBefore" | "numberIn">,
-    /** The times of its files help to date revisions whose own date is impossible. */
+    /**
+     * Used to estimate the time of a revision with an impossible date, from the timestamps of the live file or the
+     * journal.
+     */
     private readonly volume?: Pick<Volume, "control" | "list" | "peek" | "stat">,
   ) {}
 
@@ -67,8 +78,9 @@ export class Timeline {
     try {
       return await this.foundBy(path, point, foundMs);
     } catch (error) {
-      // Retention does not know that a capture was still running at the point, and keeps what that capture had found by
-      // then. Fall back to that revision.
+      // If a capture was still running at the point, the first attempt asks for the revision of the capture before it.
+      // Retention may have removed that revision, and kept what the running capture had found by the point. So fall
+      // back to the latter.
       if (!(error instanceof RevisionRemovedError) || (foundMs ?? point.timeMs) >= point.timeMs) throw error;
       return await this.foundBy(path, point, point.timeMs);
     }
@@ -82,7 +94,8 @@ export class Timeline {
     let next: RevisionInfo | undefined;
     let undated: RevisionInfo | undefined;
     const refuseRemoved = async (older: number): Promise<void> => {
-      // Check the gap right after `older`: the walk may have skipped kept revisions between that gap and `next`.
+      // Throw if the wanted revision lies in a gap (a range of removed revisions) right after `older`. The gap is
+      // located from `older` and not from `next`, because the walk may have skipped kept revisions.
       const gap = next && next.revision > older + 1 && (await this.revisions.gapBefore(path, older + 2));
       if (gap && (named === undefined ? gap.fromMs <= point.timeMs : gap.first <= named))
         throw new RevisionRemovedError(path, gap);
@@ -92,8 +105,8 @@ export class Timeline {
     for await (const revision of this.revisions.back(path, head, named ?? isLater)) {
       await refuseRemoved(revision.revision);
       if (revision.kind === "LOST") {
-        // The time of a lost revision is only a lower bound. For any later point, returning an older revision would be
-        // a guess.
+        // The time of a lost revision is only a lower bound. If it may have been made by the point, throw: returning an
+        // older revision would be a guess.
         const first = (changeOf(revision.record, path)?.baseRevision ?? 0) + 1;
         const mayBeMade = named === undefined ? revision.timeMs <= point.timeMs : first <= named;
         if (mayBeMade) throw new RevisionLostError(path, revision.revision);
@@ -105,7 +118,8 @@ export class Timeline {
       const madeMs = datedMs ?? Math.min(point.askedMs, await this.journaledMs(revision));
       const isMade =
         named === undefined ? madeMs <= point.timeMs && isFound(revision, foundMs, point) : revision.revision <= named;
-      // The path's history was removed after that operation, so these revision numbers belong to a new file.
+      // The revision with that number is from another operation: the path's history was removed, and numbering
+      // restarted for a new file. Search by time instead.
       if (isMade && point.operation && named && revision.record.operation !== point.operation.operation)
         return await this.at(path, { ...point, operation: undefined });
       if (isMade) return { head, revision, next, undated };
@@ -116,7 +130,10 @@ export class Timeline {
     return { head, revision: undefined, next, undated };
   }
 
-  /** The time right after `record` committed. A later revision with an earlier date shows that its clock was ahead. */
+  /**
+   * The time at which `record` committed. If a later revision of one of its paths has an earlier date, the clock of the
+   * record's host was ahead, and that earlier date is returned.
+   */
   async timeOf(record: OperationRecord, nowMs: number): Promise<number> {
     let timeMs = record.timeMs > nowMs + DIFFERENCE_MS_MAX ? nowMs : record.timeMs;
     for (const { path, revision: made } of record.changes) {

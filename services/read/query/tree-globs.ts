@@ -6,23 +6,31 @@ import { Glob, GlobError } from "../../model/glob.js";
 import { isBelow, isWithin } from "../../model/path.js";
 import { comparable } from "../../model/spelling.js";
 
-/** What is asked of a path: whether it matches, the same for a known directory, or whether all below it does. */
+/**
+ * The question put to a matcher:
+ *
+ * - `entry`: does this path match, whatever its type?
+ * - `directory`: does this path match, given that it is a directory?
+ * - `below`: does everything below this directory match?
+ */
 type Asked = "entry" | "directory" | "below";
 
 interface Matcher {
   (relative: string, asked: Asked): Generator<undefined, boolean>;
-  /** The tree to which the pattern is relative, if that is not the path of the scope. */
+  /** The directory to which the pattern is relative. The default is `PathScope.path`. */
   readonly tree?: string | undefined;
-  /** Whether it also matches all below a path that it matches. */
+  /** Whether a match of a directory implies a match of everything below that directory. */
   readonly hasBelow: boolean;
 }
 
-/** A matcher for a glob as people type it: with "./" or "/" in front, or with the decomposed letters of macOS. */
+/**
+ * Builds a matcher for a glob. It tolerates a leading "./" or "/", and decomposed Unicode (NFD) as macOS produces it.
+ */
 function matcherOf(typed: string): Matcher {
   const text = comparable(typed.normalize("NFC"));
   const negations = /^(!(?!\())*/.exec(text)?.[0].length ?? 0;
   const rest = text.slice(negations);
-  // This is what an empty variable leaves of "$DIR/" or "!$NAME".
+  // Refuse a glob such as "/" or "!". It most likely comes from an empty shell variable in "$DIR/" or "!$NAME".
   if (/^\/*$/.test(rest)) throw new GlobError("names nothing: write . for the whole tree");
   const names = rest.replace(/^(\.?\/)+|^\.$/, "").split("/");
   const hasBelow = names.at(-1) !== "*";
@@ -32,7 +40,7 @@ function matcherOf(typed: string): Matcher {
   const plain = names.join("/");
   const glob = Glob.parse(plain || "**");
   const isNegated = negations % 2 === 1;
-  // A name such as "photos (2020)" or "!urgent" also stands for itself.
+  // The pattern is also tried as a literal path, since names such as "photos (2020)" or "!urgent" contain glob syntax.
   const matcher = function* (relative: string) {
     const isMatch = isWithin(relative, plain) || (yield* glob.match(relative, hasBelow));
     return isMatch !== isNegated || isWithin(relative, text);
@@ -41,9 +49,11 @@ function matcherOf(typed: string): Matcher {
 }
 
 /**
- * A matcher for lines of `.gitignore`. Not all callers know the type of a path, and they must agree on files: a restore
- * would delete one that the capture has left out. So `build/` matches all in such a directory, and never the directory
- * itself.
+ * Builds a matcher for the lines of a `.gitignore`. Unlike in git, `build/` matches everything inside a directory
+ * `build`, but never the path `build` itself.
+ *
+ * The reason is that some callers do not know a path's type, yet all must get the same answer for a file. Otherwise a
+ * restore could delete a file that the capture had excluded.
  */
 function matcherOfLines(text: string): Matcher {
   const lines = new Gitignore(comparable(text.normalize("NFC")));
@@ -90,11 +100,14 @@ export class TreeGlobs {
     await matchersOf(globs, field);
   }
 
-  /** `isDirectory` only matters for lines such as `!*` with a slash, which keep all directories. */
+  /**
+   * Whether `path` is in the scope. `isDirectory` matters only for negated `.gitignore` lines that end in a slash,
+   * which re-include directories but not files.
+   */
   selects(path: string, isDirectory = false): boolean | Promise<boolean> {
     const { path: top, tree, include, exclude } = this.scope;
-    // The root of the scope may have been a file at the time to restore. It has no relative name that a glob could
-    // match.
+    // The root of the scope has no relative name that a glob could match, so it is selected only if there are no
+    // includes. This matters when the root was a file at the time to restore.
     if (path === top) return include.length === 0;
     if (!tree || !isBelow(path, top)) return false;
     return include.length + exclude.length === 0 || this.matches(path, isDirectory ? "directory" : "entry");

@@ -39,8 +39,8 @@ export async function* walk<Entry extends { readonly type: EntryType }>(
 }
 
 /**
- * The entries of a directory, sorted. Throws PATH_INVALID for one that no operation can name or move: the change of its
- * tree would leave that behind unnoticed.
+ * The entries of a directory, sorted. Throws PATH_INVALID if an entry's path is not valid in the API, because a move or
+ * deletion of the tree would otherwise silently leave that entry behind.
  */
 export async function entriesIn(volume: Volume, directory: FilePath): Promise<WalkedEntry[]> {
   const found = await unless(["ENOENT", "ENOTDIR"], volume.listLive(directory)).catch(asInvalid(directory));
@@ -58,8 +58,8 @@ export class Trees {
   constructor(
     private readonly volume: Volume,
     /**
-     * The most files and directories of one tree. A larger one needs a large transaction, as does one with a special
-     * file.
+     * The most files and directories that an ordinary operation handles. A tree with more, or with a special file, is
+     * reported as "large", and needs a large transaction.
      */
     private readonly entriesMax: number,
   ) {}

@@ -6,7 +6,10 @@ import { gapAt } from "../../storage/journal/packed.js";
 import { type Head, type Heads, ignoreDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import type { Revisions } from "../query/revisions.js";
 
-/** How often the head is read until it is as new as the hint. A network file system's cache may show an older one. */
+/**
+ * The most times that a path's newest change is read while waiting for the revision that Redis announced. A network
+ * file system's cache may still show an older one.
+ */
 const READS_MAX = 10;
 const POLL_MS = 50;
 
@@ -24,9 +27,10 @@ export class ChangeChains {
   /** The change that made `revision` of `path`; undefined when `operation` is not in the path's history. */
   async find(path: FilePath, operation: OperationId, revision: number): Promise<Head | undefined> {
     const found = await this.heads.headAt(path, operation, revision).catch(async (error: unknown) => {
-      // A revision that retention has removed did happen, so the watch must report that it misses one.
+      // A missing record normally means that the announced change never happened. But if retention has removed the
+      // revision, it did happen. Rethrow then, so that the watch reports a missed change.
       if (!(error instanceof MissingRecordError) || gapAt(await this.heads.gapsOf(path), revision)) throw error;
-      // The same holds for a revision of a path whose whole history was removed.
+      // Also rethrow if the operation was once packed: it did happen, and the path's whole history was removed since.
       if (this.wasPacked(operation)) throw error;
       return undefined;
     });

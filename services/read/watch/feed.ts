@@ -57,7 +57,7 @@ export class Feed {
     return this.answering;
   }
 
-  /** Sends `listener` all changes after the returned position, until that is disposed. */
+  /** Subscribes `listener` to all changes after the returned position. Disposing of the result unsubscribes it. */
   async listen(listener: FeedListener, signal: AbortSignal): Promise<FeedPosition & Disposable> {
     this.listeners.add(listener);
     const end = (): void => void this.listeners.delete(listener);
@@ -106,7 +106,10 @@ export class Feed {
     }
   }
 
-  /** Starts at the end of the log. When it replaced an older log, the changes between the two are lost: a gap. */
+  /**
+   * Starts following at the end of the log. If this log has replaced an older one, changes in between are lost, so the
+   * listeners are told of a gap.
+   */
   private async begin(tail: Pick<ChangesTail, "end">): Promise<void> {
     const position = await tail.end();
     if (!position) {

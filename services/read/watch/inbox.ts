@@ -4,7 +4,8 @@ import type { FeedListener } from "./feed.js";
 import { isInScope, type WatchScope } from "./scope.js";
 
 /**
- * A range of changes that did not fit in the queue. The log in Redis still has them, unless the watch is far behind.
+ * A range of changes that did not fit in a watch's queue. The watch reads them later from the change log in Redis,
+ * which still has them unless the watch is far behind.
  */
 export interface Overflow {
   readonly after: FeedPosition;

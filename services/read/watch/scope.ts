@@ -4,7 +4,10 @@ import { type FilePath, isWithin, parentOf } from "../../model/path.js";
 export interface WatchScope {
   readonly path: FilePath | "";
   readonly recursive: boolean;
-  /** A filter. A hidden change is ignored entirely: it neither delays a heartbeat nor causes a gap. */
+  /**
+   * Returns false for paths to hide from the watch. Their changes are ignored entirely: they neither delay a heartbeat
+   * event nor cause a gap event.
+   */
   readonly isShown?: (path: FilePath) => boolean;
   /** Paths outside of the scope whose changes are wanted, too. */
   readonly isRelated?: (path: FilePath) => boolean;

@@ -5,7 +5,7 @@ const VERSION = "1";
 const GENERATION = /^[0-9A-Za-z/-]{1,120}$/;
 const RUN = /^[0-9a-f]{0,40}$/;
 const SEQUENCE = /^(0|[1-9][0-9]{0,15})$/;
-/** A checksum that detects cut or mistyped tokens. It protects against mistakes only, not against forgery. */
+/** The length of a resume token's checksum, in hex digits. It detects truncated or mistyped tokens, but not forgery. */
 const CHECK_DIGITS = 8;
 
 const checkOf = (body: string): string => createHash("sha256").update(body).digest("hex").slice(0, CHECK_DIGITS);

@@ -19,12 +19,15 @@ export type WatchEvent =
       readonly kind: "change";
       readonly position: FeedPosition;
       readonly revision: RevisionInfo;
-      /** The deployed path of a file in a release. */
+      /** For a file in the release directory of a deploy: its path through the deploy's symbolic link. */
       readonly shownPath?: FilePath;
     }
   | { readonly kind: "gap" | "heartbeat"; readonly position: FeedPosition };
 
-/** How many missing revisions are filled in before an announced one. With more, the watch reports a gap. */
+/**
+ * Redis may announce a revision whose predecessors the watch has not sent. The watch then reads up to this many of them
+ * from the volume. If more are missing, it sends a gap event.
+ */
 const FILLED_MAX = 1_000;
 const PAGE_MAX = 500;
 
@@ -63,7 +66,8 @@ export class Watcher {
   async *run(from: FeedPosition | undefined, signal: AbortSignal): AsyncGenerator<WatchEvent> {
     const at = from && (yield* this.catchUp(from, signal));
     using heard = await this.feed.listen(this.inbox, signal);
-    // Without a token, the watch begins at the end of the log. The feed may be behind and still send older changes.
+    // Without a token, the watch begins at the end of the log. The feed may lag and still deliver older changes, which
+    // the loop below skips.
     let position = at ?? (await this.now());
     if (at) {
       // Reads what lies between the last page and the start of the feed. Later changes are in the inbox.
@@ -79,7 +83,8 @@ export class Watcher {
       if (!item) {
         const quietSinceMs = performance.now();
         await this.inbox.wait(watchHeartbeatMs, signal);
-        // A change may have arrived since the wait ended. A heartbeat's token would point past it and skip it.
+        // Send a heartbeat only if the inbox is still empty. Its resume token would point past a change that has just
+        // arrived, and a resumed watch would miss that change.
         if (signal.aborted || !this.inbox.isEmpty || performance.now() - quietSinceMs < watchHeartbeatMs) continue;
         const quiet = this.inbox.position ?? begin;
         // While Redis does not answer, silence does not mean that nothing has changed, so no heartbeat is sent.
@@ -103,7 +108,7 @@ export class Watcher {
     try {
       if (yield* this.pages(later(begin, after), signal, until)) return;
     } catch (error) {
-      // A watch outlasts a failure of Redis.
+      // A failure of Redis does not end the watch. The caller gets a gap instead.
       if (!(error instanceof IndexUnavailableError)) throw error;
     }
     yield this.gap({ ...after, sequence: until });
@@ -164,8 +169,8 @@ export class Watcher {
     const { path } = hint;
     const sent = this.sent.get(path);
     const isBehind = sent !== undefined && hint.revision <= sent.revision;
-    // A path whose history was removed starts again at revision 1, so only the time distinguishes a new file from a
-    // duplicate hint.
+    // A revision number that was already sent usually means a duplicate announcement. But numbering restarts at 1 after
+    // a path's history is removed, so skip the change only if its time is not newer either.
     if (isBehind && (await this.chains.timeOf(path, hint.operation, hint.revision)) <= sent.timeMs) return;
     const last = isBehind ? 0 : sent?.revision;
     let revisions: RevisionInfo[] | undefined;
@@ -203,6 +208,6 @@ export class Watcher {
   }
 }
 
-/** The later of two positions; in different logs, `now`. */
+/** The later of two positions. Positions in different logs cannot be compared, and then `now` is returned. */
 const later = (begin: FeedPosition, now: FeedPosition): FeedPosition =>
   sameLog(begin, now) && begin.sequence > now.sequence ? begin : now;

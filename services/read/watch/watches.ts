@@ -8,7 +8,7 @@ import { type WatchEvent, Watcher } from "./watcher.js";
 export interface WatchLimits {
   readonly watchBufferMax: number;
   readonly watchHeartbeatMs: number;
-  /** How long Redis may take until a watch sends its first event. */
+  /** How long a new watch waits for Redis before its first event. After that it fails with INDEX_UNAVAILABLE. */
   readonly indexTimeoutMs: number;
 }
 
@@ -22,7 +22,7 @@ export class Watches {
     private readonly chains: ChangeChains,
     private readonly limits: WatchLimits,
     private readonly onError: (error: unknown) => void,
-    /** Resolves when the log in Redis has all that this replica has acknowledged. */
+    /** Resolves when the change log in Redis contains every change that this replica has acknowledged to a client. */
     private readonly caughtUp: (signal: AbortSignal) => Promise<void>,
   ) {}
 
@@ -36,7 +36,8 @@ export class Watches {
     if (signal.aborted) end();
     const slow = setTimeout(() => ended.abort(new IndexUnavailableError()), indexTimeoutMs);
     try {
-      // Otherwise a new watch would report changes that its caller made just before.
+      // A new watch starts at the end of the log, which is written asynchronously. Wait for the log to catch up, or the
+      // watch would report changes that its caller made before starting it.
       if (!from) await this.caughtUp(ended.signal);
       const watcher = new Watcher(this.feed, this.changes, this.chains, scope, this.limits, this.onError);
       for await (const event of watcher.run(from, ended.signal)) {

@@ -16,7 +16,10 @@ import { Samples } from "./samples.js";
 /** About this many revisions are measured, or erased, in one batch. */
 export const STORED_DROPS_MAX = 20_000;
 
-/** A content that may be dropped. `inode` is set for a live file with hard links. */
+/**
+ * A live file or stored revision that `--make-room` may discard (drop) to free space for a restore. `inode` is set for
+ * a live file with hard links.
+ */
 interface Found {
   readonly drop: Drop;
   readonly inode: bigint | undefined;
@@ -113,10 +116,14 @@ export class Candidates {
   }
 
   /**
-   * Whether a content that follows the restored revision was written after the point. A point between two captures has
-   * the state of the first, so the timestamp must be checked. A snapshot that has captured the path needs no timestamp.
-   * That matters for an alarm's "good state" snapshot, which is dated after the damage. If such a snapshot has no
-   * complete capture, it still covers the paths that had a revision.
+   * Whether a content that is newer than the restored revision was also written after the restore point.
+   *
+   * For a time, this needs a timestamp check: a time between two captures restores the state of the first capture, so
+   * newer content may still predate that time.
+   *
+   * For a snapshot that covers the path, all newer content qualifies. A timestamp check would be wrong for the "good
+   * state" snapshot of an alarm, which is dated after the damage. Such a snapshot covers all paths that had a revision,
+   * even without a complete capture.
    */
   private isAfterPoint(path: FilePath, writtenMs: number, hadRevision: boolean): boolean {
     const { snapshot, timeMs } = this.point;
@@ -125,8 +132,11 @@ export class Candidates {
   }
 
   /**
-   * Scores the evidence of damage: 2 if `damageOf` finds the content ruined, plus 1 if the path is that of a missing
-   * file with an added suffix (as ransomware renames files) and the content is no mere edit of that file.
+   * Scores the evidence that a content is damaged, from 0 to 3:
+   *
+   * - 2 points if `damageOf` classifies it as ruined.
+   * - 1 point if it looks renamed by ransomware: its name is that of a missing file plus a suffix, and its content is
+   *   not just an edit of that file.
    */
   private async signsOf(path: FilePath, then: Content | undefined, now: Buffer): Promise<number> {
     const former = path.replace(/\.[^./]*$/, "") as FilePath;

@@ -9,22 +9,27 @@ import type { TargetDisk } from "./disks.js";
 import { Forecast } from "./forecast.js";
 import { fits } from "./refusal.js";
 
-/** A margin for what is written between a dry run and the job that applies it, besides the plan itself. */
+/**
+ * Extra free space to aim for when `--make-room` chooses contents to discard (drop). It covers what is written between
+ * a dry run and the job that applies its plan.
+ */
 const SPARE_BYTES = 1024 * 1024;
 /**
- * How often `fewest` repeats its search. Each round fixes one needed candidate, which may make earlier ones
- * unnecessary.
+ * The most rounds of the search in `DropChoice.fewest`. Each round finds one content that must be dropped, and the next
+ * round checks whether that makes others unnecessary.
  */
 const ROUNDS_MAX = 4;
 
 type SpareOf = (disk: TargetDisk) => number;
 
-/** `at` is the position in the list of candidates. */
+/** A content that may be dropped. `at` is its position in the sorted list of candidates. */
 type Candidate = Pick<Drop, "signs" | "savedBytes"> & { readonly at: number };
 /** Says which candidates are dropped. */
 type Chosen = (candidate: Candidate) => boolean;
 
-/** The candidates whose space is freed only by their path's step: the live file, and the newest revision. */
+/**
+ * The candidates of one path that free space only once the path is restored: its live file, and its newest revision.
+ */
 interface Replaced {
   readonly live?: Candidate;
   readonly newest?: Candidate;
@@ -82,10 +87,11 @@ export class DropChoice {
     return choice;
   }
 
-  /** The first candidates that make the restore fit; all if they are too few. */
+  /** Chooses as few candidates as make the restore fit. If even all of them are not enough, it chooses all. */
   async choose(): Promise<Chosen> {
     const { spareBytes } = this;
-    // If damaged files suffice, drop enough to also free the space that captures need. Never drop other files for that.
+    // If dropping only damaged files makes the restore fit, drop enough of them to leave space for later captures, too.
+    // Undamaged files are never dropped for that extra space.
     if (fits((await this.forecast(DAMAGED)).space()))
       return (await this.fewest(DAMAGED, ({ capacity }) => spareBytes + leftBytesOf(capacity))) ?? DAMAGED;
     return (await this.fewest(ALL, () => spareBytes)) ?? (await this.fewest(ALL, () => 0)) ?? ALL;
@@ -139,8 +145,8 @@ export class DropChoice {
       const discards = live !== undefined && chosen(live);
       const { path, change, seen } = whole.step;
       const cost = { ...whole, erased, ...(discards && { kept: 0, step: { ...whole.step, discards } }) };
-      // Only a large transaction can discard a file, and it cannot create hard links. So that case needs two steps,
-      // too.
+      // Also delete first if the replacement is a hard link. Discarding a file takes a large transaction, which cannot
+      // create hard links.
       const goesFirst = cost.written > stagedBytesMax || (discards && change?.hardLink?.of);
       if ((erased === 0 && !discards) || !goesFirst || cost.kept > 0 || !isFileState(seen)) {
         yield cost;

@@ -4,28 +4,31 @@ import type { Step } from "../step.js";
 
 export const DISK_BLOCK_BYTES = 4096;
 /**
- * What the plan, the log, the audit trail, a pack and a head table take for one change, and for each character of its
- * path.
+ * The estimated metadata for one change: a fixed size, plus a size per character of its path. It covers the job's plan
+ * and log, the audit trail, and the history's records and index.
  */
 const RECORD = { bytes: 1024, characterBytes: 6 };
-/** A step without a change is only in the plan and the log. */
+/**
+ * The fraction of that metadata for a step that changes nothing. Such a step appears only in the job's plan and log.
+ */
 const UNCHANGED_SHARE = 1 / 3;
 
 export interface Cost {
   readonly step: Step;
-  /** The restored entry, in the tree. */
+  /** The bytes that the restored entry takes in the live tree. */
   readonly written: number;
-  /** The replaced file, in the tree. */
+  /** The bytes that removing the replaced file frees in the live tree. */
   readonly freed: number;
   /** Set if the replaced file has hard links. Only the removal of the last one frees its blocks. */
   readonly linked?: { readonly inode: bigint; readonly links: number };
-  /** The replaced file as a new revision, in the history. */
+  /** The bytes that saving the replaced file as a new revision takes in the history. */
   readonly kept: number;
   /**
-   * The size of a dropped revision that can be erased only after this step, since it is the path's newest until then.
+   * The bytes freed by erasing the path's newest revision, if `--make-room` discards it. That is possible only after
+   * this step has added a newer revision.
    */
   readonly erased: number;
-  /** The step deletes a dropped file before any file is restored. */
+  /** The step deletes a file that `--make-room` discards, and runs before any file is restored. */
   readonly isAhead?: true;
 }
 
@@ -34,7 +37,7 @@ export const inBlocks = (sizeBytes: number): number => DISK_BLOCK_BYTES * Math.c
 export const recordBytesOf = ({ path, change }: Step): number =>
   (RECORD.bytes + RECORD.characterBytes * path.length) * (change ? 1 : UNCHANGED_SHARE);
 
-/** The cost by the sizes alone: as if no file had holes, compressed, or shared bytes with a revision. */
+/** A rough cost from file sizes alone. It ignores sparse files, compression and deltas. */
 export function costOf(step: Step, liveBytes: number): Cost {
   const { change, seen = "", sizeBytes } = step;
   const isNewDirectory = change?.kind === "MAKE_DIRECTORY" && !change.keepsDirectory;

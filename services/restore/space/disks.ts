@@ -13,7 +13,8 @@ export class TargetDisk {
     readonly hasHistory: boolean,
     private readonly isNetwork: boolean,
     /**
-     * By how much the service's emergency reserve will grow once the volume is nearly full and has a pack of this size.
+     * The service reserves disk space to be able to compact on a full volume. This returns by how much that reserve
+     * will grow if the restore writes a pack of `packBytes`.
      */
     readonly reserveGrowth: (packBytes: number) => number,
   ) {}
@@ -46,7 +47,10 @@ export class TargetDisk {
     return this.sum(written, kept + (isCopied ? written : 0));
   }
 
-  /** The net space that a step takes; negative if it frees space. A restored revision only references its source. */
+  /**
+   * The net space that a finished step takes; negative if it frees space. Restored content adds nothing to the history,
+   * since the new revision references the old one's data. A source without a revision (`stamp`) is the exception.
+   */
   after({ step, written, freed, kept, erased }: Cost): number {
     const inTree = (step.change?.hardLink?.of ? 0 : written) - freed;
     return this.sum(inTree, kept - erased + recordBytesOf(step) + (step.change?.stamp ? written : 0));

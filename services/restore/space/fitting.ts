@@ -21,11 +21,14 @@ import { Samples } from "./samples.js";
 const WINDOW = 1_000;
 
 export interface Fitted {
-  /** Undefined if there is no forecast: for an import, before format 3, or if no disk reports its capacity. */
+  /**
+   * The forecast of needed and free space. Undefined for an import, before storage format 3, or if no disk reports its
+   * capacity.
+   */
   readonly room?: RestoreSpace;
   /**
-   * The steps, reordered and grouped into transactions that fit the free space. Undefined if space is ample, or too
-   * short.
+   * The steps, reordered and grouped into transactions that fit the free space. Undefined if space is so ample that the
+   * order does not matter, or if the plan does not fit at all.
    */
   readonly batches?: Items<Step>;
   readonly drops?: Items<Drop>;
@@ -40,7 +43,10 @@ export class Fitting {
     private readonly stop: AbortSignal,
   ) {}
 
-  /** `listed` are the drops of the dry run that the job applies. The job drops exactly those, or nothing. */
+  /**
+   * Drops are the contents that `--make-room` discards. If the job applies a dry run, `listed` has that dry run's
+   * drops, and the job discards either exactly those or nothing.
+   */
   async run(steps: Items<Step>, stepless: Items<FilePath>, listed?: Items<Drop>): Promise<Fitted> {
     const { dependencies, job, spill, stop } = this;
     const { archive, makeRoom, dryRun } = job.request;
@@ -56,7 +62,8 @@ export class Fitting {
       this.inWindows(rough, (some) => this.withLinks(some)),
     );
     const bySizes = await Forecast.of(disks, spill, sorted);
-    // Neither samples nor drops change the number of inodes.
+    // Stop here if the plan fits. Also stop if inodes are short, since neither finer size estimates nor drops would
+    // help.
     if (fits(bySizes.space()) || bySizes.space().inodes) return await fitted(bySizes);
     using costs = await spill.listOf(this.inWindows(sorted, (some) => this.refined(some)));
     sorted[Symbol.dispose]();
@@ -122,7 +129,10 @@ export class Fitting {
     return costs;
   }
 
-  /** Verifies that the replacement of each file that is deleted first is readable. Throws if the store is damaged. */
+  /**
+   * Some files are deleted before their replacement is written. This reads each such replacement in advance, so that a
+   * damaged store fails the job before the file is gone.
+   */
   private async readSourcesOfDeleted(steps: Items<Step>): Promise<void> {
     const { revisions, store } = this.dependencies;
     using deleted = await this.spill.setOf(steps, ({ path, serves }) => (serves === path ? [path] : []));
@@ -139,7 +149,7 @@ async function fitted(forecast: Forecast): Promise<Fitted> {
   return fits(room) ? { room, batches: await forecast.batches() } : { room };
 }
 
-/** Sorts the new entries of each phase, so that a directory comes right before its files. */
+/** Within each run of steps that create entries, sorts the steps by path, so that a directory precedes its files. */
 async function byPath(spill: Spill, costs: Items<Cost>): Promise<SpillList<Cost>> {
   const sorted = spill.list<Cost>();
   for await (const [phase, all] of runsOf(costs, ({ step }) => phaseOf(step))) {

@@ -11,11 +11,16 @@ import type { RestoreSpace } from "./refusal.js";
 import { type Meter, PeakUsage } from "./usage.js";
 
 const MIB = 1024 * 1024;
-/** A batch takes at most this fraction of its disk, since the emergency reserve grows with the largest pack. */
+/**
+ * The largest batch (transaction) of a restore, as a fraction of its disk. Each batch writes a pack, and the disk space
+ * that the service reserves for emergencies grows with the largest pack.
+ */
 const BATCH_SHARE = 1 / 64;
-/** The forecast allows for a batch of this size. With less, nearly every file would need its own commit. */
+/**
+ * The working space for one batch that the forecast includes. With less, nearly every file would need its own commit.
+ */
 const BATCH_BYTES_MIN = 8 * MIB;
-/** For the manifest, the work directory of a transaction and the file system's metadata. */
+/** A fixed allowance for the manifest, the work directory of a transaction, and the file system's metadata. */
 const FIXED_BYTES = MIB / 2;
 /** The counterparts of `BATCH_BYTES_MIN` and `FIXED_BYTES` for inodes. */
 const BATCH_INODES_MIN = 64;
@@ -26,11 +31,13 @@ const batchBytesOf = ({ capacity }: TargetDisk): number => Math.min(BULK.bytes, 
 /**
  * Predicts the peak space that a plan needs, so that a restore that cannot fit fails before its first step.
  *
- * Each step writes its restored file, frees the live one, and saves that as a revision unless it is one already. In a
- * large transaction the restored revision references its source, and takes no space. The job needs the peak of the
- * running sum in execution order (order.ts), plus one batch and the growth of the emergency reserve. A file with hard
- * links is freed with its last link, so never if one lies outside the plan; each saved link counts as a revision of its
- * own. Inodes are summed in the same way. Only sums stay in memory.
+ * Each step writes the restored file and frees the live one. It also saves the live file in the history, unless that is
+ * a revision already. The restored content takes no space in the history, since it references the old revision. The job
+ * needs the peak of the running sum of these amounts in execution order (order.ts), plus one batch, plus the growth of
+ * the emergency reserve.
+ *
+ * A file with hard links is freed only with its last link, and never if a link lies outside the plan. Each saved link
+ * counts as a separate revision. Inodes are summed in the same way as bytes. Only the sums are kept in memory.
  */
 export class Forecast {
   private readonly bytes: ReadonlyMap<TargetDisk, PeakUsage>;
@@ -73,14 +80,17 @@ export class Forecast {
     return needed > this.freeInodes ? { ...space, inodes: { needed, free: this.freeInodes } } : space;
   }
 
-  /** Whether all fits in any order, with each content stored twice and nothing freed. */
+  /** Whether the plan fits even in the worst case: each content is stored twice, and nothing is freed. */
   get isAmple(): boolean {
     const totalBytes = FIXED_BYTES + 2 * this.sums.allBytes;
     if (FIXED_INODES + BATCH_INODES_MIN + 2 * this.inodes.total > this.freeInodes) return false;
     return this.disks.every((disk) => totalBytes + disk.reserveGrowth(totalBytes) <= disk.capacity.freeBytes);
   }
 
-  /** The steps in transactions, each of which takes at most half of what is free by then, or has one file. */
+  /**
+   * Groups the steps into transactions. Each takes at most half of the space that is free at its start, unless it has
+   * only one file.
+   */
   async batches(): Promise<Items<Step>> {
     const { spill } = this;
     const steps = spill.list<Step>();

@@ -3,7 +3,10 @@ import { isFileState } from "../step.js";
 import { type Cost, DISK_BLOCK_BYTES } from "./cost.js";
 import type { Meter } from "./usage.js";
 
-/** One change's share of the inodes for plan pages, log entries and packs. */
+/**
+ * The inodes that one restored path needs for metadata. It is a fraction, since many paths share each plan, log or pack
+ * file.
+ */
 const RECORD_INODES = 1 / 200;
 
 function madeBy({ step: { change, makesParent } }: Cost): number {
@@ -23,8 +26,8 @@ export const INODES: Meter = {
 };
 
 /**
- * Inodes count only where they are scarcer than blocks. XFS and ZFS make them from free blocks, so a full disk
- * reports none, although it will have enough once a restore has freed space.
+ * The free inodes of a disk, or infinity if blocks will run out first. XFS and ZFS allocate inodes from free blocks, so
+ * a full disk reports no free inodes, although it will have enough once a restore has freed space.
  */
 export const freeInodesOf = ({ inodesFree, freeBytes }: Capacity): number =>
   inodesFree < freeBytes / DISK_BLOCK_BYTES ? inodesFree : Number.POSITIVE_INFINITY;

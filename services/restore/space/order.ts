@@ -1,6 +1,7 @@
 /**
- * Orders the steps of a plan to need the least space. A phase is a series of deletions or of creations (`phaseOf`). Its
- * steps are ranked by their need for space, and those of one rank form a run.
+ * Orders the steps of a restore plan so that it needs the least space. A *phase* is a consecutive series of deletions,
+ * or of creations. Within a phase, each step gets a *rank* by how much space it needs, and low ranks go first. The
+ * steps with the same phase and rank form a *run*.
  */
 import type { Items } from "../../model/sequences.js";
 import type { Spill } from "../../volume/spill/spill.js";
@@ -8,20 +9,26 @@ import { isFileState } from "../step.js";
 import { phaseOf } from "../transactions.js";
 import type { Cost } from "./cost.js";
 
-/** Each phase has so many runs. */
+/** The number of ranks, and so of runs in each phase. */
 export const RANKS = 3;
-/** The run of the deletions with `isAhead`. Run 0 has the leading steps of a plan that create and remove nothing. */
+/**
+ * The number of the run that deletes files early to free space (`Cost.isAhead`). Only run 0 precedes it, which has the
+ * plan's leading steps that neither create nor remove anything.
+ */
 export const AHEAD_RUN = 1;
 
-/** Runs are carried out in the order of their numbers, and the steps of one may share a transaction. */
+/**
+ * A step's cost with the number of its run. Runs execute in ascending order. The steps of a run may share a
+ * transaction.
+ */
 export interface Ranked {
   readonly run: number;
   readonly cost: Cost;
 }
 
 /**
- * Rank 0 needs no space, rank 1 deletes a file or takes no net space, and rank 2 is the rest. Directories keep their
- * order.
+ * Rank 0: the step needs no space. Rank 1: it deletes a file, or frees at least as much as it takes. Rank 2: all
+ * others. Directories always get rank 2, which preserves their order.
  */
 function rankOf({ step, written, freed, kept, erased }: Cost): 0 | 1 | 2 {
   if (!phaseOf(step) || !isFileState(step.seen)) return 2;

@@ -11,12 +11,21 @@ import type { Placed } from "../transactions.js";
 import { STORED_DROPS_MAX } from "./candidates.js";
 import { TargetDisk } from "./disks.js";
 
-/** A batch starts without reclaiming space if this much is free beyond what its files need. */
+/**
+ * A safety margin. Space is reclaimed before a batch of restore steps unless this much is free beyond what the batch
+ * needs.
+ */
 const SPARE_BYTES = 1024 * 1024;
-/** The baton and the journal record of a step that runs by itself, until the next compaction. */
+/**
+ * The metadata of a step that runs outside a transaction: its journal record and the path's ownership record. The next
+ * compaction frees it.
+ */
 const SINGLE_BYTES = 16 * 1024;
 
-/** The path comes first, so that the drops of consecutive steps are adjacent in the spill map. */
+/**
+ * The map key of a drop, which is a content that `--make-room` discards. The path comes first, so that consecutive
+ * steps look up adjacent keys when the map has overflowed to disk.
+ */
 const keyOf = ({ path, revision }: Pick<Drop, "path" | "revision">): string => `${path}\0${revision}`;
 
 /**
@@ -50,7 +59,7 @@ export class Reclaiming {
     for (const drop of drops) await this.pendingOf(drop).delete(keyOf(drop));
   }
 
-  /** Call this for each step with `discards` that has ended. */
+  /** Logs the drop of a live file, if its step succeeded. Call this for each finished step that has `discards` set. */
   async noteDiscarded({ path, action }: Step): Promise<void> {
     if (action === "RESTORED" || action === "DELETED") await this.note({ path, revision: 0 });
   }
@@ -116,7 +125,7 @@ export class Reclaiming {
         stop.throwIfAborted();
         warn("a restore could not free space", this.recorder.job.id, error);
       });
-      // ext4 and XFS hand out freed blocks only after their next commit.
+      // Sync, because ext4 and XFS make freed blocks available only after their next journal commit.
       await volume.syncAll();
     }
     return await freeBytes();

@@ -5,12 +5,12 @@ import type { RestoreRequest } from "../request.js";
 
 /** The space that a plan needs on the disk with the least headroom. */
 export interface RestoreSpace {
-  /** The most that it takes at any moment. */
+  /** The peak space that the restore needs while it runs. */
   readonly neededBytes: number;
   readonly freeBytes: number;
-  /** What the replaced files take as new revisions. */
+  /** The space for saving the replaced files as new revisions. */
   readonly keptBytes: number;
-  /** That disk holds only the history. */
+  /** Set if these figures are for a separate disk that holds only the history. */
   readonly isHistoryRoot?: true;
   /** Set if the disk of the tree has too few inodes. */
   readonly inodes?: { readonly needed: number; readonly free: number };
@@ -18,7 +18,9 @@ export interface RestoreSpace {
 
 export const fits = ({ neededBytes, freeBytes, inodes }: RestoreSpace): boolean => neededBytes <= freeBytes && !inodes;
 
-/** The refusal of a job that does not fit. Without `space`, the volume is too full even for its plan. */
+/**
+ * The error for a job that does not fit. `space` is undefined if the volume is too full even to store the job's plan.
+ */
 export function noSpaceForRestore(
   { makeRoom, undo, archive, target }: RestoreRequest,
   space?: RestoreSpace,

@@ -10,14 +10,17 @@ const SAMPLE_BYTES = 16 * 1024;
 /** A file gets one sample per this many bytes, up to `SAMPLES_MAX`. */
 const STRIDE_BYTES = 512 * 1024;
 const SAMPLES_MAX = 64;
-/** Smaller files count as if they had no holes. */
+/** Only files of at least this size are sampled for holes. Smaller files are assumed not to be sparse. */
 const SPARSE_BYTES_MIN = 16 * 1024 * 1024;
-/** This share of a file is added for what the samples miss. */
+/** A margin for sampling error: this fraction of the file's size is added to each estimate. */
 const ERROR_SHARE = 1 / 32;
 /** A content that shares less than this fraction with its predecessor is stored whole (docs/internals/deltas.md). */
 const DELTA_SHARE_MIN = 1 / 4;
 
-/** One offset in each stride. They depend only on the path, so a dry run and its job measure the same. */
+/**
+ * The offsets at which to sample a file, evenly spaced. They are derived from the path and not random, so that a dry
+ * run and the real job get the same estimate.
+ */
 function offsetsIn(path: string, sizeBytes: number): number[] {
   const count = Math.min(SAMPLES_MAX, Math.ceil(sizeBytes / STRIDE_BYTES));
   const shift = hash("sha256", path, "buffer").readUInt16BE() / 2 ** 16;
@@ -73,7 +76,10 @@ export class Samples {
     };
   }
 
-  /** How much of a live file a pack would have to store. */
+  /**
+   * Estimates the fraction of a live file's size that the history needs to store it, after compression and delta
+   * encoding.
+   */
   private async storedShare(path: FilePath, sizeBytes: number): Promise<number> {
     const base = (await this.dependencies.revisions.head(path))?.change.content;
     const mayBeDelta = base && Math.min(base.sizeBytes, sizeBytes) > WHOLE_BYTES_MAX;

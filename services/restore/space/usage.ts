@@ -20,9 +20,11 @@ const joined = (first: Span, second: Span): Span => ({
 });
 
 /**
- * Computes the peak use of a plan in execution order (by run; see order.ts) from one pass in plan order. No sort is
- * needed, since `joined` is associative: each run of the current phase has its own span, and the spans are joined when
- * the phase ends.
+ * Computes the peak space that a restore plan uses. A plan consists of phases, and the steps of each phase execute in
+ * `RANKS` groups, called runs (order.ts). So the execution order differs from the plan order in which `add` is called.
+ *
+ * No sort is needed, since `joined` is associative: each run of the current phase accumulates its own span, and the
+ * spans are joined when the phase ends.
  */
 export class PeakUsage {
   /** The sum of what each step needs while it runs. */

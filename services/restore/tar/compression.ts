@@ -22,12 +22,13 @@ export async function* decompressed(chunks: AsyncIterator<Uint8Array>): AsyncGen
   const reader = new ByteReader(chunks);
   const first = await reader.read(BLOCK_BYTES);
   reader.unread(first);
-  // An uncompressed archive begins with a file name, which may look like any of the magic numbers.
+  // Check for a valid tar header first. A plain archive begins with a file name, which could match a magic number.
   const isPlain = headerOf(first) !== undefined;
   const format = isPlain ? undefined : FORMATS.find(({ start }) => first.toString("hex", 0, 8).startsWith(start));
   if (!format) return yield* reader.pieces();
   if (!format.open) throw new ArchiveInvalidError(`is in the ${format.name} format, not tar`, format.advice);
-  // Node's decompressors end after one frame of zstd, and at the zeros with which some programs fill the last block.
+  // Loop with a new decompressor until the input ends. Node's decompressors stop after one zstd frame, and at the zero
+  // padding that some programs append.
   do {
     const output = format.open({ chunkSize: CHUNK_BYTES });
     let failure: unknown;

@@ -21,7 +21,7 @@ export class ExportIncompleteError extends ValidationError {
   }
 }
 
-/** A file without a revision changed between its selection and its last byte. */
+/** A live file without a revision changed after the export selected it, and before it was completely read. */
 export class ExportOvertakenError extends ValidationError {
   constructor(details: { path: string }) {
     super(

@@ -24,24 +24,29 @@ const READ_BY_ALL = 0o444;
 
 export interface ExportRequest {
   readonly path: FilePath | "";
-  /** What the archive calls `path`, if not the same. */
+  /** The name under which `path` appears in the archive, if that differs. */
   readonly archivedPath?: string;
-  /** Undefined for the live tree. */
+  /** The past time or snapshot to export; undefined for the live tree. */
   readonly point: Point | undefined;
   readonly include: readonly string[];
   readonly exclude: readonly string[];
   readonly allowIncomplete: boolean;
-  /** The caller compares each file with the digest in its header. */
+  /**
+   * Skips verifying contents on the server, because the client checks each file against the digest in its tar header.
+   */
   readonly skipDigests?: boolean;
 }
 
-/** What the selection has seen of a revision, if it has read its record. */
+/** Details of a revision that are known only if its record was read while selecting the entries. */
 interface Found {
   readonly operation?: OperationId | undefined;
   readonly archivedBytes?: number | undefined;
 }
 
-/** Where an entry comes from. Contents and attributes of all files would not fit into memory (I14). */
+/**
+ * An entry to export, as a reference to its source. Contents and attributes are read later, since those of all files
+ * would not fit into memory (I14).
+ */
 export type Planned = {
   readonly path: FilePath;
   readonly hardLinkId?: string | undefined;
@@ -97,8 +102,9 @@ export class ExportPlan {
   }
 
   /**
-   * If another program has replaced a file by a directory unnoticed, or the reverse, the past has both the file and
-   * paths below it. Only the newer side is exported. `superseded` gets the files that are the older side.
+   * Collects the entries in `planned`. The history may show both a file `a` and a path `a/b`, if another program
+   * swapped a file for a directory, or the reverse. Only the newer of the two is exported. If the file is the older
+   * one, it is added to `superseded`.
    */
   private async find(planned: SpillList<Planned>, superseded: SpillSet<FilePath>): Promise<void> {
     let filesAbove: SourceRevision[] = [];
@@ -180,7 +186,8 @@ export class ExportPlan {
   private leaveOut({ path, held }: PastPath): void {
     const { allowIncomplete } = this.request;
     if (held.is === "unknown" && held.error && !(allowIncomplete && isUnknown(held.error))) throw held.error;
-    // A snapshot without a capture asks only for what has a history. Other files must not block it.
+    // A snapshot made without a capture is meant to contain only files that have a history. So other files get a
+    // warning, and do not fail the export.
     if (this.past.snapshot?.hasCapture === false && held.is === "unknown" && held.why.startsWith(WRITTEN_LATER))
       return void this.warnings.add(
         `${path} was written by another program, and the snapshot was made without a capture`,

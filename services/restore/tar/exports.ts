@@ -16,11 +16,17 @@ import { ExportPlan, type ExportRequest, type Planned } from "./export-plan.js";
 import { archivedBytesOf, END_BYTES, type WrittenEntry, writeTar } from "./tar-writer.js";
 import { hardLinkEntry, linkEntry, storedEntry } from "./written-entries.js";
 
-/** Entries per lookup batch; two batches are in flight. An entry from a journal may hold a record of a megabyte. */
+/**
+ * How many entries are looked up in one batch. It is small because two batches are in flight, and each entry may hold a
+ * journal record of a megabyte.
+ */
 const PARALLEL = 16;
 /** Contents up to this size are read ahead with their batch, so that their I/O overlaps. */
 const AHEAD_BYTES_MAX = 64 * 1024;
-/** The memory per entry of a window (`readWindow`), including its record and its share of the read-ahead contents. */
+/**
+ * Records are read from packs in large batches, called windows. This is the estimated memory per entry of a window,
+ * including its record and its share of the read-ahead contents.
+ */
 const WINDOW_ENTRY_BYTES = 4_800;
 
 export interface Export extends AsyncDisposable {
@@ -75,8 +81,9 @@ export class Exports {
       for (const each of window) sizeBytes += each.archivedBytes;
       await all.pushAll(window);
     }
-    // The archive's size is already announced. A change of attributes within one ctime tick passes the stamp check, but
-    // may change the size of the header.
+    // Check that a live file still takes the size that was measured, since the archive's total is already announced. An
+    // attribute change can alter the header's size, and the ctime check misses it if it falls within the same clock
+    // tick.
     const ready = (found: WrittenEntry, { planned, archivedBytes }: Member): Promise<WrittenEntry> => {
       const entry = renamed(found);
       if (planned.from === "live" && archivedBytesOf(entry) !== archivedBytes)
@@ -145,14 +152,15 @@ async function* membersOf(all: Items<Planned>, spill: Spill, isRenamed: boolean)
   for await (const planned of all) {
     const { path, hardLinkId } = planned;
     const firstName = hardLinkId ? await firstNames.update(hardLinkId, (first) => first ?? path) : undefined;
-    // The size of a header depends on the length of its path.
+    // A renamed entry must be measured again (size 0), because the size of its header depends on its path.
     const archivedBytes = planned.from === "revision" && !isRenamed ? (planned.archivedBytes ?? 0) : 0;
     yield { planned, firstName, archivedBytes };
   }
 }
 
 /**
- * Buffers a small content. After an error it is read again in its turn, so that all earlier entries are written first.
+ * Reads a small content into memory. On an error it returns the entry unchanged, so that the error recurs only when the
+ * entry is written, after all earlier entries.
  */
 async function readAhead(entry: WrittenEntry): Promise<WrittenEntry> {
   if (!entry.read || entry.sizeBytes > AHEAD_BYTES_MAX) return entry;

@@ -1,7 +1,7 @@
 import { Header } from "tar";
 import { BLOCK_BYTES } from "../../model/pax.js";
 
-/** The header that `bytes` begin with; undefined when they begin with none. */
+/** Parses the tar header at the start of `bytes`; undefined if there is no valid one. */
 export function headerOf(bytes: Buffer): Header | undefined {
   const block = bytes.subarray(0, BLOCK_BYTES);
   try {

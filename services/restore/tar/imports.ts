@@ -19,7 +19,7 @@ import { ImportSpool, type Spooled } from "./spool.js";
 const DIRECTORY = "imports";
 const precondition = { etag: undefined, ifRevision: undefined };
 
-/** Keeps received archives on the volume, where any replica can go on with their jobs. */
+/** Stores each uploaded archive in a spool file on the volume, so that any replica can resume its import job. */
 export class Imports implements Archives {
   private readonly volume: Volume;
 
@@ -37,7 +37,8 @@ export class Imports implements Archives {
     signal: AbortSignal,
   ): Promise<{ name: string; warnings: string[] }> {
     const { volume, incarnation } = this.parts;
-    // Register this incarnation as a member first: other replicas remove the spools of any non-member.
+    // First register this run of the replica (its incarnation) on the volume. `clean` on other replicas removes the
+    // spools of unregistered incarnations.
     await incarnation.enter();
     await succeeded(volume.makeDirectory(volume.control(DIRECTORY)), ["EEXIST"]);
     const name = `${DIRECTORY}/${incarnation.nextOperation()}`;
@@ -55,7 +56,7 @@ export class Imports implements Archives {
     }
   }
 
-  /** Never throws: `clean` removes what is left. */
+  /** Deletes a spool. Errors are ignored, since `clean` removes leftover spools later. */
   async discard(name: string): Promise<void> {
     await this.volume.unlink(this.volume.control(name)).catch(() => undefined);
   }

@@ -10,7 +10,7 @@ import { ArchiveInvalidError } from "./errors.js";
 import type { ImportSpool, Spooled } from "./spool.js";
 import { quoted, type ReadEntry, readTar } from "./tar-reader.js";
 
-/** Linux allows 255 bytes, with "user." in front. */
+/** The longest name of an extended attribute. Linux allows 255 bytes, including the prefix "user.". */
 const XATTR_NAME_BYTES_MAX = 250;
 /** The total length of an archive's paths. This bounds the size of the job's stored plan. */
 const PATH_LENGTHS_MAX = 256 * 1024 * 1024;
@@ -31,9 +31,12 @@ interface Taken {
 /** Checks one archive as it arrives, and keeps its entries in a spool. */
 export class Reception {
   readonly warnings = new Warnings();
-  /** One imported path whose name version 0.3.0 does not support, if there is any. */
+  /**
+   * An imported path that version 0.3.0 would not accept, if there is one. The volume's format must then allow such
+   * names.
+   */
   newName: FilePath | undefined;
-  /** Of several entries with one path the last counts, as `tar --append` means it. */
+  /** The accepted entries by path. If a path occurs several times, as after `tar --append`, the last entry wins. */
   private readonly taken: SpillMap<string, Taken>;
   private unpackedBytes = 0;
 
@@ -93,7 +96,7 @@ export class Reception {
       throw new LimitExceededError({ field: "chunk", limit: `${this.bytesMax} unpacked bytes in one archive` });
   }
 
-  /** Returns why the entry cannot be imported. */
+  /** Validates the entry and writes it to the spool. If it cannot be imported, returns the reason. */
   private async take(entry: ReadEntry, signal: AbortSignal): Promise<string | undefined> {
     const { spool, taken } = this;
     const target = this.pathOf(entry.path) as FilePath | undefined;
@@ -115,7 +118,10 @@ export class Reception {
     return undefined;
   }
 
-  /** Undefined when nothing is left of the name. As in GNU tar, a leading "/" is dropped, and "." counts as a name. */
+  /**
+   * The target path for an entry's name; undefined if `stripComponents` removes all of it. As in GNU tar, a leading "/"
+   * is dropped, and "." counts as a component to strip.
+   */
   private pathOf(name: string): string | undefined {
     const { path, stripComponents } = this.request;
     const names = name.split("/").filter((each) => each !== "");

@@ -4,7 +4,10 @@ import type { ByteReader } from "../../model/byte-reader.js";
 import { mapInSlices, yieldIfDue } from "../../model/event-loop.js";
 import { BLOCK_BYTES, type PaxRecords, SPARSE_MAP } from "../../model/pax.js";
 
-/** A replica keeps the map of one file in memory. */
+/**
+ * The most numbers in a sparse map, which lists the offset and size of each data region. The whole map is kept in
+ * memory.
+ */
 const NUMBERS_MAX = 2_000_000;
 const ZEROS = Buffer.alloc(256 * 1024);
 
@@ -26,7 +29,10 @@ export interface SparseMap {
 export const isSparse = (typeKey: string, records: PaxRecords): boolean =>
   typeKey === "S" || [SPARSE_MAP, "GNU.sparse.major"].some((key) => records.has(key));
 
-/** Reads the map of an entry with `storedBytes` of content; undefined when it is not valid or does not fit those. */
+/**
+ * Reads the sparse map of an entry that takes `storedBytes` in the archive. Undefined if the map is invalid, or its
+ * regions do not add up to the stored data.
+ */
 export async function readSparseMap(
   reader: ByteReader,
   header: Buffer | undefined,
@@ -44,7 +50,9 @@ export async function readSparseMap(
   return map && fits(map, storedBytes - map.mapBytes) ? map : undefined;
 }
 
-/** The whole file. `data` yields the next bytes of the entry. */
+/**
+ * Yields the file's full content, with zeros for the holes. `data(n)` yields the next `n` stored bytes of the entry.
+ */
 export async function* withHoles(
   { sizeBytes, numbers }: SparseMap,
   data: (sizeBytes: number) => AsyncIterable<Uint8Array>,
@@ -61,7 +69,7 @@ export async function* withHoles(
 
 const decimal = (text: string): number => (/^\d+$/.test(text) ? Number(text) : Number.NaN);
 
-/** In octal, or in base 256 if the first bit is set. */
+/** Parses a numeric header field: octal, or base 256 if its first byte is 0x80. */
 function numberAt(block: Buffer, at: number): number {
   const field = block.subarray(at, at + FIELD_BYTES);
   if (field[0] === 0x80) return field.subarray(1).reduce((sum, byte) => sum * 256 + byte, 0);
@@ -78,7 +86,10 @@ async function mapInHeaders(reader: ByteReader, header: Buffer): Promise<SparseM
   }
 }
 
-/** Version 1.0 begins the content with lines of one number each, the count of regions first, in whole blocks. */
+/**
+ * Reads a map of version 1.0, which precedes the file's data. It has one decimal number per line, starts with the count
+ * of regions, and is padded to whole blocks.
+ */
 async function mapInContent(reader: ByteReader, sizeBytes: number, storedBytes: number) {
   const numbers: number[] = [];
   let rest = "";

@@ -1,7 +1,11 @@
 /**
- * The file in which a received archive waits for its job. It has the content of each entry followed by a frame that
- * describes it, then a frame with the positions of those frames, and last the position of that one, as a double. A
- * frame is a length and a CRC-32C, both u32, and that many bytes of JSON. Numbers are little endian.
+ * A spool is the file that holds a received archive until its import job has run. Its layout is:
+ *
+ * 1. For each entry: its content, then a frame that describes the entry.
+ * 2. An index frame with the positions of the entry frames.
+ * 3. The position of the index frame, as a double.
+ *
+ * A frame is a length and a CRC-32C, both u32, followed by that many bytes of JSON. Numbers are little endian.
  */
 import { createHash } from "node:crypto";
 import { crc32c } from "@node-rs/crc32";
@@ -13,9 +17,9 @@ import type { TarEntry } from "./entry.js";
 import { SpoolDamagedError } from "./errors.js";
 
 const HEAD_BYTES = 8;
-/** Most frames fit, and are read by one call. */
+/** The size of the first read of a frame. Most frames are smaller, and so need no second read. */
 const FIRST_READ_BYTES = 1024;
-/** Large enough for the frame with the positions of a million entries. */
+/** The largest valid frame. It is enough for the index frame of a million entries. */
 const FRAME_BYTES_MAX = 32 * 1024 * 1024;
 const WRITE_BYTES = 1024 * 1024;
 
@@ -97,7 +101,7 @@ export class ImportSpool implements AsyncDisposable {
   }
 
   private async append(bytes: Uint8Array): Promise<void> {
-    // A copy, because a few bytes of a chunk would keep all of it in memory.
+    // Copy the bytes: a small view into a large chunk would keep the whole chunk in memory.
     this.held.push(Buffer.from(bytes));
     this.sizeBytes += bytes.length;
     if (this.sizeBytes - this.writtenBytes >= WRITE_BYTES) await this.write();
@@ -116,7 +120,7 @@ export class ImportSpool implements AsyncDisposable {
     return JSON.parse(json.toString());
   }
 
-  /** Bytes behind the end of the file are zeros. */
+  /** Reads `sizeBytes` at `at`. If the file ends earlier, the rest of the result is zeros. */
   private async read(at: number, sizeBytes: number): Promise<Buffer> {
     if (!Number.isSafeInteger(at) || at < 0 || sizeBytes > FRAME_BYTES_MAX) throw new SpoolDamagedError();
     const bytes = Buffer.alloc(sizeBytes);

@@ -25,7 +25,10 @@ import { isSparse, readSparseMap, withHoles } from "./sparse.js";
 
 /** The limit for all extended headers of one entry, and separately for the global headers of an archive. */
 const EXTENDED_BYTES_MAX = 1024 * 1024;
-/** chown(2) takes this id for "no change", so tar leaves such a file to the user who unpacks it. */
+/**
+ * The uid or gid -1, as an unsigned number. chown(2) reads it as "no change", so with tar the file belongs to whoever
+ * unpacks it.
+ */
 const NO_ID = 2 ** 32 - 1;
 /** Tar's default record size, in multiples of which it writes. */
 const RECORD_BYTES = 20 * BLOCK_BYTES;
@@ -42,7 +45,10 @@ const USTAR = "ustar\x0000";
 const PREFIX_AT = 345;
 const PREFIX_END = 500;
 const DIRECTORY_FLAG = "5".charCodeAt(0);
-/** By the header's type flag. GNU tar has `D` for a directory in an incremental archive, and `S` for a sparse file. */
+/**
+ * Maps a header's type flag to the kind of entry. GNU tar uses `D` for a directory in an incremental archive, and `S`
+ * for a sparse file.
+ */
 const KINDS = {
   0: "file",
   7: "file",
@@ -66,7 +72,9 @@ export interface ReadEntry extends Omit<TarEntry, "type"> {
   readonly hasOtherAttributes: boolean;
   /** How many bytes of its content are holes, which the archive does not hold. */
   readonly holeBytes: number;
-  /** Valid until the next entry is asked for. Throws when the archive ends in it. */
+  /**
+   * The entry's bytes, readable only until the next entry is requested. Throws if the archive is truncated within them.
+   */
   readonly content: AsyncIterable<Uint8Array>;
 }
 
@@ -78,8 +86,8 @@ export const quoted = (name: string): string =>
     .replace(/\p{Cc}/gu, "?")}${name.length > SHOWN_LENGTH_MAX ? "..." : ""}"`;
 
 /**
- * Reads an archive in the v7, ustar, GNU or pax format, as GNU tar unpacks it. Unlike tar and its libraries, it calls
- * `onOpenEnd` for one without its end mark, which is the only sign that no entry is missing.
+ * Reads an archive in the v7, ustar, GNU or pax format, as GNU tar would unpack it. If the end mark (two zero blocks)
+ * is missing, it calls `onOpenEnd`. Tar accepts such an archive silently, but it may be truncated between two entries.
  */
 export async function* readTar(
   chunks: AsyncIterator<Uint8Array>,
@@ -137,8 +145,8 @@ async function* readEntry(reader: ByteReader, header: Header, records: PaxRecord
 }
 
 /**
- * Reads what follows the first zero block. After the second one POSIX allows any bytes, and some programs leave garbage
- * there. Tar also ignores a concatenated archive there, but an import must not silently omit its files.
+ * Consumes the input after the first zero block of the end mark. POSIX allows garbage after the second zero block, so
+ * that is ignored. But a second, concatenated archive is an error, since the import would silently omit its files.
  */
 async function readBehindEnd(reader: ByteReader): Promise<void> {
   let zeroBytes = BLOCK_BYTES;
@@ -199,7 +207,7 @@ async function readRecords(reader: ByteReader, typeKey: string, sizeBytes: numbe
   return records;
 }
 
-/** Undefined when the bytes are not records. */
+/** Parses the records of a pax extended header; undefined if they are malformed. */
 async function decodeRecords(bytes: Buffer): Promise<PaxRecords | undefined> {
   const records: PaxRecords = new Map();
   const regions: string[] = [];
@@ -207,7 +215,8 @@ async function decodeRecords(bytes: Buffer): Promise<PaxRecords | undefined> {
     if (!record) return undefined;
     const [key, value] = record;
     records.set(key, value);
-    // Version 0.0 of the sparse format repeats these two, which later versions join to one.
+    // Sparse format 0.0 repeats these two keys for each region. Collect them into the single map record of later
+    // versions.
     if (key === "GNU.sparse.offset" || key === "GNU.sparse.numbytes") regions.push(String(value));
     await yieldIfDue();
   }
@@ -228,7 +237,8 @@ function entryOf(header: Header, records: PaxRecords, reader: ByteReader): Omit<
   };
   const id = (key: "uid" | "gid"): number => number(key, NO_ID) % NO_ID;
   const kind = KINDS[header.typeKey as keyof typeof KINDS] ?? "special file";
-  // Old programs mark a directory by a slash alone. A long name that was cut for the header may end in one, too.
+  // Old programs mark a directory only by a trailing slash, so the library reports such a header as a directory. But a
+  // long file name that was truncated for the header may end in a slash, too. So decide by the full path.
   const isTruncatedName = header.typeKey === "5" && header.block?.[TYPE_AT] !== DIRECTORY_FLAG && !path.endsWith("/");
   const type = isTruncatedName ? "file" : kind === "file" && path.endsWith("/") ? "directory" : kind;
   // Tar reads no content for directories, links and devices, whatever size they have. `D` has a list of names.
@@ -268,7 +278,10 @@ function entryOf(header: Header, records: PaxRecords, reader: ByteReader): Omit<
 const spelledUpToLimit = (path: Uint8Array): string =>
   path.length > SPELLED_BYTES_MAX ? Buffer.from(path).toString().replaceAll("\ufffd", "\0") : spelled(path);
 
-/** The name in the header itself, byte for byte: the library reads it as UTF-8. */
+/**
+ * The raw bytes of the name in the header block. The library's own field is decoded as UTF-8, which loses invalid
+ * bytes.
+ */
 function shortNameOf({ block }: Header): Uint8Array {
   const bytes = Buffer.from(block ?? []);
   const name = upToZero(bytes.subarray(0, NAME_END));

@@ -28,9 +28,12 @@ const TYPES = { file: "File", directory: "Directory", symlink: "SymbolicLink" } 
 export interface WrittenEntry extends TarEntry, Omit<PartialMetadata, keyof TarEntry> {
   /** For a hard link, which has no content: the path of the earlier entry that it links to. */
   readonly hardLinkOf?: string | undefined;
-  /** In the kernel's binary xattr format. */
+  /** A directory's default ACL, in the kernel's binary xattr format. */
   readonly defaultAcl?: Uint8Array | undefined;
-  /** Exactly `sizeBytes` bytes. It may throw after the last one. */
+  /**
+   * Yields the content, exactly `sizeBytes` bytes. It may still throw after the last byte, for example for a wrong
+   * digest.
+   */
   readonly read?: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 }
 
@@ -41,9 +44,11 @@ export function archivedBytesOf(entry: WrittenEntry): number {
 }
 
 /**
- * Writes an archive in the pax format. GNU tar takes an archive that stops between two entries for a complete one. So
- * each chunk ends before the last byte of a content or of an extended header, where every tar program reports a cut.
- * That also keeps a content from being complete before its digest has been compared (I9).
+ * Writes an archive in the pax format, as a stream of chunks.
+ *
+ * If the stream breaks off, the receiver must notice. But GNU tar accepts an archive that stops between two entries. So
+ * every chunk but the last ends inside a content or an extended header, where all tar programs report truncation. This
+ * also withholds the last byte of a content until its digest has been verified (I9).
  */
 export async function* writeTar(batches: AsyncIterable<readonly WrittenEntry[]>): AsyncGenerator<Uint8Array> {
   const held: Uint8Array[] = [];
@@ -66,13 +71,13 @@ export async function* writeTar(batches: AsyncIterable<readonly WrittenEntry[]>)
     for (const entry of entries) {
       const { type, mode, specialBits = 0, owner, sizeBytes, mtimeNs } = entry;
       const records = Buffer.from(recordsOf(entry), "latin1");
-      // The exact time is in the records.
+      // Clamp the mtime to the range of the header field. The pax records have the exact time.
       const mtime = new Date(Math.min(Math.max(0, Number(mtimeNs / 1_000_000n)), HEADER_MS_MAX));
       const fields = { mode: mode | specialBits, ...owner, mtime };
       hold(blockOf(new Header({ ...fields, path: "PaxHeader", type: "ExtendedHeader", size: records.length })));
       for (const chunk of pass(records)) yield chunk;
       hold(ZEROS.subarray(0, paddingOf(records.length)));
-      // Programs that know no pax get a name that is ASCII.
+      // The plain header gets an ASCII fallback name, for programs that ignore pax records.
       const path = ascii(nameOf(entry));
       const linkpath = ascii(Buffer.from(linkOf(entry) ?? []).toString("latin1"));
       hold(

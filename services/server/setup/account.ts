@@ -39,7 +39,10 @@ export class Account {
     return new Account(name, uid!, gid!, isNew);
   }
 
-  /** Asks the kernel as that user, with the groups that systemd would give it, and so also follows ACLs. */
+  /**
+   * Whether this user has the permission on `file`. It runs `test` as the user, with the groups that systemd would give
+   * it, so ACLs are taken into account.
+   */
   may(right: "read" | "write" | "execute", file: string): boolean {
     const other = ["setpriv", `--reuid=${this.uid}`, `--regid=${this.gid}`, "--init-groups"];
     const [program, ...words] = [...(this.uid === process.geteuid?.() ? [] : other), "test"];

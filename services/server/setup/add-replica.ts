@@ -11,7 +11,7 @@ import { NewFiles, replaceFile } from "./new-files.js";
 const LISTEN = /(?<=^Environment=SAFEFILE_LISTEN=).*/m;
 const METRICS = /(?<=^Environment=SAFEFILE_METRICS_LISTEN=).*/m;
 
-/** The new unit is a copy of the last one, so it has the changes that were made there. */
+/** Writes the systemd unit for one more replica. It copies the last replica's unit, to preserve any manual edits. */
 export async function addReplica(directory: string): Promise<string[]> {
   const layout = new SetupLayout(directory);
   const last = lastNumberOf(layout);
@@ -57,7 +57,10 @@ function lastNumberOf(layout: SetupLayout): number {
   );
 }
 
-/** Each profile that knows the last replica gets the new one, at the same host. The file may have been moved away. */
+/**
+ * Adds the new replica's address to each client profile that lists the last replica, with the same host name. Does
+ * nothing if the file of profiles is missing, since the administrator may have moved it.
+ */
 function addToProfiles(file: string, last: ReplicaAddresses, next: ReplicaAddresses): void {
   if (!existsSync(file)) return;
   const document = parseDocument(readFileSync(file, "utf8"));

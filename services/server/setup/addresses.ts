@@ -11,7 +11,7 @@ export const WILDCARDS = ["0.0.0.0", "::"];
 
 export const addressOf = (host: string, port: number): string => `${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
 
-/** The addresses of the replica that comes `steps` later. */
+/** Adds `steps` to both ports. The replicas of one host use consecutive ports. */
 export function movedBy({ listen, metrics }: ReplicaAddresses, steps: number): ReplicaAddresses {
   const moved = (address: string): string =>
     addressOf(hostAndPortOf(address).host, hostAndPortOf(address).port + steps);
@@ -24,7 +24,10 @@ export function localAddressOf(listen: string): string {
   return WILDCARDS.includes(host) ? addressOf("127.0.0.1", port) : listen;
 }
 
-/** A warning for each address that is not free. It is no error: a server that the set-up replaces may still run. */
+/**
+ * A warning for each address that is not free. This is not an error, since the old server that is being replaced may
+ * still run.
+ */
 export async function portWarnings(addresses: readonly string[]): Promise<string[]> {
   const warnings: string[] = [];
   for (const address of addresses) {

@@ -9,7 +9,10 @@ import { HIDDEN } from "./units.js";
 const KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
 /** Variables that mark the keys as temporary credentials, which expire within hours. */
 const SESSION = ["AWS_SESSION_TOKEN", "AWS_CREDENTIAL_EXPIRATION"];
-/** What the client of S3 reads to find its server and its credentials, beside keys and files. */
+/**
+ * The other variables that tell the S3 client its endpoint and its source of credentials. Their values are copied as
+ * they are.
+ */
 const VALUES = [
   ...["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL_STS", "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"],
   ...["AWS_USE_FIPS_ENDPOINT", "AWS_USE_DUALSTACK_ENDPOINT", "AWS_REGION", "AWS_PROFILE"],
@@ -28,8 +31,8 @@ const OTHER_NAMES: Readonly<Record<string, string>> = {
   NODE_EXTRA_CA_CERTS: "AWS_CA_BUNDLE",
 };
 /**
- * Proxy variables are written in upper case, which gRPC does not read: calls to the replicas must not go through the
- * proxy.
+ * The proxy variables. They are always copied under upper-case names, which gRPC ignores, so that calls to the replicas
+ * do not go through the proxy.
  */
 const PROXIES = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"];
 

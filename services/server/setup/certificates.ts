@@ -1,4 +1,7 @@
-/** The certificates of a set-up. Node can read certificates and not make them, so OpenSSL does that. */
+/**
+ * Creates the CA and server certificates for `safefile-server init` and `renew`. Node cannot issue certificates, so
+ * this runs OpenSSL.
+ */
 import { spawnSync } from "node:child_process";
 import { generateKeyPairSync, randomBytes, X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -28,7 +31,7 @@ export function hostsIn(listed: string): string[] {
   );
 }
 
-/** DNS allows names that are no host names by RFC 1123. Most clients take them, so they are no error. */
+/** Warns of DNS names that are not valid host names by RFC 1123. They are allowed, since most clients accept them. */
 export const hostWarnings = (hosts: readonly string[]): string[] =>
   [...new Set(hosts)]
     .filter((host) => /_|(^|\.)-|-(\.|$)/.test(host))
@@ -41,7 +44,7 @@ export const hostWarnings = (hosts: readonly string[]): string[] =>
 export const hostsOf = ({ subjectAltName = "" }: X509Certificate): string[] =>
   subjectAltName.split(", ").flatMap((name) => /^(?:DNS|IP Address):(.+)$/.exec(name)?.[1] ?? []);
 
-/** Throws StartError. */
+/** Throws StartError unless OpenSSL 3 or newer is on the PATH. */
 export function checkOpenssl(): void {
   const { stdout } = spawnSync("openssl", ["version"], { timeout: OPENSSL_MS_MAX });
   if (Number(/^OpenSSL (\d+)/.exec(String(stdout))?.[1]) >= 3) return;
@@ -60,7 +63,7 @@ export const newAuthority = (layout: SetupLayout): string =>
     ["basicConstraints=critical,CA:TRUE,pathlen:0", "keyUsage=critical,keyCertSign,cRLSign"],
   );
 
-/** The certificate expires no later than its CA, so that the replicas' expiry warning covers both. */
+/** Issues the server certificate. It expires no later than its CA, so that the replicas' expiry warning covers both. */
 export function newServerCertificate(layout: SetupLayout, hosts: readonly string[]): string {
   const { validToDate } = new X509Certificate(readFileSync(layout.at("authority")));
   const days = Math.min(SERVER_DAYS, Math.floor((validToDate.getTime() - Date.now()) / DAY_MS));
@@ -93,7 +96,8 @@ subjectKeyIdentifier = hash
 `;
 
 /**
- * Before OpenSSL 3.4 only `openssl ca` can set the start date. It needs a working directory, to which no key is copied.
+ * Issues a certificate with `openssl ca`, the only command that can backdate one before OpenSSL 3.4. That command needs
+ * a working directory. Private keys are passed by path, and never copied there.
  */
 function certificate(subject: string[], signer: string[], days: number, extensions: readonly string[]): string {
   const start = new Date(Date.now() - BACKDATED_MS).toISOString().replace(/[-:T]|\.\d+/g, "");
@@ -107,7 +111,7 @@ function certificate(subject: string[], signer: string[], days: number, extensio
   try {
     writeFileSync(path.join(directory, "index"), "");
     writeFileSync(path.join(directory, "config"), `${SIGNING}${extensions.join("\n")}\n`);
-    // The host's openssl.cnf would add extensions of its own.
+    // Use an empty configuration, because the host's openssl.cnf would add unwanted extensions.
     openssl("req", "-new", "-config", "/dev/null", ...subject, "-out", "request");
     const term = ["-startdate", start, "-days", String(days)];
     return openssl("ca", "-batch", "-notext", "-config", "config", "-in", "request", ...signer, ...term);

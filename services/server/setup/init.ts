@@ -17,7 +17,10 @@ import { HIDDEN, READ_ONLY, unitsOf } from "./units.js";
 const SECRET_BYTES = 32;
 const newSecret = (): string => randomBytes(SECRET_BYTES).toString("hex");
 
-/** Writes a whole set-up, or leaves no file of it. It starts nothing. */
+/**
+ * Writes a set-up: the settings, certificates and systemd units for production. After an error it removes the files
+ * that it has written. It starts no service.
+ */
 export async function init(directory: string, flags: InitFlags): Promise<string[]> {
   const plan = planSetup(directory, flags);
   const { layout, volume, mirrorDirectory, mirrorUrl, replicas, redis, server, command } = plan;
@@ -61,7 +64,8 @@ export async function init(directory: string, flags: InitFlags): Promise<string[
 
 function write(plan: SetupPlan, { name, gid }: Account, aws: AwsEnvironment, files: NewFiles): void {
   const { layout, redis } = plan;
-  // The replicas' user can change none of its files, and cannot read the authority's key or the administrator's token.
+  // With these modes, the replicas' user can modify no file of the set-up, and can read neither the CA key nor the
+  // administrator's token.
   const forOwner = { mode: 0o600 };
   const forReplicas = { mode: 0o640, gid };
   const forAll = { mode: 0o644 };
@@ -87,11 +91,11 @@ function write(plan: SetupPlan, { name, gid }: Account, aws: AwsEnvironment, fil
     files.file(layout.at("redisPassword"), `${password}\n`, forReplicas);
     files.file(layout.at("redisSettings"), texts.redisText(redis.port, password), forReplicas);
   }
-  // systemd reads this file before it switches to the replicas' user.
+  // The replicas' user needs no access to this file: systemd reads it before switching to that user.
   files.file(layout.at("environment"), texts.environmentText(aws.variables), forOwner);
   files.directory(layout.at("units"), { mode: 0o755 });
   for (const [part, text] of unitsOf(plan, name, userInfo().username)) files.file(layout.unit(part), text, forAll);
-  // Last, so that no replica starts on what a killed `init` has left.
+  // Write the settings last. If `init` is killed earlier, no replica can start from the incomplete set-up.
   files.file(layout.at("settings"), texts.settingsText(plan), forReplicas);
 }
 

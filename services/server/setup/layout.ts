@@ -1,6 +1,8 @@
 import path from "node:path";
 
-/** Where the files of a set-up are. docs/production.md lists them. */
+/**
+ * The paths of the files in a set-up, the directory that `safefile-server init` writes. docs/production.md lists them.
+ */
 export class SetupLayout {
   readonly directory: string;
   /**
@@ -19,7 +21,7 @@ export class SetupLayout {
     return path.join(this.directory, FILES[file]);
   }
 
-  /** `part` is such as `1.service` or `renew.timer`. */
+  /** The path of a systemd unit. `part` is the end of its name, such as `1.service` or `renew.timer`. */
   unit(part: string): string {
     return path.join(this.at("units"), `${this.name}-${part}`);
   }
@@ -37,7 +39,9 @@ const FILES = {
   redisPassword: "redis-password",
   environment: "environment",
   units: "units",
-  /** It serves as XDG_CONFIG_HOME, below which the command looks for `safefile/config.yaml`. */
+  /**
+   * This directory can be used as XDG_CONFIG_HOME, below which the `safefile` command looks for `safefile/config.yaml`.
+   */
   admin: "admin",
   profiles: "admin/safefile",
   profile: "admin/safefile/config.yaml",

@@ -9,7 +9,10 @@ export interface ModeAndOwner {
   readonly gid?: number;
 }
 
-/** Makes files and directories that do not exist yet, whatever the umask is, and can take them away again. */
+/**
+ * Creates new files and directories with exact modes, regardless of the umask. It remembers them, so `undo` can remove
+ * them.
+ */
 export class NewFiles {
   readonly #made: string[] = [];
 
@@ -20,7 +23,10 @@ export class NewFiles {
     fs.chmodSync(directory, mode);
   }
 
-  /** Nobody else can open the file before it has its rights. */
+  /**
+   * Creates a file. It starts with mode 0600, so that no other user can open it before its final owner and mode are
+   * set.
+   */
   file(file: string, text: string, { mode, uid = -1, gid = -1 }: ModeAndOwner): void {
     const handle = fs.openSync(file, "wx", 0o600);
     this.#made.push(file);

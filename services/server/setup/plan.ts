@@ -80,7 +80,7 @@ function checkUnused({ directory }: SetupLayout): void {
   if (!existsSync(directory)) return;
   const found = statSync(directory);
   if (found.isDirectory() && readdirSync(directory).length === 0) {
-    // The directory's owner could replace the units, which systemd runs as root.
+    // Refuse a directory of another user, who could replace the units that systemd runs as root.
     if (found.uid !== process.geteuid?.())
       throw new StartError(`${directory} belongs to another user. Name a new one.`);
     return;
@@ -93,8 +93,8 @@ function checkUnused({ directory }: SetupLayout): void {
 }
 
 /**
- * Refuses directories that contain each other. Callers could read keys inside the volume, and a mirror there would be
- * lost with it.
+ * Refuses directories that contain each other. For example, clients could read private keys that lie inside the volume,
+ * and a mirror inside the volume would be lost together with it.
  */
 function checkApart(named: readonly (readonly [what: string, place: string | undefined])[]): void {
   const locations = named.flatMap(([what, location]) =>
@@ -107,7 +107,8 @@ function checkApart(named: readonly (readonly [what: string, place: string | und
 }
 
 function realOf(what: string, location: string): string {
-  // Not every field of a systemd unit can escape these characters, and settings are trimmed.
+  // Some fields of a systemd unit cannot escape control characters or backslashes. A trailing space would be lost when
+  // the setting is trimmed.
   if (/[\p{Cc}\\]|\s$/u.test(location))
     throw new StartError(`${what} must have no control character, backslash or final space in its path.`);
   if (existsSync(location)) {
@@ -115,7 +116,8 @@ function realOf(what: string, location: string): string {
     throw new StartError(`${what}: ${location} is no directory.`);
   }
   const parent = path.dirname(location);
-  // A mistyped name or a missing mount must not become an empty volume or mirror.
+  // Require that the parent exists, so that a mistyped name or a missing mount does not become an empty volume or
+  // mirror.
   if (!existsSync(parent)) throw new StartError(`${what}: ${parent} does not exist. Create or mount it first.`);
   return path.join(realpathSync(parent), path.basename(location));
 }
@@ -125,7 +127,7 @@ function replicasOf({ replicas, listen = LISTEN, metrics }: InitFlags): ReplicaA
   if (length < 1 || length > REPLICAS_MAX) throw new StartError(`--replicas must be from 1 to ${REPLICAS_MAX}.`);
   for (const [flag, address] of Object.entries({ listen, metrics })) {
     const { port } = hostAndPortOf(address);
-    // The replicas' user may not open a privileged port, and Redis takes the port before the first replica's.
+    // The lowest port is 1025: Redis takes the port just below the first replica's, and ports below 1024 need root.
     if (addressProblem(address) || address.startsWith("unix:") || port <= 1_024 || port > 65_535 - REPLICAS_MAX)
       throw new StartError(`--${flag} must be one host:port, with a port from 1025 to ${65_535 - REPLICAS_MAX}.`);
   }
@@ -141,8 +143,8 @@ function located(program: string): string {
 }
 
 /**
- * Prefers the launchers of an installed package, whose paths survive an upgrade and which find its Node. In a Git clone
- * they do not work, so Node is called directly.
+ * The command lines for the units. An installed package has launcher scripts, which locate the bundled Node and keep
+ * their paths across upgrades. These do not work in a Git clone, so there Node is called directly.
  */
 function programs(): Pick<SetupPlan, "server" | "command"> {
   const here = (file: string): string => fileURLToPath(new URL(file, import.meta.url));

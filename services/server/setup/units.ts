@@ -1,8 +1,8 @@
-/** The units of a set-up for systemd. */
+/** Generates the systemd units that `safefile-server init` writes. */
 import type { ReplicaAddresses } from "./addresses.js";
 import type { SetupPlan } from "./plan.js";
 
-/** As in deploy/systemd/safefile.service. */
+/** The hardening options of the services, the same as in deploy/systemd/safefile.service. */
 const SANDBOX = `NoNewPrivileges=yes
 ProtectSystem=full
 PrivateTmp=yes
@@ -18,7 +18,7 @@ export const READ_ONLY = /^\/(usr|etc|boot|efi)(\/|$)/;
 
 const AT_BOOT = "[Install]\nWantedBy=multi-user.target\n";
 
-/** systemd reads % as a specifier everywhere, and $ as a variable in the arguments of a command. */
+/** Escapes %, which systemd expands in every field. `line` also escapes $, which it expands in command arguments. */
 const plain = (text: string): string => text.replaceAll("%", "%%");
 const word = (text: string): string =>
   /^[\w/.:@%+-]+$/.test(text) ? plain(text) : `"${plain(text).replace(/["\\]/g, "\\$&")}"`;
