@@ -69,7 +69,7 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
   const archive = new Archive(manifests, new Packs(volume, options.packs), onDamage);
   const cold = new ColdHeads(volume, archive, incarnation);
   await archive.refresh();
-  // Ignore a refused write, as on a full volume: `join` is retried before the first change.
+  // Ignore a refused write, as on a full volume: the first change completes this registration.
   await cold.join().catch(ignoreRefusal);
   const { onJournalFailed, onRescue, onCheckpointFailed } = options;
   const beforeBegin = () => cold.beforeJournal();
