@@ -29,7 +29,10 @@ export function addAccessOptions(command: Command): Command {
     .option("--token-file <file>", "a file with your token; also SAFEFILE_TOKEN_FILE");
 }
 
-/** The options that were typed to choose the replica, the caller and the volume. A proposed command repeats them. */
+/**
+ * Returns the options that the user typed to choose the replica, the credentials and the volume. A message that
+ * suggests another command appends them, so that the suggested command reaches the same volume.
+ */
 export function accessWords(command: Command): string[] {
   return ACCESS_FLAGS.flatMap((flag) => {
     const name = new Option(flag).attributeName();
@@ -37,7 +40,7 @@ export function accessWords(command: Command): string[] {
   });
 }
 
-/** Where the service is and who the caller is, by the command line, the variables and the profiles. */
+/** Resolves the service's address and the caller's credentials from the options, the environment and the profiles. */
 export function accessFor(command: Command, env: Environment): Promise<Access> {
   const { address, profile, serverName, ca, cert: certificate, key, tokenFile } = command.opts<AccessFlags>();
   const typed = command.getOptionValueSource("address") === "cli" ? address : undefined;

@@ -27,7 +27,10 @@ export async function adopt(
   await output.result(resultDocument(result), `${shown} is now ${result.file?.path ?? path}, ${revisionLine(result)}`);
 }
 
-/** The raw names in a directory whose paths need escapes (such as names not in NFC), or that a listing omits. */
+/**
+ * Returns the names in a directory that `adopt` could rename, as bytes. These are the names that a path can hold only
+ * with escapes (such as names not in NFC), and the names that the service omits from its listing.
+ */
 async function oddNamesIn({ client, signal }: CommandContext, directory: string): Promise<Uint8Array[]> {
   const names: Uint8Array[] = [];
   for await (const { path } of client.list(directory, { signal, onLeftOut: ({ name }) => void names.push(name) }))

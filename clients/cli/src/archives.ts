@@ -49,7 +49,7 @@ export async function exportTree(context: CommandContext, typed: string, options
       }
     else {
       const source = GZIP_NAME.test(local) ? Readable.from(chunks).compose(createGzip()) : chunks;
-      // The archive may hold files that only their owner may read.
+      // The archive is written with mode 0600, because it may hold files that only their owner may read.
       let writtenBytes = 0;
       const onBytes = async (bytes: number): Promise<void> => {
         writtenBytes += bytes;

@@ -17,9 +17,9 @@ export interface AuditFlags {
 }
 
 const PAGE_SIZE = 1_000;
-/** A verification reads the whole trail. */
+/** The default deadline of `audit verify`. It is long, because a verification reads the whole audit trail. */
 const VERIFY_MS = 4 * 3_600_000;
-/** How many paths of an event a line for people shows. */
+/** The maximum number of paths that the text output shows for one event. */
 const PATHS_SHOWN = 3;
 
 export const AUDIT_ACTIONS = {
@@ -102,7 +102,7 @@ async function verify(context: CommandContext, { anchor = [] }: AuditFlags, volu
   const problemCount = Number(found.problemCount);
   const chains = Number(found.chainCount);
   const events = Number(found.eventCount);
-  // A trail that was removed as a whole must not pass.
+  // If the whole trail was deleted, the service finds no problem in it. That must not be reported as "intact".
   if (chains === 0 && problemCount === 0)
     throw new CliError("The volume has no audit trail: see the setting `audit` of its replicas.", EXIT.notFound);
   const startTime = timeText(found.startTime);
@@ -131,7 +131,10 @@ function documentOf({ $typeName: _type, $unknown: _unknown, ...event }: AuditEve
   };
 }
 
-/** Callers choose most of these texts, so each is quoted: none can imitate a column or a line. */
+/**
+ * Formats an event as one line. The audited caller chose most of these strings, so they are shell-quoted. Otherwise
+ * spaces or line breaks in them could forge a column or a line.
+ */
 function lineOf(event: AuditEvent): string {
   const { identity, method, paths, pathCount, lockId, rule, peer, note, callCount } = event;
   const shown = paths.slice(0, PATHS_SHOWN).map((path) => shellWord(path || "/"));

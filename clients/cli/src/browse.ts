@@ -26,7 +26,10 @@ export interface LsOptions extends PointFlags {
   readonly long?: boolean;
 }
 
-/** In larger directories `stat` does not look for entries that were left out, so that it answers at once. */
+/**
+ * For a directory, `stat` also reports the entries that the service omits from listings. It gives up after this many
+ * entries, so that it stays fast in a large directory.
+ */
 const ENTRIES_MAX = 10_000;
 const PAGE_SIZE = 1_000;
 
@@ -38,11 +41,12 @@ export async function ls(context: CommandContext, typed: string, options: LsOpti
   output.onlyPrints();
   const line = (file: FileInfo, name: string): string => {
     if (options.long) return longLine(file, name) + (file.unsteady ? "  (unsteady)" : "");
-    // Scripts read the names from stdout.
+    // Scripts read the names from stdout, so this warning goes to stderr.
     if (file.unsteady) output.note(unsteadyLines([file.path]).join());
     return shortLine(file, name);
   };
-  // A listing of the past needs no stat first: for a path that was not a directory, it returns that one entry.
+  // Stat the path first, because it may be a single file. A listing at a point in the past needs no stat: if the path
+  // was not a directory, that listing returns the path's own entry.
   if (path !== "" && !view.isPast) {
     const file = await view.stat(path);
     if (file.releasePath) return await ls(context, noteRelease(context, path, file.releasePath), options);
@@ -52,7 +56,8 @@ export async function ls(context: CommandContext, typed: string, options: LsOpti
   let leftOutCount = 0;
   let reporting = Promise.resolve();
   const unknown = new Reasons("safefile: ", "paths", ": left out");
-  // These lines go to stderr, because scripts read the names from stdout.
+  // Reports the entries that the service omitted from the listing. The text goes to stderr, because scripts read the
+  // names from stdout.
   const report = async (): Promise<void> => {
     for (const entry of leftOut.splice(0)) {
       await output.item(leftOutDocument(entry));
@@ -61,14 +66,15 @@ export async function ls(context: CommandContext, typed: string, options: LsOpti
       else output.note(`safefile: ${leftOutLine(shown)}`);
     }
   };
-  // Omitted entries are reported after the listing, where the user sees them, unless a whole page accumulates.
+  // Omitted entries are buffered and reported after the listing, so that they do not scroll out of view. To bound the
+  // buffer, it is also flushed whenever it reaches PAGE_SIZE entries.
   const onLeftOut = (entry: LeftOutEntry): void => {
     leftOutCount += 1;
     if (leftOut.push(entry) !== PAGE_SIZE) return;
     reporting = reporting.then(report);
     reporting.catch(() => undefined); // reported at the end
   };
-  // One write for each page: one for each line would take longer than the listing.
+  // Entries are printed a page at a time, because one write per line would take longer than the listing itself.
   const page: FileInfo[] = [];
   const lineOf = (file: FileInfo) =>
     line(file, path === "" || file.path === path ? file.path : file.path.slice(path.length + 1));

@@ -35,7 +35,7 @@ async function* through(program: string, chunks: AsyncIterable<Uint8Array>): Asy
   });
   const ended = once(child, "close");
   const source = Readable.from(chunks).on("error", (error) => child.stdout.destroy(error));
-  // The program may end before its input does. Its exit code says why.
+  // Ignore write errors: the program may exit before it has read all input, and its exit code is checked below.
   source.pipe(child.stdin.on("error", () => undefined));
   try {
     yield* child.stdout;

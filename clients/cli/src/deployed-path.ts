@@ -1,6 +1,7 @@
 /**
- * Handles deployed paths: symbolic links to `PATH.releases/N`, made by `deploy`. The service resolves the link. This
- * module prints the release that it leads to, or warns that a command reaches only the link.
+ * Handles deployed paths. `deploy` stores each release in a directory `PATH.releases/N`, and makes PATH a symbolic link
+ * to the current release. When a command is given such a path, this module asks the service to resolve the link. It
+ * then prints the release's path, or warns that the command affects only the link and not the files.
  */
 import { FileOpsService, isReason, type PathResolution, SafefileError } from "@safefile/client";
 import { releaseOf } from "@safefile/client/internal/paths/release-link";
@@ -35,8 +36,8 @@ export const hasMetLink = (error: unknown): boolean =>
   isReason(error, "PATH_INVALID") && error.metadata.what === "symlink";
 
 /**
- * Resolves the symbolic link at or above `path`. Undefined if there is none, or if the service rejects the request: the
- * command's own call then gets that error and reports it.
+ * Resolves the symbolic link at or above `path`. Returns undefined if there is no link. Also returns undefined if the
+ * service rejects the request, because the command's own call will then get the same error and report it.
  */
 export async function resolutionOf(
   context: CommandContext,
@@ -60,7 +61,7 @@ export async function resolutionOf(
     return above?.releasePath ? { ...above, releasePath: `${above.releasePath}/${baseName(path)}` } : above;
   }
   if (answer?.resolution?.linkPath) return answer.resolution;
-  // Only a replica before version 0.5 answers with the file.
+  // A replica before version 0.5 ignores `resolve` and returns a plain stat. Derive the release from the link's target.
   const linkTarget = answer?.file?.linkTarget;
   if (!linkTarget?.length) return undefined;
   const release = releaseOf(path, linkTarget);
@@ -85,14 +86,18 @@ function nameOf(command: Command, { recursive }: Flags): string {
   return ["cp", "get"].includes(command.name()) && recursive ? `${command.name()} -r` : command.name();
 }
 
-/** Runs the action of a command. `args` are as commander gives them. */
+/**
+ * Runs the action of a command. If the command needs it, a deployed path in `args` is first replaced by the path of its
+ * release. `args` are in commander's order: the operands, the options, the `Command`.
+ */
 export async function withRelease(
   context: CommandContext,
   args: readonly unknown[],
   action: (args: readonly unknown[]) => Promise<void>,
 ): Promise<void> {
   await action(await argumentsFor(context, args, false)).catch(async (error: unknown) => {
-    // An older replica rejects a read through the link. Resolving only after that saves all other reads an RPC.
+    // An older replica rejects a read through the link, so resolve the link now and retry. Resolving it in advance
+    // would cost every read an extra RPC.
     const isRead = READS.includes((args.at(-1) as Command).name());
     const resolved = isRead && hasMetLink(error) ? await argumentsFor(context, args, true) : args;
     if (resolved === args) throw error;
@@ -108,7 +113,8 @@ async function argumentsFor(context: CommandContext, args: readonly unknown[], i
   const at = command.registeredArguments.findIndex((each) => ["path", "source"].includes(each.name()));
   const typed = args[at];
   const isAtPoint = [...READS, "restore"].includes(name) && asOfFrom(flags) !== undefined;
-  // Without a point, `restore` acts on a file of the current release, or on the link if that is the path given.
+  // Without a point in the past, `restore PATH/file` acts on that file in the current release, while `restore PATH`
+  // acts on the link itself.
   const isOfHistory = name === "restore" && !isAtPoint;
   const takesLink = isOfHistory || OF_LINK.includes(name);
   const asksFirst = isAtPoint || takesLink || OF_RELEASE.includes(name);

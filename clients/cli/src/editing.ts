@@ -12,7 +12,7 @@ import { resultDocument, sizeText } from "./shown.js";
 /** The size limit for editing, because both the original and the edited content are held in memory. */
 const BYTES_MAX = 64 * 1024 * 1024;
 
-/** A file of the volume at one moment. Without `file`, nothing was there. */
+/** The content of a file of the volume at one moment. `file` is undefined if the file did not exist. */
 interface Version {
   readonly bytes: Uint8Array;
   readonly file?: FileInfo;
@@ -50,7 +50,8 @@ class Editing {
       if (!bytes.equals(base.bytes))
         result = await client.write(path, bytes, { ...changeOptions(flags), ...condition, signal });
     } catch (error) {
-      // If the copy cannot be read, its directory stays: the editor may have left the work under another name.
+      // If `readFile` throws here, the temporary directory is deliberately not removed. The editor may have saved the
+      // user's work there under another name.
       const hasWork = yours !== undefined && !(await readFile(yours)).equals(base.bytes);
       if (hasWork) throw await this.#kept(error);
       await this.#remove();
@@ -61,7 +62,7 @@ class Editing {
     else await output.result({ path, unchanged: true }, `${path} ${base.file ? "is unchanged" : "was not created"}`);
   }
 
-  /** Extends `error` with the location of the edited copy and the command that writes it. */
+  /** Extends `error` with the location of the edited copy, and with a command that uploads that copy. */
   async #kept(error: unknown): Promise<CliError> {
     const yours = shellWord(this.#fileOf("yours"));
     const isConflict =
@@ -69,7 +70,7 @@ class Editing {
       error.outcome === "NOT_COMMITTED" &&
       ["PRECONDITION_FAILED", "ALREADY_EXISTS"].includes(error.reason ?? "");
     const failure = failureOf(error, this.context.address);
-    // The proposed command has a precondition, so it is safe even after an unknown outcome.
+    // The suggested `put` has a precondition, so it is safe to run even if the failed write was in fact committed.
     const again = { advice: `Write it with ${this.#put(this.base)}.` };
     const reported = isConflict ? await this.#conflict().catch(() => again) : again;
     const details = [...(failure.details ?? []), `Your version is kept in ${yours}.`];
@@ -96,7 +97,9 @@ class Editing {
     };
   }
 
-  /** The `put` command to propose. It reads from stdin, so that the file on the volume keeps its mode. */
+  /**
+   * The `put` command to suggest. It reads from stdin, because `put` of a named file would also copy the local mode.
+   */
   #put({ file }: Version): string {
     const { path } = this;
     const { output } = this.context;
@@ -105,7 +108,7 @@ class Editing {
     return output.proposal`put - ${path} --if-revision 0 < ${yours}`;
   }
 
-  /** Each copy has the name of the file, by which editors choose their mode. */
+  /** The path of a local copy. It keeps the file's base name, because editors detect the file type from the name. */
   #fileOf(side: string): string {
     return join(this.directory, side, baseName(this.path));
   }

@@ -16,7 +16,10 @@ export class Editor {
     this.#command = named || "vi";
   }
 
-  /** Waits until the editor has ended, also after a signal, since it may still save. Throws unless all went well. */
+  /**
+   * Runs the editor on `file` and waits for it to exit. Keeps waiting after a signal, because the editor may still
+   * save. Throws if a signal arrived or the exit code is not 0.
+   */
   async open(file: string, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const env = { ...process.env, ...this.env };
@@ -24,7 +27,7 @@ export class Editor {
     const passOn = (): void => {
       if (!(signal.reason instanceof Interrupted)) return;
       signal.reason.isPatient = true;
-      // The terminal has sent Ctrl-C to the editor, too.
+      // SIGINT is not forwarded, because the terminal has already sent it to the editor.
       if (signal.reason.signalName !== "SIGINT") child.kill(signal.reason.signalName);
     };
     signal.addEventListener("abort", passOn, { once: true });

@@ -26,20 +26,26 @@ interface Context {
 interface Line {
   readonly text: string;
   readonly origin: string;
-  /** The line is from a file with one of git's names, such as `.gitignore`. Such lines are never rejected. */
+  /**
+   * Whether the line comes from one of git's own files, such as `.gitignore`. A doubtful line from such a file causes a
+   * warning instead of an error.
+   */
   readonly isOfGit?: boolean;
 }
 
 const OUTSIDE = "can match nothing: patterns count from the root of the tree, which is written /";
 const OPTION = "--exclude";
-/** A lone CR ends a line, too, except in the two spellings of the name `Icon\r` of macOS. */
+/**
+ * Matches a line ending: LF, CRLF or a lone CR. macOS has files named `Icon\r`, which exclude files write as `Icon[\r]`
+ * or as `Icon\r\r\n`. In those two forms the CR is part of the pattern.
+ */
 const LINE_END = /\r?\n|\r(?!\r?\]|(?<=Icon\r)\r\n)/;
 
 /** The matcher of the patterns that `flags` give. */
 export const excludesOf = async (context: Context, root: PatternRoot, flags: ExcludeFlags): Promise<IsExcluded> =>
   matcherOf(await patternsOf(context, root, flags));
 
-/** For patterns in the syntax of .gitignore. The last one that matches decides. */
+/** Builds a matcher from patterns in the syntax of .gitignore. The last pattern that matches a path decides. */
 export function matcherOf(patterns: readonly string[]): IsExcluded {
   if (patterns.length === 0) return NONE_EXCLUDED;
   const rules = new Gitignore(patterns.map(comparable).join("\n"));
@@ -73,7 +79,8 @@ export async function patternsOf(
     const why = grave ?? whyForeign(pattern);
     if (!why || line.text.startsWith(";")) continue;
     const sentence = `${line.origin} ${spelled(line.text).slice(0, 200)} ${why}`;
-    // The line may be meant to keep files from being deleted.
+    // If the command deletes files, the ineffective line may have been meant to protect some. So fail instead of
+    // warning.
     const mayDelete = flags.deleteExtra || (flags.delete && grave);
     if (mayDelete && !line.isOfGit) refuse(sentence);
     warn(sentence);
@@ -100,7 +107,10 @@ function whyUseless(pattern: string, root: PatternRoot): string | undefined {
 export const hostPathAdvice = (meant: string): string =>
   `does not match that path of this host, since patterns count from the root of the tree: write ${meant}`;
 
-/** Converts `lists`, each in the syntax of git or of rsync. The rsync lists are concatenated first, as rsync does. */
+/**
+ * Converts lists of lines to .gitignore patterns. Each list is in the syntax of either git or rsync. The rsync lists
+ * are concatenated before the conversion, because rsync treats all its rules as one list.
+ */
 function patternsIn(lists: readonly (readonly Line[])[], warn: (sentence: string) => void): string[] {
   const forRsync = lists.filter(isForRsync);
   const forGit = lists.filter((lines) => !forRsync.includes(lines));
@@ -108,7 +118,8 @@ function patternsIn(lists: readonly (readonly Line[])[], warn: (sentence: string
 }
 
 /**
- * Detects rsync syntax. One rsync rule suffices, except in a file such as `.gitignore`, where all lines must be rules.
+ * Whether a list is in rsync's syntax. Normally one rsync rule suffices. A file with one of git's names, such as
+ * `.gitignore`, counts as rsync only if every line is an rsync rule.
  */
 const isForRsync = (lines: readonly Line[]): boolean =>
   lines[0]?.isOfGit ? lines.every(({ text }) => /^[-+] \S/.test(text)) : lines.some(({ text }) => isOfRsync(text));
@@ -123,7 +134,7 @@ function linesIn(bytes: Buffer, name: string): Line[] {
 
 function ofGit(line: Line, warn: (sentence: string) => void): string {
   const { text, origin, isOfGit } = line;
-  // `./a` is how tar names a path, and `- a` how rsync does.
+  // A line of a file may be in tar's form `./a` or in rsync's form `- a`. Convert those to git's `/a` and `a`.
   const meant = origin === OPTION ? text : text.replace(/^- (?=\S)/, "").replace(/^(!?)\.(?=\/+[^/*]|\/\*[^/*])/, "$1");
   if (meant !== text) warn(`${origin} ${text} would match nothing in git, and is read as ${meant}`);
   else if (isOfGit && (isFilterRule(text) || text.startsWith("+ ")))
@@ -132,7 +143,10 @@ function ofGit(line: Line, warn: (sentence: string) => void): string {
   return meant;
 }
 
-/** In rsync the first rule that matches decides, and `!` drops the rules before it. */
+/**
+ * Converts rsync rules to .gitignore patterns. The order is reversed, because the first match decides in rsync and the
+ * last match in git. A line with only `!` discards the rules before it.
+ */
 function ofRsync(lines: readonly Line[]): string[] {
   const kept = lines.slice(lines.findLastIndex(({ text }) => text === "!") + 1).filter(({ text }) => text[0] !== ";");
   return kept
@@ -149,7 +163,7 @@ function ofRsync(lines: readonly Line[]): string[] {
     .flat();
 }
 
-/** With --delete, a pattern that silently matches nothing would cost the files that it was meant to protect. */
+/** Rejects a pattern that can match nothing. With --delete, the files that it was meant to protect would be deleted. */
 function check({ text, origin }: Line, pattern: string): void {
   if (/^\.\.?\//.test(pattern)) refuse(`${origin} ${text} ${OUTSIDE}`);
   if (/^( |$)/.test(pattern) && pattern !== text)

@@ -37,9 +37,11 @@ export const EXIT_CODES: readonly string[] = [
 
 /** An error of the command itself, with its exit code. */
 export class CliError extends Error {
-  /** Further lines. The message itself is a single line: a line break in it is treated as user input and escaped. */
+  /** Lines to print below the message. They cannot be part of `message`, because line breaks there are escaped. */
   readonly details: readonly string[] | undefined;
-  /** A complete failure to report instead, such as an error of the service with different advice. */
+  /**
+   * If set, this is reported instead of the other fields. For example, it can be a service error with different advice.
+   */
   readonly failure: Failure | undefined;
 
   constructor(
@@ -66,7 +68,7 @@ export interface Failure {
   readonly traceId?: string;
   readonly retryAfterMs?: number;
   readonly details?: readonly string[];
-  /** A local file with work that was not written. */
+  /** The local file that holds the user's edits, if they could not be written to the volume. */
   readonly keptFile?: string;
   /** What the person should do next. */
   readonly advice?: string;
@@ -83,8 +85,8 @@ const TLS_PROBLEM =
   /^No connection established\. Last error: (?:\w*Error(?: \[\w+\])?: )?(.*(?:certificate|cert's|SSL|TLS).*)$/m;
 
 /**
- * For each sync problem: its exit code (default: `conflict`), and advice in terms of command-line options to replace
- * the library's.
+ * The exit code and the advice for each sync problem. The advice names command-line options, and replaces the advice of
+ * the client library. A problem that is not listed exits with `conflict`.
  */
 const SYNC_FAILURES: Readonly<Partial<Record<SyncProblem, readonly [exitCode: number, advice?: string]>>> = {
   "source-not-directory": [EXIT.usage, "write a file with `safefile put`"],
@@ -109,7 +111,7 @@ export function failureOf(error: unknown, address: string): Failure {
     const { message, exitCode, details } = error;
     return error.failure ?? { message, exitCode, ...(details && { details }) };
   }
-  // Node wraps the reason of an aborted signal.
+  // Node wraps the reason of an aborted signal in an AbortError. Report the reason itself.
   if (error instanceof Error && error.name === "AbortError" && error.cause) return failureOf(error.cause, address);
   if (error instanceof AddressError) {
     return {

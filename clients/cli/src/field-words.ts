@@ -2,7 +2,10 @@
 import type { SafefileError } from "@safefile/client";
 import type { Command } from "commander";
 
-/** Fields whose option or argument has a different name. The first candidate that the command has is used. */
+/**
+ * Maps a request field to the options or arguments that can set it, where their names differ from the field's. The
+ * message uses the first of them that the running command has.
+ */
 const WORDS: Readonly<Record<string, readonly string[]>> = {
   as_of_time: ["--as-of"],
   as_of_snapshot: ["--snapshot"],
@@ -35,7 +38,7 @@ function wordFor(field: string, { options, registeredArguments }: Command): stri
   return found && (found.startsWith("--") ? found : `The ${found}`);
 }
 
-/** The message that names a field, in the words of the command line. Undefined for any other error. */
+/** Rewrites the error's message to name an option or argument. Returns undefined if there is nothing to rewrite. */
 export function inCommandWords({ reason, metadata }: SafefileError, command: Command): string | undefined {
   if (reason === "LOCK_TIMEOUT" && metadata.waited_ms !== undefined) {
     const { path, waited_ms: waitedMs, holder } = metadata;

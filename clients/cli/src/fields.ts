@@ -60,7 +60,7 @@ export class Fields {
     return this.#take(name, Array.isArray, "must be a list") as unknown[] | undefined;
   }
 
-  /** An object with names of the writer's choice. */
+  /** An optional object with arbitrary keys. */
   objectIf(name: string): Readonly<Record<string, unknown>> | undefined {
     const isObject = (value: unknown) => typeof value === "object" && value !== null && !Array.isArray(value);
     return this.#take(name, isObject, "must be an object") as Record<string, unknown> | undefined;

@@ -14,7 +14,8 @@ export async function health(context: CommandContext, { wait = false }: { readon
   const { address, output, signal, timeoutMs = WAIT_MS } = context;
   const endMs = performance.now() + timeoutMs;
   let problem = await problemOf(context, timeoutMs);
-  // The last call gets time for an answer, so that the message names the cause and not the deadline.
+  // Stop polling shortly before the deadline, so that the last call has time for an answer. The error then names the
+  // real cause instead of a timeout.
   while (wait && problem !== undefined && endMs - performance.now() > 2 * POLL_MS) {
     await sleep(POLL_MS, undefined, { signal });
     problem = await problemOf(context, endMs - performance.now());
@@ -31,11 +32,12 @@ export async function health(context: CommandContext, { wait = false }: { readon
     takesChanges: await ask("takesChanges"),
     storeReads: await ask("storeReads"),
   };
-  // Only the replica that the client has chosen is asked.
+  // With several addresses, only the replica that the client chose was asked, so the message says "One of".
   const who = address.includes(", ") ? `One of ${address}` : address;
   const limit = facts.storeReads === false ? STORE_UNREAD : facts.takesChanges === false ? NO_CHANGES : "";
   if (!unpublished) return await output.result(facts, `${who} is serving${limit}`);
-  // The exit code stays 0: a health probe must not remove a replica that still serves all other paths.
+  // An unpublished change is reported, but the exit code stays 0. The replica still serves all other paths, so a health
+  // probe must not take it out of service.
   if (unpublished instanceof SafefileError)
     return await output.result(
       { ...facts, unpublishedError: unpublished.message },
@@ -53,15 +55,16 @@ export async function health(context: CommandContext, { wait = false }: { readon
 }
 
 /**
- * The committed changes that cannot be published to the live tree, as far as the caller may see their incidents.
- * Undefined if there are none. Returns the error if the health check fails.
+ * Lists the changes that are committed but cannot be applied ("published") to the live files. Returns undefined if
+ * there are none. The list comes from the incidents that the caller may see, so it can be empty. Returns the error if
+ * the health check fails.
  */
 async function unpublishedAt({ client, signal }: CommandContext, deadlineMs: number) {
   const options = { signal, deadlineMs };
   const answer = await checkHealth(client, "published", options).catch(refusalIn);
   if (answer instanceof SafefileError) return answer;
   if (answer !== false) return undefined;
-  // Each replica records an incident of its own.
+  // Deduplicate by operation id, because each replica records its own incident for the same change.
   const found = new Map<string, { path: string; operationId: string; message: string }>();
   try {
     for await (const { kind, outcome, path, operationId, message } of client.incidents({

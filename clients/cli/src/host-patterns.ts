@@ -10,14 +10,18 @@ export interface PatternRoot {
   readonly local?: string;
 }
 
-/** If `pattern` is a host path inside the tree, as restic would accept, returns the pattern relative to the tree. */
+/**
+ * If `pattern` is an absolute host path inside the tree, returns the pattern that the user meant. For a tree at
+ * /mnt/app, `/mnt/app/cache` gives `/cache`. Users of restic are used to writing the first form.
+ */
 export function fromHostPath(pattern: string, { path, local }: PatternRoot): string | undefined {
   if (!pattern.startsWith("/")) return undefined;
   const below = (top: string, whole: string) => (whole.startsWith(`${top}/`) ? whole.slice(top.length) : undefined);
   const end = pattern.endsWith("/") ? "/" : "";
   const locations = locationsOf(posix.resolve(pattern));
   const inVolumes = locations.map((location) => below(path && `/${path}`, `/${location.path}${end}`));
-  // Ambiguous: if a tree at /app has a subdirectory app, the pattern /app/cache may be correct as it is.
+  // Suggest nothing if the pattern is ambiguous. For example, if a tree at /app has a subdirectory `app`, the pattern
+  // /app/cache may be correct as it is.
   const tops = [...(local === undefined ? [] : [local]), ...locations.map(({ root }) => posix.join(root, path))];
   if (tops.some((top) => hostEntry(top, posix.resolve(top)))) return undefined;
   const readings = [local === undefined ? undefined : below(posix.resolve(local), pattern), ...inVolumes];

@@ -9,7 +9,7 @@ import { msOf } from "./shown.js";
 
 /** A path of this host, as a location in a volume. */
 export interface HostLocation {
-  /** The volume's directory, without links. */
+  /** The volume's root directory on this host, with symbolic links resolved. */
   readonly root: string;
   /** The prefix of the host path that leads into the volume. */
   readonly entrance: string;
@@ -36,12 +36,12 @@ function realPathOf(path: string): string | undefined {
   }
 }
 
-/** `/`, `/a` and `/a/b` for `/a/b`. */
+/** The ancestors of a path and the path itself: `/`, `/a` and `/a/b` for `/a/b`. */
 const waysTo = (path: string): string[] => (path === "/" ? [path] : [...waysTo(posix.dirname(path)), path]);
 
 /**
- * The volumes that contain an absolute path, innermost first. Symbolic links are resolved only until a volume is
- * entered: inside it, a path names the link itself.
+ * The volumes that contain an absolute path, innermost first. Symbolic links on the way to a volume are resolved. Links
+ * inside the volume are not, because a volume path names the link itself.
  */
 export function locationsOf(absolute: string): HostLocation[] {
   const locations: HostLocation[] = [];
@@ -54,7 +54,7 @@ export function locationsOf(absolute: string): HostLocation[] {
       const store = hostEntry(root, ".safefile");
       if (!store?.isDirectory()) continue;
       const inside = posix.relative(root, posix.join(real, absolute.slice(entrance.length)));
-      // macOS finds a file by any normal form.
+      // macOS accepts a name in any Unicode normal form, so convert it to NFC, the form that volume paths use.
       const path = spelled(process.platform === "darwin" ? inside.normalize("NFC") : inside);
       locations.unshift({ root, entrance, path, store });
     }
@@ -69,19 +69,22 @@ export class ServedVolume {
 
   constructor(private readonly context: CommandContext) {}
 
-  /** The location that is in the served volume. "unknown" if the replica is too old to identify its volume. */
+  /**
+   * Picks the location that lies in the served volume, by the inode of `.safefile`. Returns "unknown" if the replica is
+   * too old to report that inode.
+   */
   async among(locations: readonly HostLocation[]): Promise<HostLocation | "unknown" | undefined> {
     const { storeInode, storeCreateTime } = (await this.version()) ?? {};
     if (!storeInode) return "unknown";
     return locations.find(({ store: { ino, birthtimeMs, birthtimeNs, ctimeNs } }) => {
-      // Two new file systems may assign the same inode number, so birth times are compared, too. Where they are
-      // unsupported, Node reports zero or the ctime.
+      // Two new file systems may assign the same inode number, so birth times are compared, too. That comparison is
+      // skipped if the file system has no birth times, in which case Node reports zero or the ctime.
       const hasBirths = storeCreateTime && birthtimeNs > 0n && birthtimeNs !== ctimeNs;
       return BigInt.asUintN(64, ino) === storeInode && (!hasBirths || Number(birthtimeMs) === msOf(storeCreateTime));
     });
   }
 
-  /** Whether anything is at or below a path, or has been, as far as the caller may know. */
+  /** Whether anything exists, or once existed, at or below `path`. Only paths that the caller may read count. */
   hasOrHad(path: string): Promise<boolean> {
     if (!this.known.has(path)) this.known.set(path, this.lookFor(path));
     return this.known.get(path)!;
@@ -115,7 +118,8 @@ export class ServedVolume {
 }
 
 /**
- * Errors that mean "no" for `hasOrHad`. INDEX_UNAVAILABLE is among them so that writes keep working while a replica
- * without its index cannot list deleted paths. It cannot restore a tree then either.
+ * Errors that `hasOrHad` treats as "no". A replica without its index cannot list deleted paths, and answers
+ * INDEX_UNAVAILABLE. Treating that as "no" keeps writes working. It cannot misdirect the restore of a deleted tree,
+ * because such a restore needs the index, too.
  */
 const NO = ["PATH_NOT_FOUND", "PATH_INVALID", "PERMISSION_DENIED", "INDEX_UNAVAILABLE", "UNIMPLEMENTED"];

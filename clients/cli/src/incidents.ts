@@ -52,13 +52,13 @@ function eventDocument({ event, eventTime, severity, message, resumeToken }: Wat
   };
 }
 
-/** Heartbeats carry a resume token for programs; people do not see them. */
+/** Formats an event as text. A heartbeat gets no line: it only carries a resume token for readers of --json. */
 function eventLine({ event, eventTime, severity, message }: WatchEventsResponse): string | undefined {
   if (event.case === "heartbeat") return undefined;
   return `${timeText(eventTime)}  ${nameOf(EventSeverity, severity).padEnd(7)}  ${message}`;
 }
 
-/** The lines for one incident. An open alarm adds proposed commands, which address the same replica as this command. */
+/** Formats one incident. For an open alarm, it also suggests the commands that restore the tree and close the alarm. */
 function incidentLines(output: CommandContext["output"], incident: Incident): string[] {
   if (!incident.alarm) return [incidentLine(incident, incident.message)];
   const [finding = "", ...commands] = alarmLines(output, incident);

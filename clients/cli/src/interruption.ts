@@ -1,14 +1,19 @@
 import { setMaxListeners } from "node:events";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-/** The signals that end a Unix program. At SIGUSR1, Node would open a port for its debugger instead. */
+/**
+ * The signals to handle: those that normally end a Unix program. SIGUSR1 needs a handler, too, because Node would
+ * otherwise open its debugger port.
+ */
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGALRM", "SIGUSR1", "SIGUSR2"] as const;
 /** How long a command has after a signal to cancel its calls, remove its temporary files and say how far it got. */
 const WIND_UP_MS_MAX = 5_000;
 
-/** The reason of a command's aborted signal. */
+/** The `reason` of the command's AbortSignal after the process has received a Unix signal. */
 export class Interrupted extends Error {
-  /** Set by a command that must wait for other programs to end, however long they take. */
+  /**
+   * Disables the WIND_UP_MS_MAX limit. A command sets it if it must wait for child processes, however long they take.
+   */
   isPatient = false;
 
   constructor(readonly signalName: NodeJS.Signals) {
@@ -16,7 +21,7 @@ export class Interrupted extends Error {
   }
 }
 
-/** Turns the first signal to this process into the abort of `signal`. A second Ctrl-C ends the process at once. */
+/** Aborts `signal` when the process receives its first Unix signal. A second Ctrl-C ends the process at once. */
 export class Interruption {
   readonly #controller = new AbortController();
   readonly signal: AbortSignal = this.#controller.signal;
@@ -34,7 +39,8 @@ export class Interruption {
   end(): void {
     if (!this.signal.aborted) return;
     const { signalName } = this.signal.reason as Interrupted;
-    // Node cannot exit while one of its threads waits for the other end of a named pipe.
+    // Node cannot exit normally while a file system call blocks a thread, as the open of a named pipe does. In that
+    // case SIGINT is raised again, too.
     const isStuck = process.getActiveResourcesInfo().some((resource) => resource.startsWith("FSReq"));
     if (signalName !== "SIGINT" || isStuck) dieOf(signalName);
     // Node cannot exit with output pending on stdout either, so set a time limit.
@@ -60,8 +66,9 @@ function dieOf(name: NodeJS.Signals): void {
 }
 
 /**
- * Lets pending signal handlers run, and throws if a signal has arrived. Ctrl-C also ends other programs, and Node may
- * see their exit before its own signal.
+ * Lets pending signal handlers run, and throws if a signal has arrived. Ctrl-C also ends the other programs of a
+ * pipeline, and Node may see their exit before its own SIGINT. Without this wait, their truncated output would look
+ * complete.
  */
 export async function signalsSeen(signal: AbortSignal): Promise<void> {
   await nextTurn();
@@ -69,7 +76,7 @@ export async function signalsSeen(signal: AbortSignal): Promise<void> {
   signal.throwIfAborted();
 }
 
-/** Waits for something that cannot be cancelled, but no longer than until the signal: then it throws the reason. */
+/** Waits for a promise that cannot be cancelled. If `signal` aborts first, rejects with the signal's reason. */
 export function unlessInterrupted<T>(waiting: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   return new Promise((resolve, reject) => {
     const leave = (): void => reject(signal?.reason);

@@ -68,7 +68,8 @@ export class Invocation {
     const access = await accessFor(this.program, env);
     this.address = access.addresses?.join(", ") ?? ADDRESS_DEFAULT;
     const options = await clientOptionsOf(access, signal);
-    // Skip the innermost lock: it is passed as --lock-id, which defaults to SAFEFILE_LOCK_ID.
+    // Inside nested `lock --run` commands, a change must fail if any enclosing lock is lost. This lists the outer
+    // locks. The innermost lock is passed separately, as --lock-id, which defaults to SAFEFILE_LOCK_ID.
     const fencingLockIds = lockScopeOf(env, this.address)?.lockIds.slice(1);
     const client = new SafefileClient({ ...options, volume, deadlineMs: timeoutMs, idleMs: timeoutMs, fencingLockIds });
     try {

@@ -1,4 +1,7 @@
-/** One view of restores, captures and jobs in batches, which the service keeps apart. */
+/**
+ * The `jobs` command. The service has separate APIs for restores, captures and batched tree changes. This module
+ * presents all three as one list of jobs.
+ */
 import { SafefileError } from "@safefile/client";
 import { watchCapture } from "./capture/capture.js";
 import { cancelCapture, captures } from "./capture/jobs.js";
@@ -81,7 +84,7 @@ export async function jobs(context: CommandContext, jobId: string | undefined, f
   output.onlyPrints();
   if (jobId !== undefined) return await withJob("show")(context, jobId);
   const lists = KINDS.map((kind) => kind.list(context, flags.active ?? false));
-  // An older replica has fewer kinds of jobs.
+  // An older replica answers UNIMPLEMENTED for the kinds of jobs that it lacks. Treat those lists as empty.
   const next = (list: AsyncGenerator<Listed>): Promise<Listed | undefined> =>
     list.next().then(
       ({ value }) => value,

@@ -45,7 +45,8 @@ export function parseJson(text: string, name: string): unknown {
 }
 
 /**
- * Refuses a name that occurs twice in one object: JSON.parse would silently drop the first value, maybe a condition.
+ * Rejects a key that occurs twice in one object. JSON.parse would silently drop the first value, which could be a
+ * precondition.
  */
 function refuseRepeated(text: string, name: string): void {
   const open: Set<string>[] = [];

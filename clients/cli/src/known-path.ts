@@ -13,8 +13,8 @@ export async function isKnown({ client, signal }: CommandContext, path: string):
 }
 
 /**
- * `volumePath` for a command that accepts a path that does not exist yet. Rejects a glob, which would otherwise be
- * taken literally, so that the lock, watch or policy would cover no file.
+ * Normalizes a path for a command that also accepts paths that do not exist yet. Rejects an unknown path that looks
+ * like a glob. The service would take the glob literally, so the lock, watch or policy would cover no file.
  */
 export async function literalPath(context: CommandContext, typed: string): Promise<string> {
   const path = volumePath(typed);

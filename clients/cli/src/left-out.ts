@@ -30,7 +30,10 @@ export function leftOutSentence(entries: number): string {
   return `${entries} ${entries === 1 ? "entry was" : "entries were"} left out, named above with the reason.`;
 }
 
-/** The entries of a directory that the service leaves out. Undefined when it holds more than `entriesMax` entries. */
+/**
+ * The entries that the service omits from the listing of a directory. Undefined if the directory holds more than
+ * `entriesMax` entries.
+ */
 export async function leftOutIn(
   { client, signal }: CommandContext,
   directory: string,
@@ -45,7 +48,10 @@ export async function leftOutIn(
   return found;
 }
 
-/** After the service refused `path`: the left-out entry that the person meant. Undefined when there is none. */
+/**
+ * Called after the service has rejected `path` as missing or invalid. Searches the entries that the listing of the
+ * parent directory omits for the one that the user meant. Returns undefined unless exactly one matches.
+ */
 export async function nameless(
   context: CommandContext,
   path: string,
@@ -59,8 +65,9 @@ export async function nameless(
 }
 
 /**
- * Whether `typed` denotes `name`: as its NFC form, as its escaped form in a volume path, or as the `$'…'` form that
- * this command prints, even if the shell does not support that quoting.
+ * Whether the user's input `typed` refers to the raw file name `name`. Three forms match: the name in NFC, the escaped
+ * form that volume paths use, and the `$'…'` form that this command prints. The last form also matches if a shell
+ * without `$'…'` quoting has stripped the quotes.
  */
 export function isMeant(name: Uint8Array, typed: string): boolean {
   const shown = shownName(name);

@@ -5,7 +5,7 @@ import { textOf } from "./text.js";
 
 /** The service's limit on the content of one append, patch or transaction. */
 const CONTENT_BYTES_MAX = 1024 * 1024;
-/** Enough for that content in base64, plus paths. */
+/** The size limit of a JSON input document: enough for CONTENT_BYTES_MAX in base64, plus the paths. */
 const DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Reads a local file, or stdin for "-", into memory. */

@@ -18,8 +18,8 @@ const STAGED = `.safefile-${randomBytes(9).toString("hex")}`;
 let stagedCount = 0;
 
 /**
- * A temporary name in the directory of `file`. It is not made from that name, which may already have the maximum
- * length.
+ * Returns a temporary name in the directory of `file`. It does not contain the name of `file`, which may already have
+ * the maximum length.
  */
 export const stagedBeside = (file: string): string => `${path.dirname(file)}${path.sep}${STAGED}${++stagedCount}.part`;
 
@@ -73,12 +73,12 @@ async function writeAll(handle: FileHandle, data: Uint8Array, start: number): Pr
 }
 
 /**
- * Converts to seconds for Node, which takes them as a floating-point number. Such a number holds a time of today to a
- * quarter of a microsecond, and Node 20 cuts it off after the microsecond. So a fraction is rounded up a little, to
- * keep its microsecond right.
+ * Converts nanoseconds to the floating-point seconds that Node's `utimes` takes. A double holds a current time only to
+ * about 0.25 µs, and Node 20 truncates it to whole microseconds. So 0.25 µs is added, to keep a rounding error from
+ * giving the previous microsecond.
  */
 export function secondsOf(timeNs: bigint): number | string {
-  // Node reads a negative number as the present.
+  // Node replaces a negative number with the current time, so a time before 1970 is passed as a string.
   if (timeNs < 0n) return String(Number(timeNs / 1_000n) / 1_000_000);
   const us = timeNs / 1_000n;
   const seconds = Number(us / 1_000_000n);

@@ -7,8 +7,8 @@ import { signalsSeen, unlessInterrupted } from "./interruption.js";
 import { onDisk, shownName } from "./names.js";
 
 /**
- * The interval of keepalive chunks, far below the service's `uploadIdleMs` and the idle timeouts of proxies. An empty
- * chunk costs a few bytes.
+ * How often an empty chunk is sent as a keepalive while the source is silent. This is far below the service's
+ * `uploadIdleMs` and the idle timeouts of proxies, and each chunk costs only a few bytes.
  */
 const PULSE_MS = 250;
 const EMPTY = new Uint8Array();
@@ -27,9 +27,10 @@ export async function withSource<T>(
   work: (pieces: AsyncIterable<Uint8Array>) => Promise<T>,
 ): Promise<T> {
   const fd = STDIN_NAMES.has(local) ? STDIN : await unlessInterrupted(promisify(open)(onDisk(local), "r"), signal);
-  // Node takes a directory on stdin for an empty stream.
+  // Reject a directory explicitly, because Node would read a directory on stdin as an empty stream.
   if (fstatSync(fd).isDirectory()) throw new CliError(`${sourceName(local)} is a directory`, EXIT.usage);
-  // The listener can ignore errors: the iteration throws them, even one from before it began.
+  // The empty listener prevents an unhandled "error" event. No error is lost: iterating the stream throws it, even if
+  // it occurred before the iteration began.
   const source = addAbortSignal(signal, streamOf(fd)).on("error", () => undefined);
   try {
     return await work(piecesOf(source, signal));
@@ -45,7 +46,7 @@ async function* piecesOf(source: Readable, signal: AbortSignal): AsyncGenerator<
 
 function streamOf(fd: number): Readable {
   const stats = fstatSync(fd);
-  // Node takes a block device on stdin for an empty stream, too.
+  // `process.stdin` would be empty for a block device, so such a device is read through its descriptor below.
   if (fd === STDIN && !stats.isBlockDevice()) return process.stdin;
   // `Socket` polls an idle pipe without blocking a thread, so it can be closed at any time.
   return stats.isFIFO() ? new Socket({ fd, readable: true, writable: false }) : createReadStream("", { fd });

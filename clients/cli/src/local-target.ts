@@ -33,7 +33,7 @@ export async function targetOf(local: string): Promise<LocalTarget> {
     if (DESCRIPTORS.test(directory)) return { kind: path.basename(name) === "1" ? "stdout" : "stream", path: name };
     const link = await readlink(onDisk(name), "buffer").then(rawTextOf, () => undefined);
     if (link === undefined) break;
-    // Not normalized: only the kernel knows where ".." leads behind another link.
+    // Do not use `path.join`: it removes ".." textually, which is wrong if the name before it is a symbolic link.
     name = path.isAbsolute(link) ? link : `${directory}/${link}`;
   }
   return stats && !stats.isFile() ? { kind: "stream", path: local } : { kind: "file", path: name };
@@ -57,7 +57,7 @@ export async function writeTarget(
     }
     if (stats.isBlockDevice()) await handle.sync();
   } catch (error) {
-    // The error of a write does not name its file.
+    // Node's error for a failed write has no path, so add it for the message.
     if (error instanceof Error && "syscall" in error) Object.assign(error, { path: target.path });
     throw error;
   } finally {

@@ -5,12 +5,15 @@ import { Interrupted } from "./interruption.js";
 import { type LockScope, scopeText } from "./lock-scope.js";
 import { ProcessGroup } from "./process-group.js";
 
-/** How long a command may take to end once its lock is lost. Another holder may be at work already. */
+/**
+ * The time between SIGTERM and SIGKILL after the lock is lost. It is short, because another client may already hold the
+ * lock.
+ */
 const LOST_MS_MAX = 2_000;
 
 /**
- * Runs a shell command under a lock, and returns its exit code once all that it started has ended. A signal is passed
- * on, and the lock is held for as long as the command then takes to end.
+ * Runs a shell command under a lock, and returns its exit code once the command and all its child processes have ended.
+ * A signal to this process is forwarded to them, and the lock stays held until they have ended.
  */
 export async function runUnder(
   held: HeldLock,
@@ -45,7 +48,7 @@ export async function runUnder(
   signal.addEventListener("abort", onInterrupt, { once: true });
   try {
     const code = await group.ended();
-    // The shell may have exited with 0 before the signal killed its children, which is not a success.
+    // The shell may have exited with 0 before the signal killed its background jobs. Report the signal in that case.
     return code === 0 && received ? 128 + constants.signals[received] : code;
   } finally {
     clearInterval(killing);

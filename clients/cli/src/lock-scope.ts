@@ -9,7 +9,8 @@ export const scopeText = (address: string, { session, lockIds }: LockScope): str
   [session, lockIds.join(), address].join(" ");
 
 /**
- * Undefined outside of `lock --run`, for another service, and where a script has unset or replaced SAFEFILE_LOCK_ID.
+ * Reads the enclosing locks from the environment. Returns undefined outside of `lock --run`, or if the locks belong to
+ * a service at another address, or if a script has unset or replaced SAFEFILE_LOCK_ID.
  */
 export function lockScopeOf(env: Readonly<Record<string, string | undefined>>, address: string): LockScope | undefined {
   const [session = "", ids = "", ...rest] = (env.SAFEFILE_LOCK_SCOPE ?? "").split(" ");

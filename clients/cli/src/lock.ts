@@ -21,7 +21,7 @@ import { msOf, nameOf, timeText } from "./shown.js";
 export interface LockFlags {
   readonly tree?: boolean;
   readonly shared?: boolean;
-  /** In milliseconds, as `wait` is. */
+  /** `ttl` and `wait` are in milliseconds. */
   readonly ttl?: number;
   readonly wait?: number;
   readonly priority?: number;
@@ -208,7 +208,7 @@ function eventDocument({ kind, eventTime, resumeToken, lock: held, waiter, reaso
   };
 }
 
-/** Heartbeats carry a resume token for programs; people do not see them. */
+/** Formats an event as text. A heartbeat gets no line: it only carries a resume token for readers of --json. */
 function eventLine({ kind, eventTime, lock: held, waiter, reason }: WatchLocksResponse): string | undefined {
   if (kind === LockEventKind.HEARTBEAT) return undefined;
   const what = nameOf(LockEventKind, kind).padEnd(12);

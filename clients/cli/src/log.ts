@@ -9,8 +9,8 @@ const PAGE_SIZE = 1_000;
 export interface LogOptions {
   readonly limit?: number;
   /**
-   * Whether to follow moves. Default: only in text output, because a script would assume that every revision number
-   * belongs to this path.
+   * Whether to continue with the file's former paths after a move. The default is true for text output. It is false for
+   * --json, because a script would assume that every revision number belongs to the given path.
    */
   readonly follow?: boolean;
 }
@@ -40,7 +40,10 @@ export async function log(
   if (isShort) output.note(lack);
 }
 
-/** Formats one revision. If its path is not `own`, it is shown as PATH@NUMBER, which `diff` and `rollback` accept. */
+/**
+ * Formats one revision. `own` is the path that the user asked for. A revision of another path is shown as PATH@NUMBER,
+ * a form that `diff` and `rollback` accept.
+ */
 function logLine(revision: Revision, own: string): string {
   const kind = nameOf(RevisionKind, revision.kind);
   const source = revision.sourceRevision > 0n ? ` of r${revision.sourceRevision}` : "";

@@ -1,4 +1,4 @@
-/** The program of the command. `make build` bundles it, and `safefile.cts` starts the bundle. */
+/** The entry point of the `safefile` command. `make build` bundles it, and `safefile.cts` starts the bundle. */
 import { EXIT } from "./failure.js";
 import { Interruption } from "./interruption.js";
 import { runCommand } from "./program.js";

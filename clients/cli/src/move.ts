@@ -83,7 +83,9 @@ export async function mkdir(
   await output.result(resultDocument(result), line);
 }
 
-/** Moves `a/b` to `c/b` when the target is `c/`, as `put` does. */
+/**
+ * Resolves the target. A trailing slash means "into this directory": the source `a/b` and the target `c/` give `c/b`.
+ */
 function targetPath(source: string, typed: string): string {
   return filePath(typed.endsWith("/") ? `${typed}${baseName(source)}` : typed);
 }

@@ -8,7 +8,7 @@ export * from "@safefile/client/internal/paths/shown-name";
 const ACTIVE = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\p{Bidi_Control}\ufeff]/u;
 const EACH_ACTIVE = new RegExp(ACTIVE, "gu");
 
-/** Makes one harmless line of any text: each word that a terminal would act on is shown as `shownName` shows it. */
+/** Makes any text safe to print as one line. Each word with such a control character is quoted and escaped. */
 export function shownLine(text: string): string {
   return ACTIVE.test(text) ? text.replace(/[^ ]+/g, (word) => (ACTIVE.test(word) ? shownName(word) : word)) : text;
 }

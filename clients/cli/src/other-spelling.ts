@@ -1,11 +1,14 @@
-/** Typed paths are sent in NFC. A name that macOS wrote in NFD looks the same, but is a different path. */
+/**
+ * Suggests another Unicode form for a path that was not found. The command sends typed paths in NFC. A name that macOS
+ * wrote in NFD looks the same, but is a different path.
+ */
 import { SafefileError } from "@safefile/client";
 import { spelled } from "#services/model/spelling.js";
 import type { CommandContext } from "./command-context.js";
 import { CliError, failureOf } from "./failure.js";
 import { shellWord } from "./names.js";
 
-/** The time limit of the probes, which delay the error message. */
+/** The time limit for looking up the NFD variants. It is short, because the lookups delay the error message. */
 const PROBE_MS_MAX = 2_000;
 const READS_MAX = 4;
 

@@ -15,9 +15,10 @@ const CLEAR_LINE = "\x1b[K";
 const CLEAR_BELOW = "\x1b[J";
 
 /**
- * What a command prints: results on stdout, for people or (with --json) for programs; everything else on stderr. Each
- * line passes `shownLine` and each document `shownJson`, so no text of a user or a server can act on a terminal or
- * begin a line of its own. Only `bytes`, for the contents of files, prints what it is given.
+ * Prints a command's output. Results go to stdout, as text or (with --json) as JSON. Everything else goes to stderr.
+ *
+ * Control characters are escaped, by `shownLine` in text and by `shownJson` in JSON. So no string from a user or a
+ * server can control the terminal or forge a line. Only `bytes`, which prints file contents, does not escape.
  */
 export class Output {
   readonly #pointNotes = new Set<string>();
@@ -30,13 +31,13 @@ export class Output {
     private readonly accessWords: readonly string[] = [],
   ) {}
 
-  /** Prints the one result of a command: its document, or its lines for people. */
+  /** Prints the single result of a command: `document` with --json, otherwise `lines`. */
   async result(document: object, ...lines: string[]): Promise<void> {
     await this.#print(this.json ? [shownJson(document, 2)] : lines.map(shownLine));
     this.#noteCaveats(document);
   }
 
-  /** Prints one of many results: one object per line, or its lines for people. */
+  /** Prints one of many results: `document` as one line with --json, otherwise `lines`. */
   async item(document: object, ...lines: (string | undefined)[]): Promise<void> {
     await this.#print(this.json ? [shownJson(document)] : lines.filter((line) => line !== undefined).map(shownLine));
     if (lines.some((line) => line !== undefined)) this.#noteCaveats(document);
@@ -56,7 +57,7 @@ export class Output {
     await this.#print(page.map((each) => (this.json ? shownJson(documentOf(each)) : shownLine(lineOf(each)))));
   }
 
-  /** Replaces what the terminal shows by as much of the lines as fits. */
+  /** Redraws the terminal with `lines`, cut to its width and height. */
   async screen(lines: readonly string[]): Promise<void> {
     const { columns, rows } = this.streams.stdout as { columns?: number; rows?: number };
     const fitting = lines.slice(0, (rows || 24) - 1).map((line) => shownLine(line).slice(0, columns || 80));
@@ -79,7 +80,10 @@ export class Output {
     else this.note(`safefile: ${path || "."}: ${note}`);
   }
 
-  /** Prints, once, the service's remark on a read of the past as a whole. It is also printed with --json. */
+  /**
+   * Prints a note of the service that concerns the requested point in the past, and not a single path. Each note is
+   * printed only once, on stderr, also with --json.
+   */
   pointNote(note: string): void {
     if (note === "" || this.#pointNotes.has(note)) return;
     this.#pointNotes.add(note);
@@ -104,24 +108,25 @@ export class Output {
   }
 
   /**
-   * Declares that the command has no effect but its output. It then stops when stdout fails, with exit code 0 if the
-   * reader closed it. Other commands finish their work.
+   * Declares that printing is all that this command does. The command then stops as soon as a write to stdout fails,
+   * with exit code 0 if the reader closed the pipe. Without this call, a command finishes its work regardless.
    */
   onlyPrints(): void {
     this.stdout.beOnlyWork();
   }
 
-  /** Whether some of the output has reached no reader. */
+  /** Whether a write to stdout has failed, so that some output is lost. */
   get isLost(): boolean {
     return this.stdout.isLost;
   }
 
   /**
-   * A command line for people to paste, in backquotes: output.proposal`rollback ${path} ${revision}`. Each value
-   * becomes one word that is no option, and the command goes to the same replica and volume as this one.
+   * A template tag that formats a command for the user to paste: output.proposal`rollback ${path} ${revision}`. Each
+   * value is shell-quoted, and cannot be mistaken for an option. `accessWords` are appended, so that the suggested
+   * command reaches the same replica and volume.
    */
   proposal(texts: TemplateStringsArray, ...values: readonly (string | number | bigint)[]): string {
-    // Of all values only a path can be empty or begin with a dash.
+    // Only a path can be empty or begin with a dash, so it is safe to write such a value as "." or with "./" in front.
     const words = values.map(String).map((word) => shellWord(word.startsWith("-") ? `./${word}` : word || "."));
     const line = texts.map((text, at) => text + (words[at] ?? "")).join("");
     return `\`${["safefile", line, ...this.accessWords.map(shellWord)].join(" ")}\``;

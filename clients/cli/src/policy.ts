@@ -23,7 +23,7 @@ interface Who {
   readonly caller: Caller;
 }
 
-/** A policy resource: a path itself, or (`isBelow`) everything below it that no rule names. */
+/** What a permission is evaluated for: `path` itself, or with `isBelow` the paths below it that no rule names. */
 interface Where {
   readonly path: string;
   readonly isBelow: boolean;
@@ -31,7 +31,10 @@ interface Where {
 
 type Decided = readonly [action: Action, decision: Decision];
 
-/** `policy check`: evaluates each caller and path that a rule names, because permissions can differ only there. */
+/**
+ * `policy check`: prints who may do what. It evaluates only the callers and paths that the rules name, because
+ * permissions can change only at those.
+ */
 export async function policy(file: string, volume = VOLUME, flags: PolicyFlags, output: Output): Promise<void> {
   const policies = await read(file, volume);
   const lines: [who: string, where: string, what: string][] = [];
@@ -47,7 +50,7 @@ export async function policy(file: string, volume = VOLUME, flags: PolicyFlags, 
       if (what === "" && flags.path === undefined) continue;
       const last = lines.at(-1);
       const path = where.path === "" ? "/" : shownName(where.path);
-      // Mostly a path and what lies below it are treated alike, which takes one line.
+      // A path and the paths below it usually have the same permissions. Merge their two lines in that case.
       if (where.isBelow && last?.[0] === name && last[1] === path && last[2] === what) last[1] = `${path} and below`;
       else lines.push([name, where.isBelow ? `below ${path}` : path, what || "nothing: no rule permits it"]);
     }
@@ -60,7 +63,7 @@ export async function policy(file: string, volume = VOLUME, flags: PolicyFlags, 
 
 async function read(file: string, volume: string): Promise<Policies> {
   const text = textOf(await readFile(file), file);
-  // Cedar takes a moment to load, which no other command should wait for.
+  // Loaded lazily, because the Cedar policy engine is slow to load and no other command needs it.
   const { Policies } = await import("#services/access/policy-set.js");
   const { PolicyError } = await import("#services/access/policy-rules.js");
   try {
@@ -98,7 +101,10 @@ function locationsOf(policies: Policies, { path }: PolicyFlags): Where[] {
   ]);
 }
 
-/** `read, write by web; not lock by secrets`. What no rule permits is left out. */
+/**
+ * Groups actions by the rules that decided them, as in `read, write by web; not lock by secrets`. Actions to which no
+ * rule applies are omitted.
+ */
 function describe(decided: readonly Decided[]): string {
   const parts = new Map<string, Action[]>();
   for (const [action, { isAllowed, rules }] of decided) {

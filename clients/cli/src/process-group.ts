@@ -9,19 +9,22 @@ const POLL_MS = 250;
 /** The initial polling interval once the shell has exited. */
 const END_POLL_MS = 25;
 /**
- * A shell script that remembers the last list of pids on its stdin. At EOF, which also comes when this process dies, it
- * kills them.
+ * The script of a watchdog process, which kills the command's processes if this process dies. This process writes the
+ * current pids to the watchdog's stdin, one list per line. At EOF, the watchdog kills the pids of the last line.
  */
 const WATCHDOG = `while read -r line; do last=$line; done
 [ -z "$last" ] || { kill -s TERM -- $last; sleep 0.5; kill -s KILL -- $last; }`;
-/** Blocks the shell until the watchdog has its pid. If this process dies before that, the command never starts. */
+/**
+ * Prefixed to the command's script. It blocks on descriptor 3 until the shell's pid has been sent to the watchdog. If
+ * this process dies before that, the command never starts.
+ */
 const START_GATE = "(read -r line) <&3 || exit; exec 3<&-; ";
 
 export interface ShellCommand {
   /** The program and its options. */
   readonly shell: readonly string[];
   readonly script: string;
-  /** From `$0` on. */
+  /** The script's positional parameters, starting with `$0`. */
   readonly args?: readonly string[];
 }
 
@@ -34,12 +37,15 @@ interface Process {
 }
 
 /**
- * A shell command with all that it starts. None of it outlives this process, even when that is killed.
+ * Runs a shell command and tracks its members: the shell and all processes that it starts. No member outlives this
+ * process, even if this process is killed.
  *
- * Without a terminal the command gets a process group of its own. Node can make one only together with a new session,
- * which has no terminal. So with a terminal the command stays in the group of this process, where it can ask for a
- * password and gets Ctrl-C and Ctrl-Z. Its processes are then distinguished from the rest of a pipeline by ancestry or,
- * once a parent has exited, by `mark` in their environment.
+ * Without a terminal, the command gets its own process group, which identifies the members.
+ *
+ * With a terminal, the command must be able to ask for a password and to receive Ctrl-C and Ctrl-Z. But Node can create
+ * a process group only with a new session, which has no terminal. So the command stays in the group of this process,
+ * which may also hold the other programs of a pipeline. Members are then recognized by their ancestry or, once a parent
+ * has exited, by the variable `mark` in their environment.
  */
 export class ProcessGroup {
   readonly #watchdog = spawn("/bin/sh", ["-c", WATCHDOG], { stdio: ["pipe", "ignore", "ignore"], detached: true });
@@ -48,7 +54,7 @@ export class ProcessGroup {
   #members = new Set<number>();
   /** Processes known not to be members, which later polls skip. */
   #strangers = new Set<number>();
-  /** The group that the command shares with this process, if it does. */
+  /** The id of this process's group if the command runs in it. Undefined if the command has its own group. */
   readonly #shared: number | undefined;
 
   /** `mark` is an entry of `env`, as NAME=VALUE, that no other process has. */
@@ -88,7 +94,7 @@ export class ProcessGroup {
     return exitCode ?? 128 + (signalCode ? constants.signals[signalCode] : 0);
   }
 
-  /** Sends a signal to all members. A stopped one is continued, so that it acts on it. */
+  /** Sends a signal to all members. SIGCONT follows, so that a stopped process wakes up and handles the signal. */
   signal(name: NodeJS.Signals): void {
     if (this.#shared !== undefined) this.#poll();
     for (const target of this.#targets)
@@ -100,7 +106,7 @@ export class ProcessGroup {
       }
   }
 
-  /** The members, as `kill` takes them. */
+  /** The members as arguments for `kill`. A negative pid stands for a whole process group. */
   get #targets(): number[] {
     const own = this.#shell.pid === undefined ? [] : [-this.#shell.pid];
     return this.#shared === undefined ? own : [...own, ...this.#members];
@@ -111,7 +117,8 @@ export class ProcessGroup {
     const { pids, all } = processesOf((pid) => !this.#strangers.has(pid));
     const members = new Set<number>();
     const isMember = ({ pid, parent, group }: Process): boolean => {
-      // An interactive shell makes a group of its own.
+      // The shell may lead a group even if it was started in the shared one, because an interactive shell creates its
+      // own.
       if (group === this.#shell.pid) return true;
       if (group !== this.#shared) return false;
       return this.#members.has(pid) || this.#members.has(parent) || members.has(parent) || this.#hasMark(pid);
@@ -121,7 +128,8 @@ export class ProcessGroup {
       before = members.size;
       for (const each of living) if (isMember(each)) members.add(each.pid);
     }
-    // The environment of a process is unreadable during exec, so those in the shared group are checked again.
+    // A process of the shared group is never recorded as a non-member. Its environment is unreadable during exec, so
+    // this poll may have missed its `mark`.
     const near = new Set(all.filter(({ group }) => group === this.#shared).map(({ pid }) => pid));
     this.#strangers = new Set(pids.filter((pid) => !members.has(pid) && !near.has(pid)));
     this.#keep(members);
@@ -155,7 +163,7 @@ function processesOf(isWanted: (pid: number) => boolean): { pids: number[]; all:
     return { pids: all.map(({ pid }) => pid), all: all.filter(({ pid }) => isWanted(pid)) };
   }
   const pids = readdirSync("/proc").map(Number).filter(Number.isInteger);
-  // The name of the program, in parentheses, may hold any character.
+  // Remove the program's name, which is in parentheses, because it may contain spaces that would shift the fields.
   const lines = pids.filter(isWanted).map((pid) => textOf(`/proc/${pid}/stat`).replace(/\(.*\)/s, ""));
   return { pids, all: lines.filter((line) => line !== "").map(processOf) };
 }

@@ -5,19 +5,23 @@ import { CliError } from "./failure.js";
 import { signalsSeen, unlessInterrupted } from "./interruption.js";
 import { ProcessGroup } from "./process-group.js";
 
-/** Without --norc, bash may run a startup file, whose output would become content. */
+/**
+ * The shells to try, in order. Without --norc, bash may run a startup file, whose output would end up in the written
+ * file.
+ */
 const SHELLS = [["/bin/sh"], ["bash", "--norc"]] as const;
 /**
- * Without pipefail, `dump | gzip` would succeed with half a dump. `cat` gives the command a real pipe: that of Node is
- * a socket, which cannot be opened as /dev/stdout.
+ * Wraps the user's command, which is in `$1`. Without pipefail, `dump | gzip` would succeed with half a dump. `| cat`
+ * makes the command's stdout a real pipe. Node's own "pipe" is a socket, which the command could not open as
+ * /dev/stdout.
  */
 const SCRIPT = 'set -o pipefail; (eval "set --; $1") | cat';
 /** How long a command may take to end once its output is no longer wanted. */
 const END_MS_MAX = 2_000;
 
 /**
- * Passes the output of a shell command to `work`. The command starts at the first read, and the iteration ends without
- * an error only if it succeeded. None of its processes outlives `work`. `path` is for the error message.
+ * Runs a shell command and passes its output to `work`. The command starts at the first read. If the command fails, the
+ * iteration throws. Processes that still run when `work` ends are killed. `path` is only for the error message.
  */
 export async function withProducer<T>(
   command: string,
@@ -42,7 +46,7 @@ export async function withProducer<T>(
     running = undefined;
     if (code !== 0)
       throw new CliError(`The command ended with code ${code}, so ${path} was not written. Nothing was changed.`);
-    // A command may answer Ctrl-C by ending early, with 0.
+    // A command may exit with 0 after Ctrl-C although its output is truncated, so check for a signal, too.
     await signalsSeen(signal);
   }
   try {

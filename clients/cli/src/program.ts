@@ -35,7 +35,7 @@ const USAGE_MESSAGE = /^.*?(?=(?:\n\(Did you mean [\w ,-]+\?\))?\n$)/s;
 
 /** Runs one command line and returns its exit code. */
 export async function runCommand(args: readonly string[], around: Surroundings): Promise<number> {
-  // The parser may give up before it has reached --json.
+  // Look for --json by hand, because commander may report a usage error before it has parsed that option.
   const isUsageJson = args.find((word) => word === "--json" || word === "--") === "--json";
   const { command, invocation } = programOf(around, isUsageJson);
   const advice = adviceFor(args[0] ?? "");
@@ -64,7 +64,8 @@ function unlessHelp(error: unknown): void {
 }
 
 /**
- * Builds the command line. `make docs` makes docs/cli.md from it. With `isUsageJson` it prints no usage errors itself.
+ * Builds the commander program with all commands; `make docs` also generates docs/cli.md from it. With `isUsageJson`,
+ * commander prints no usage errors, so that the caller can print them as JSON.
  */
 export function programOf(around: Surroundings, isUsageJson = false) {
   const command = addAccessOptions(new Command("safefile").version(VERSION))
@@ -88,7 +89,8 @@ export function programOf(around: Surroundings, isUsageJson = false) {
       outputError: (text, write) => write(text.replace(USAGE_MESSAGE, shownLine)),
     })
     .showHelpAfterError(`(${HELP_ADVICE})`);
-  // Because of --no-progress, commander would set `progress` to true. Undefined means: only on a terminal.
+  // Declaring --no-progress makes commander default `progress` to true. Reset it to undefined, which means that
+  // progress is shown only on a terminal.
   command.setOptionValueWithSource("progress", undefined, "default");
 
   const invocation: Invocation = new Invocation(command, around);

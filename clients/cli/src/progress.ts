@@ -15,14 +15,14 @@ export interface Counts {
   readonly bytesDone?: number;
   /** For work in several passes: which one the counts are about. */
   readonly phase?: string;
-  /** Given while the totals are not known. */
+  /** The number of files seen so far. Set only while the totals are still unknown. */
   readonly filesExamined?: number;
   readonly filesPerSecond?: number;
   readonly bytesPerSecond?: number;
   readonly remainingMs?: number;
 }
 
-/** Rate and estimate, each behind a separator; empty when neither is known. */
+/** Formats the rate and the remaining time for the bar, each preceded by " | ". Empty if neither is known. */
 export function paceText({ filesExamined, filesPerSecond, bytesPerSecond = 0, remainingMs }: Counts): string {
   if (filesExamined !== undefined) return ` | planning, ${filesExamined} examined`;
   const rate = filesPerSecond
@@ -34,7 +34,7 @@ export function paceText({ filesExamined, filesPerSecond, bytesPerSecond = 0, re
 }
 
 const BAR = "{label} [{bar}] {percentage}% | {files}{bytes} | {duration_formatted}{pace}";
-/** More frequent updates would only cost time. */
+/** The maximum rate of progress updates. More frequent updates would only slow the work. */
 const UPDATES_PER_SECOND_MAX = 4;
 
 /** Shows the progress of long work: as a bar on stderr, as JSON lines on stdout, or not at all. */

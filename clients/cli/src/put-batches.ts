@@ -1,4 +1,4 @@
-/** `put -r` by large transactions. */
+/** Helpers for the usual way of `put -r`, which writes many files in one large transaction. */
 import { type FileInfo, FileType, SafefileError, type TreeStep } from "@safefile/client";
 import type { DigestedFile } from "@safefile/client/internal/sync/digests";
 import { localReason } from "@safefile/client/internal/sync/local-reason";
@@ -12,7 +12,10 @@ import type { PutOptions } from "./put-file.js";
 const REFUSALS =
   /^(INVALID_ARGUMENT|FAILED_PRECONDITION|ALREADY_EXISTS|PERMISSION_DENIED|ABORTED|RESOURCE_EXHAUSTED|UNIMPLEMENTED)$/;
 
-/** A step, and the file or link that it writes. A directory that needs no step has neither. */
+/**
+ * One entry of the local tree: its transaction step, and the file or link that the step writes. For a directory,
+ * `entry` is absent, and `step` is undefined if the directory need not be created explicitly.
+ */
 export interface Piece {
   readonly step: TreeStep | undefined;
   readonly entry?: LocalFile | LocalLink;
@@ -48,8 +51,8 @@ export async function sameIn(
 }
 
 /**
- * The files of a tree whose last change is one of `operations`, or all files if that set is empty. Empty if the caller
- * may not list the tree.
+ * Lists the files below `root` whose last change was one of `operations`. If `operations` is empty, lists all files.
+ * The result is empty if the listing fails, as when the caller lacks the permission.
  */
 export async function writtenIn(
   context: CommandContext,

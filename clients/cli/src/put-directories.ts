@@ -13,9 +13,15 @@ const PARALLEL = 16;
 
 /** Whether files may be written into a directory of the volume. */
 interface State {
-  /** The group and other permission bits that a local directory blocks, but the directories on the volume do not. */
+  /**
+   * The group and other permission bits that would become effective by the upload. Locally a parent directory locks
+   * these users out, but on the volume no parent does.
+   */
   readonly exposed: number;
-  /** Why files with any of the `exposed` bits are omitted. With `isMissing`, why all files are. */
+  /**
+   * The message for a file that is not written, either because its mode has an `exposed` bit or because the directory
+   * could not be created (`isMissing`).
+   */
   readonly reason: string;
   readonly isMissing?: boolean;
 }
@@ -27,7 +33,7 @@ const SHIELDED: State = { exposed: 0, reason: "" };
  * its directory's mode is never exposed.
  */
 export class PutDirectories {
-  /** With "plan": the steps for the directories that are missing, by path. */
+  /** If `way` is "plan": the transaction steps that create the missing directories, by path. */
   readonly steps = new Map<string, TreeStep>();
   readonly #states = new Map<string, State>();
 
@@ -88,7 +94,8 @@ export class PutDirectories {
   async #modeAt(path: string, mode: number, isEmpty: boolean): Promise<number> {
     const { client, signal } = this.context;
     const { label: labels, lockId } = this.options;
-    // Stat first: that needs no lock, and no permission to change the directory.
+    // Stat before creating, because a stat needs neither a lock nor write permission. Skip the stat if the parent is
+    // itself only planned.
     const isInNew = this.steps.has(path.slice(0, path.lastIndexOf("/") + 1).slice(0, -1));
     const found = isInNew
       ? undefined
@@ -104,8 +111,8 @@ export class PutDirectories {
       const { file } = await client.makeDirectory(path, { mode, allowExisting: true, labels, lockId, signal });
       return file?.mode ?? mode;
     } catch (error) {
-      // A policy may permit only paths below the directory. Writing its files then creates it with the default mode,
-      // which is acceptable unless it should be private.
+      // A policy may allow writes below the directory but not its creation. Writing a file then creates the directory
+      // with the default mode. That is acceptable unless the directory is empty or should be private.
       const isDenied = error instanceof SafefileError && error.status === "PERMISSION_DENIED";
       if (!isDenied || isEmpty || shutOutBy(mode) !== 0) throw error;
       return USUAL_MODE;
@@ -113,5 +120,8 @@ export class PutDirectories {
   }
 }
 
-/** All permission bits of each class (group, others) that may not traverse a directory of this mode. */
+/**
+ * The permission bits that a directory of this mode makes ineffective below it: 0o070 if the group may not traverse it,
+ * and 0o007 if others may not.
+ */
 const shutOutBy = (mode: number): number => (mode & 0o010 ? 0 : 0o070) | (mode & 0o001 ? 0 : 0o007);

@@ -30,7 +30,7 @@ export interface PutOptions extends ExcludeFlags {
   readonly lockId?: string;
 }
 
-/** The most that fits into one WriteFile. A larger file is uploaded as a stream. */
+/** The largest content of one WriteFile call. A larger file is uploaded as a stream. */
 export const WRITE_BYTES_MAX = 1024 * 1024;
 
 /** A local file to send. Without a mode, the file on the volume keeps its own. */
@@ -50,7 +50,9 @@ export interface Sent {
   /** Undefined when the service had the file already. */
   readonly result?: MutationResult;
   readonly sha256?: string;
-  /** The position at which an interrupted upload was resumed, of this run or an earlier one. */
+  /**
+   * The offset at which an interrupted upload was resumed. It may have been started by an earlier run of the command.
+   */
   readonly resumedAtBytes?: number;
 }
 
@@ -94,8 +96,8 @@ export async function send(
 }
 
 /**
- * The upload id is the same for the same user, host and state of the file, so that a repeated command resumes an
- * interrupted upload. Uploads under one id abort each other, so no other user's upload may share it.
+ * Derives the upload id from the host, the user, and the file's path and stat data, so that a repeated command resumes
+ * an interrupted upload. Host and user are included because two uploads with the same id abort each other.
  */
 function uploadIdOf({ local }: SentFile, { stamp }: SourceFile): string {
   const about = JSON.stringify([hostname(), userInfo().uid, resolve(local), stamp]);
@@ -115,7 +117,7 @@ async function isThere(
     const there = await client.stat(path, { signal, ...verifying(context) });
     if (!isAlike(there, file, options)) return false;
     if (there.sha256.length > 0) return hex(there.sha256) === hex(sha256);
-    // The service knows no digest of a file that another program wrote.
+    // The service has no digest for a file that another program wrote, so download the file and compute it.
     const download = await client.download(path, { signal });
     const found = await digestOf(download, signal);
     return download.file?.etag === there.etag && found.equals(sha256);

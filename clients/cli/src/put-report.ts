@@ -38,7 +38,7 @@ export class PutReport {
     this.context.output.note(`safefile: ${leftOutLine(entry)}`);
   }
 
-  /** Throws `error` if the service has not been reached at all. */
+  /** Reports a path that failed. Throws `error` instead if the service is unavailable and no file has succeeded yet. */
   async fail(path: string, error: unknown): Promise<void> {
     const { output, address } = this.context;
     const failure = failureOf(error, address);

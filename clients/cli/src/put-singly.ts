@@ -1,4 +1,7 @@
-/** `put -r` by one operation for each file: for a replica without large transactions, and when one was refused. */
+/**
+ * The fallback of `put -r`, which writes each file in its own operation. It is used if the replica does not support
+ * large transactions, or has rejected the transaction.
+ */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { timeOf } from "@safefile/client/internal/modified-time";
@@ -16,18 +19,20 @@ import { putStream } from "./put-stream.js";
 const PARALLEL = 16;
 /** The service works on this many writes of a stream at once. */
 const STREAM_PARALLEL = 64;
-/** For fewer files a stream saves nothing that a person would notice. */
+/** The minimum number of files for using a WriteFiles stream. For fewer files, separate calls are about as fast. */
 const STREAM_FILES_MIN = 64;
 
 export interface Singles {
   readonly entries: readonly (LocalFile | LocalLink)[];
-  /** The request id of each file is derived from it, so a rerun with the same id writes nothing twice. */
+  /**
+   * The id of this run. Each file's request id is derived from it, so a rerun with the same id writes nothing twice.
+   */
   readonly run: string;
   readonly report: PutReport;
   pathOf(relative: string): string;
 }
 
-/** Returns whether it gave up, because the service no longer answers. */
+/** Writes the entries one by one. Returns true if it gave up early because the service stopped answering. */
 export async function putSingly(
   context: CommandContext,
   { entries, run, report, ...tree }: Singles,
@@ -36,7 +41,8 @@ export async function putSingly(
   const { client, output, signal } = context;
   const parallel = options.parallel ?? PARALLEL;
   const progress = new Progress(output, `put ${tree.pathOf("") || "."}`, context.progress);
-  // When the service is gone, every further file would fail in the same way, each after its own retries.
+  // Give up after `parallel` consecutive calls without an answer. Otherwise every remaining file would go through its
+  // own retries and fail in the same way.
   const gaveUp = () => report.unanswered >= parallel;
   const show = (more = 0) => {
     const { filesTotal, filesDone, bytesTotal, bytesDone } = report;
@@ -44,7 +50,10 @@ export async function putSingly(
   };
   const pathOf = (entry: LocalFile | LocalLink) => tree.pathOf(entry.relative);
   const idOf = (entry: LocalFile | LocalLink) => requestIdOf(run, pathOf(entry), entry);
-  /** Files whose outcome on the stream is unknown. It stays unknown if a later call fails. */
+  /**
+   * Files whose write on the stream has an unknown outcome, with that error. Each is retried in a separate call. If
+   * that call fails, too, the first error is reported, because the file may still have been written.
+   */
   const unknown = new Map<LocalFile | LocalLink, unknown>();
   const succeeded = async (entry: LocalFile | LocalLink, { result, resumedAtBytes }: Sent): Promise<void> => {
     unknown.delete(entry);
@@ -96,11 +105,14 @@ export async function putSingly(
   return gaveUp();
 }
 
-/** Undefined for a large file, and for one that cannot be read: `send` reports that. */
+/**
+ * Reads a file for the stream. Returns undefined if it is too large or unreadable; `send` then uploads it or reports
+ * the error.
+ */
 function smallContentOf(file: LocalFile): Uint8Array | undefined {
   if (file.sizeBytes > WRITE_BYTES_MAX) return undefined;
   try {
-    // The four round trips of `readFile` through the thread pool cost more than sending the file.
+    // Read synchronously: `readFile` makes four round trips to the thread pool, which cost more than sending the file.
     const data = readFileSync(onDisk(file.local));
     return data.length > WRITE_BYTES_MAX ? undefined : data;
   } catch {
@@ -108,7 +120,10 @@ function smallContentOf(file: LocalFile): Uint8Array | undefined {
   }
 }
 
-/** The same run, path and state of the file give the same id. A changed file gets another one. */
+/**
+ * Derives a file's request id from the run, the path, and the file's size, mtime and mode. A rerun thus repeats the id,
+ * unless the file has changed.
+ */
 function requestIdOf(run: string, path: string, entry: LocalFile | LocalLink): string {
   const [size, mode] = "target" in entry ? [entry.target.toString("hex"), 0] : [entry.sizeBytes, entry.mode];
   const about = JSON.stringify([path, size, String(entry.mtimeNs), mode]);

@@ -17,7 +17,7 @@ export interface Streamed {
   writeOf(file: LocalFile): (FileWrite & { readonly requestId: string }) | undefined;
   written(file: LocalFile, result: MutationResult): Promise<void>;
   refused(file: LocalFile, error: SafefileError): Promise<void>;
-  /** The file may have been written. A call with the same request id finds out. */
+  /** Called if the file may or may not have been written. Retrying with the same request id reveals which. */
   unknown(file: LocalFile, error: SafefileError): void;
 }
 

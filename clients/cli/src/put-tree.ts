@@ -17,7 +17,8 @@ import { putSingly } from "./put-singly.js";
 import { isUnimplemented, observed, transfer } from "./sync/transfer.js";
 
 /**
- * The request id suffix of a run that fell back to per-file writes at batch N. A rerun must switch at the same batch.
+ * Matches the suffix `.singly-N` of a request id. A tree is written in batches, each of which is one transaction. The
+ * suffix records that a run fell back to per-file writes at batch N, so that a rerun does so at the same batch.
  */
 const SINGLY = /\.singly-(\d+)$/;
 
@@ -46,7 +47,7 @@ export async function putTree(
  */
 class TreePut {
   readonly #run: string;
-  /** The first batch that goes file by file. */
+  /** The index of the first batch that is written file by file. Infinity if there is none. */
   #singlyFrom: number;
   #batchesDone = 0;
   /** What is still to be written, by relative path. */
@@ -132,8 +133,8 @@ class TreePut {
       this.report.operationIds.push(result.operationId);
       this.report.countCaveats(result, options);
     } catch (error) {
-      // The id is derived from exactly these files, so an earlier run has written them. The request differs only
-      // because the directories that it created need no step now.
+      // REQUEST_ID_REUSED counts as success. The id is derived from exactly these files, so an earlier run has written
+      // them. This request differs only in that it lacks the steps for the directories which that run created.
       if (!isReason(error, "REQUEST_ID_REUSED")) throw error;
     }
   }
@@ -150,7 +151,8 @@ class TreePut {
     for (const entry of [...unread, ...vanished.map(wentAway), ...unsteady]) await report.leaveOut(entry);
     const read = new Set(digested.map(({ relative }) => relative));
     for (const { relative } of files) if (!read.has(relative)) this.#open.delete(relative);
-    // Each directory keeps its position, even without a step, so that a rerun forms the same batches.
+    // Every directory takes a position in the list, even if it exists and needs no step. So a rerun, which finds more
+    // directories in place, splits the list into the same batches.
     const pieces: Piece[] = tree.directories.map(({ relative }) => ({
       step: directories.steps.get(this.#pathOf(relative)),
     }));

@@ -41,7 +41,8 @@ export async function put(context: CommandContext, local: string, target: string
     : target;
   if (!found.isFile()) return putPiped(context, local, filePath(into), options);
   const file = fileOf(local, filePath(into), found);
-  // The attributes are those of the file behind a link. A deleted file behind /dev/fd has no real path.
+  // Resolve symbolic links, so that the attributes are read from the target. That fails for a deleted file behind
+  // /dev/fd, so fall back to the given path.
   const real = await realpath(onDisk(local), "buffer").then(rawTextOf, () => local);
   const { plainModes, uncopied } = await localAttributesOf([{ ...file, local: real }], context.signal);
   await putFile(context, { ...file, mode: plainModes.get(real) ?? file.mode }, options, uncopied);

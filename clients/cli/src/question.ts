@@ -6,7 +6,7 @@ export async function agrees(
   { output, signal }: CommandContext,
   question = "This cannot be undone. Type yes to go on:",
 ): Promise<boolean> {
-  // Without `terminal`, Ctrl-C stays a signal.
+  // `terminal: false` keeps readline from intercepting Ctrl-C, so the process still receives SIGINT.
   const lines = createInterface({ input: process.stdin, terminal: false });
   output.ask(question);
   signal.addEventListener("abort", () => lines.close(), { once: true });

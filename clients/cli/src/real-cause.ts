@@ -13,7 +13,7 @@ import { shownName } from "./names.js";
 import { withOtherSpelling } from "./other-spelling.js";
 import type { Output } from "./output.js";
 
-/** The time limit of the probe, which delays the error message. */
+/** The time limit of the calls that look for the cause. It is short, because they delay the error message. */
 const PROBE_MS_MAX = 2_000;
 
 type Advice = (output: Output, path: string, isTarget: boolean) => string;
@@ -22,7 +22,7 @@ const list: Advice = (output, path) => `Name a file in it: ${output.proposal`ls 
 const into: Advice = (_, path) => `To put something into it, write ${shownName(`${path}/`)} or name the new file.`;
 const keep: Advice = (output, path) => `${output.proposal`snapshot create ${path} NAME`} keeps the state of a tree.`;
 
-/** The commands about one file, each with what to do about a directory. */
+/** The commands that expect a single file, each with the advice to print if the path is a directory. */
 const FOR_DIRECTORY: Readonly<Record<string, Advice>> = {
   cat: list,
   edit: list,
@@ -52,7 +52,7 @@ interface Cause {
   readonly advice: string;
 }
 
-/** Returns the error in better words if there are any. Reason and exit code stay those of the service. */
+/** Returns the error with a more helpful message, if one is found. Its reason and exit code do not change. */
 export async function withRealCause(error: unknown, context: CommandContext, command: Command): Promise<unknown> {
   const other = await withOtherSpelling(error, context);
   if (other) return other;
@@ -76,7 +76,7 @@ async function linkCauseOf(
   const found = await resolutionOf(context, metadata.path ?? "");
   if (!found) return undefined;
   const { linkPath, linkTarget, releasePath } = found;
-  // The error of the service has the advice for a purge.
+  // For a purge of a deployed path, keep the service's error, which already has the right advice.
   if (releasePath && command.name() === "purge") return undefined;
   const rule = releasePath ? "this call does not follow it" : "the service follows no link";
   const sentence = `${linkPath} is a symbolic link to ${shownName(linkTarget)}, and ${rule}.`;

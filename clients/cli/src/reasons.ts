@@ -1,13 +1,17 @@
-/** Up to this many paths with one reason get a line each. */
+/** If more than this many paths have the same reason, they are summarized in one line. */
 const NAMED_MAX = 3;
 /** A placeholder for the path within a reason. */
 const PATH = "\0";
 
-/** Collects why paths were left or have failed, and folds a reason that repeats into one line with a count. */
+/**
+ * Collects the reasons why paths were skipped or failed. A reason that repeats is folded into one line with a count.
+ */
 export class Reasons {
   readonly #found = new Map<string, { count: number; first: string[] }>();
 
-  /** A line has `start`, the path or a count of `nouns`, `end`, and the reason. */
+  /**
+   * A line reads `<start><path><end>: <reason>`. A folded line has `<count> <nouns>` and examples instead of the path.
+   */
   constructor(
     private readonly start = "safefile: ",
     private readonly nouns = "paths",
@@ -32,7 +36,10 @@ export class Reasons {
   }
 }
 
-/** Replaces the path in `reason` by the placeholder, but only as a whole word: a file may be called "a". */
+/**
+ * Replaces the path in `reason` by the placeholder, so that reasons for different paths compare equal. Only a whole
+ * word is replaced, because a short name such as "a" also occurs inside other words.
+ */
 function withoutPath(reason: string, path: string): string {
   const at = path === "" ? -1 : ` ${reason}`.indexOf(` ${path}`);
   const rest = reason.slice(at + path.length);

@@ -1,4 +1,7 @@
-/** Output about the disk space that a restore needs, and about `--make-room`. */
+/**
+ * Output about the disk space that a restore needs, and about `--make-room`. That option frees space by permanently
+ * dropping content that other programs wrote after the point being restored.
+ */
 import { type RestoreProgress, RestoreState, SafefileError } from "@safefile/client";
 import { type CommandContext, count } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
@@ -6,7 +9,7 @@ import { shownName } from "./names.js";
 import { agrees } from "./question.js";
 import { sizeText } from "./shown.js";
 
-/** The options that a proposed restore command repeats, by their names in commander. */
+/** The options that `proposeMakeRoom` copies into the command that it suggests, by their names in commander. */
 const REPEATED =
   "snapshot asOf asOfOperation tree include exclude excludeFrom deleteExtra keepTimes allowWriters lockId dryRun";
 
@@ -36,7 +39,7 @@ export function spaceLines({ room, contentsDropped, bytesDropped }: RestoreProgr
 /** If a plan drops data, asks for confirmation. Throws if the user declines or there is no terminal. */
 export async function confirmDrops(context: CommandContext, planId: string): Promise<void> {
   const { request, progress } = await context.client.getRestore(planId, { signal: context.signal });
-  // A running dry run could find data to drop between this check and the start of the job.
+  // Reject a plan whose dry run is still running. It could find more data to drop after the user has confirmed.
   if (request?.makeRoom && request.dryRun && progress?.state === RestoreState.RUNNING)
     throw new CliError("The dry run has not listed all that it drops. Nothing was done; wait for its end.");
   if (!progress?.contentsDropped) return;

@@ -52,7 +52,8 @@ export async function checkFinished(
   last: RestoreProgress,
 ): Promise<void> {
   if (last.state === RestoreState.SUCCEEDED || last.state === RestoreState.PARTIALLY_FAILED) return;
-  // A replica up to version 0.4.0 reports the failure only through GetRestore, and an even older one not at all.
+  // A replica up to version 0.4.0 does not put the cause into the progress message, so ask GetRestore. An even older
+  // replica cannot report the cause at all, so an error of that call is ignored.
   const found = last.incompleteError
     ? undefined
     : await client.getRestore(restoreId, { signal }).catch(() => undefined);

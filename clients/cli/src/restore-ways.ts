@@ -48,7 +48,8 @@ async function restoreDirectory(
   output.note(`${shownName(path)} was a directory. It comes back as it was before its deletion.`);
   const failure = await restoreAt(context, path, { ...flags, asOf: new Date(pointMs), tree: true }).catch(
     (error: unknown) => {
-      // Defer these errors: if the directory was deleted in stages, the last stage may have had no file.
+      // The directory may have been deleted in stages, and this restores only the last stage, which may have had no
+      // file. So hold these errors back until the code below has checked for earlier stages.
       if (error instanceof CliError && (error.exitCode === EXIT.notFound || error.exitCode === EXIT.partial))
         return error;
       throw error;

@@ -54,7 +54,7 @@ export async function restoreAt(context: CommandContext, typed: string, flags: R
       EXIT.usage,
     );
   const targetPath = flags.to === undefined ? "" : volumePath(flags.to);
-  // To the service an empty target means "in place".
+  // Reject the root as a target, because the service would read its empty path as "restore in place".
   if (flags.to !== undefined && targetPath === "")
     throw new CliError("--to needs the new path of the file or tree, and the root cannot be that.", EXIT.usage);
   const path = volumePath(typed);
@@ -73,7 +73,8 @@ export async function restoreAt(context: CommandContext, typed: string, flags: R
   if (planId) return await applyPlan(context, planId, flags);
   let started: StartRestoreResponse | undefined;
   try {
-    // If the plan dropped nothing, the user confirmed nothing, so the real run must not drop anything either.
+    // If `asks` is set here, the dry run found nothing to drop and the user confirmed nothing. So turn `makeRoom` off,
+    // to keep the real run from dropping anything.
     started = await start(asks ? { makeRoom: false } : {});
     if (flags.makeRoom && !asks && !started.restore?.request?.makeRoom)
       context.output.doubt(path, "this replica is too old for --make-room, and drops nothing");
@@ -84,7 +85,10 @@ export async function restoreAt(context: CommandContext, typed: string, flags: R
   }
 }
 
-/** Lists what `--make-room` would drop. Returns the id of that plan; undefined if it drops nothing. */
+/**
+ * Makes a dry run that lists the data which `--make-room` would drop to free space. Returns the id of that dry run, or
+ * undefined if nothing would be dropped.
+ */
 async function planWithDrops(
   context: CommandContext,
   start: (more: Partial<RestoreOptions>) => Promise<StartRestoreResponse>,
@@ -181,7 +185,10 @@ export async function watchRestore(
   });
 }
 
-/** Whether the job is a dry run. False if the call fails, as on an older replica; the watch reports other failures. */
+/**
+ * Whether the job is a dry run. Returns false if the lookup fails, as it does on an older replica. A real problem is
+ * reported by the watch that follows.
+ */
 async function isDryRun({ client, signal }: CommandContext, restoreId: string): Promise<boolean> {
   const found = await client.getRestore(restoreId, { signal }).catch(() => undefined);
   return found?.request?.dryRun ?? false;

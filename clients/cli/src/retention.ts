@@ -8,7 +8,7 @@ import { shellWord } from "./names.js";
 import { sizeText } from "./shown.js";
 
 const COUNTS = ["keepLast", "keepHourly", "keepDaily", "keepWeekly", "keepMonthly", "keepYearly"] as const;
-/** Largest first. */
+/** Size units in bytes. The largest comes first, because `inUnit` takes the first that divides a size. */
 const BYTES = { TiB: 2 ** 40, TB: 1e12, GiB: 2 ** 30, GB: 1e9, MiB: 2 ** 20, MB: 1e6, KiB: 2 ** 10, kB: 1e3, B: 1 };
 
 export type RuleFlags = Readonly<
@@ -29,7 +29,8 @@ export async function retention(
   const isChange = wanted.length > 0 || options.remove;
   if (wanted.length > 0 && options.remove) throw new CliError("give rules or --remove, not both", EXIT.usage);
   if (isChange && !typed) throw new CliError("name the path of the policy; / is the whole volume", EXIT.usage);
-  // Fail on a mistyped path. Otherwise the intended policy would silently keep removing revisions.
+  // Fail if the path has no policy, as after a typo. Otherwise the policy that the user meant to remove would silently
+  // stay, and keep expiring revisions.
   if (options.remove && !(await client.getRetention({ signal })).some((policy) => policy.path === path)) {
     const advice = `${output.proposal`retention`} lists the policies`;
     throw new CliError(`${path || "."} has no policy of its own, so none was removed; ${advice}`, EXIT.notFound);

@@ -1,13 +1,16 @@
 /** Turns the rules of an exclude file of rsync into patterns in the syntax of .gitignore. */
 
-/** Each `**` doubles the patterns that a rule becomes. */
+/**
+ * The maximum number of `**` in one rule. Each `**` doubles the number of .gitignore patterns that the rule becomes.
+ */
 const DOUBLE_STARS_MAX = 6;
 
 /** `- PATTERN` excludes and `+ PATTERN` includes. rsync also takes a pattern alone, as git does. */
 const RULE = /^([-+]) (.*)$/s;
 
 /**
- * The other rules of rsync's filter files. In an exclude file rsync takes them for names, so they would match nothing.
+ * Matches the other rules of rsync's filter files, such as `protect /a`. In an exclude file, rsync reads them as file
+ * names, so they would match nothing.
  */
 const FILTER_RULE =
   /^(?:[-+][/!Csrpx,]+ |[PHSR] [/.*]|[.:][-+Cenw,]* |(?:exclude|include|protect|risk|hide|show|merge|dir-merge)(?:,\S*)? [/.*]|dir-merge )/;
@@ -29,13 +32,15 @@ export function translated(pattern: string): string[] | undefined {
     const below = translated(pattern.slice(0, -1));
     return directory && below && [...directory, ...below];
   }
-  // A backslash escapes only in a pattern with wildcards.
+  // In rsync, a backslash is literal unless the pattern has wildcards. In git it always escapes, so double it.
   const escaped = /[*?[]/.test(pattern) ? pattern : pattern.replaceAll("\\", "\\\\");
-  // Without a slash in front, a pattern matches the end of a path, also if it has a slash inside.
+  // In rsync, a pattern without a leading slash matches at any depth, even if it contains a slash. Git needs `**/` for
+  // that.
   const [start, rest] = escaped.startsWith("/") ? ["/", escaped.slice(1)] : ["**/", escaped.replace(/^\*\*+\//, "")];
   const [first, ...others] = rest.split(/(?<!\\)\*\*+/);
   if (others.length > DOUBLE_STARS_MAX) return undefined;
-  // In rsync `**` matches slashes anywhere. In git it does so only as a whole path component.
+  // In rsync `**` matches slashes anywhere, but in git only as a whole path component. So `a**b` becomes two patterns:
+  // `a*b` and `a*/**/*b`.
   return others.reduce(
     (heads, part) => heads.flatMap((head) => [`${head}*${part}`, `${head}*/**/*${part}`]),
     [`${start}${first}`],

@@ -1,10 +1,10 @@
 #!/usr/bin/env node
 /**
- * Starts the bundled command. It keeps the code that V8 compiled for a call in the user's cache directory, which saves
- * the next calls a quarter of their time. Node's own compile cache is missing in Node 20, and lacks the functions that
- * V8 compiles at their first call. A cache that cannot be read or written costs only that time.
+ * Starts the bundled command, with a V8 code cache in the user's cache directory. The cache saves later runs a quarter
+ * of their time. If it cannot be read or written, the command only runs slower. Node's own compile cache is not used:
+ * Node 20 does not have it, and it omits the functions that V8 compiles lazily.
  *
- * This file is CommonJS, because Node takes longer to start a module.
+ * This file is CommonJS, because Node takes longer to start an ES module.
  */
 import crypto = require("node:crypto");
 import channels = require("node:diagnostics_channel");
@@ -13,14 +13,19 @@ import path = require("node:path");
 import url = require("node:url");
 import vm = require("node:vm");
 
-/** There is one cache file for each version of the command and of Node. The oldest beyond this limit are removed. */
+/**
+ * The maximum number of cache files; the oldest are removed. Each version of the command and of Node has its own file.
+ */
 const FILES_MAX = 8;
 const DIGEST_BYTES = 20;
 
-/** V8 does not check cached code, and crashes on a file that a power cut has torn. */
+/** The checksum at the start of a cache file. V8 does not verify cached code, and would crash on a torn file. */
 const digestOf = (code: Uint8Array): Buffer => crypto.createHash("sha1").update(code).digest();
 
-/** Cached code runs with the user's rights, so nobody else may have written it. `sudo` may keep another user's HOME. */
+/**
+ * Whether only the current user can write the file. Cached code runs with this user's rights, so no other file is
+ * trusted. For example, under `sudo`, HOME may still be another user's directory.
+ */
 const isPrivate = ({ uid, mode }: fs.Stats): boolean => uid === process.geteuid?.() && (mode & 0o022) === 0;
 
 function cacheDirectory(): string | undefined {
@@ -61,7 +66,7 @@ function writeCache(file: string, script: vm.Script): void {
     fs.writeFileSync(staged, Buffer.concat([digestOf(code), code]), { mode: 0o600 });
     fs.renameSync(staged, file);
   } catch {
-    // The next call tries again.
+    // The cache is optional. The next run tries to write it again.
   }
 }
 
@@ -74,7 +79,8 @@ const file = directory && path.join(directory, name);
 const cachedData = file ? readCache(file) : undefined;
 const script = new vm.Script(source, { filename, cachedData });
 if (file && (cachedData === undefined || script.cachedDataRejected)) {
-  // Only a run that talked to a replica has compiled the functions that a call needs.
+  // Write the cache only after a run that connected to a replica. Other runs, such as `--help`, have not compiled the
+  // functions that an RPC needs.
   let hasConnected = false;
   channels.subscribe("net.client.socket", () => {
     hasConnected = true;

@@ -58,20 +58,22 @@ export const linkDocument = (target: Uint8Array): { linkTarget?: ReturnType<type
 export const arrowText = ({ linkTarget }: Pick<FileInfo, "linkTarget">): string =>
   linkTarget.length > 0 ? ` -> ${shownName(linkTarget)}` : "";
 
-/** An entry of a list. The service looks up no extended attributes for lists. */
+/** The JSON form of an entry in a listing. It has no `xattrs`, because the service does not read them for listings. */
 export function entryDocument(file: FileInfo) {
   const { xattrs: _, ...entry } = fileDocument(file);
   return entry;
 }
 
-/** A string where the bytes are text, otherwise their base64. `tx` reads the same form. */
+/**
+ * The JSON form of an extended attribute's value: a string if it is UTF-8, otherwise base64. `tx` reads the same form.
+ */
 export function xattrDocument(value: Uint8Array): string | { readonly base64: string } {
   const bytes = Buffer.from(value);
   const text = bytes.toString();
   return Buffer.from(text).equals(bytes) ? text : { base64: bytes.toString("base64") };
 }
 
-/** The value in one line, whatever it holds. */
+/** Formats an extended attribute's value as one line, with control characters escaped and binary data in base64. */
 export function xattrText(value: Uint8Array): string {
   const shown = xattrDocument(value);
   if (typeof shown !== "string") return `base64:${shown.base64}`;
@@ -92,7 +94,8 @@ export function revisionDocument(revision: Revision) {
     baseRevision: Number(revision.baseRevision),
     sourceRevision: Number(revision.sourceRevision),
     operationId: revision.operationId,
-    // For compatibility with version 0.3.0, this field falls back to the caller of the capture.
+    // A change by another program has no identity. As in version 0.3.0, this field then names whoever started the
+    // capture.
     identity: revision.identity || revision.capturedBy,
     ...(revision.outside && { outside: true }),
     ...(revision.capturedBy && { capturedBy: revision.capturedBy }),
@@ -121,8 +124,8 @@ const moveEndDocument = ({ path, revision }: MoveEnd) => ({ path, revision: Numb
 type Counted = Pick<MutationResult, "ownersNotKept" | "attributesNotKept"> & { readonly warnings?: readonly string[] };
 
 /**
- * The counts of entries that lack their owner or other attributes, and any warnings. `Output` prints a warning for each
- * count.
+ * Sums up, over several results, the entries whose owner or other attributes could not be preserved, and collects the
+ * warnings. `Output` prints a warning for each count that is present.
  */
 export function ownersDocument(...counted: readonly (Counted | undefined)[]) {
   const attributesNotKept = counted.reduce((sum, each) => sum + Number(each?.attributesNotKept ?? 0), 0);
@@ -184,7 +187,7 @@ const restoreSpaceDocument = ({ room, contentsDropped, bytesDropped }: RestorePr
   ...(contentsDropped > 0n && { contentsDropped: Number(contentsDropped), bytesDropped: Number(bytesDropped) }),
 });
 
-/** What a restore or an undo could not keep. */
+/** The JSON fields that count what a restore or an undo could not reproduce, such as owners and hard links. */
 export function caveatsDocument(progress: RestoreProgress) {
   return {
     ...ownersDocument(progress),

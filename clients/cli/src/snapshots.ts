@@ -82,7 +82,8 @@ export async function listSnapshots(context: CommandContext, typed: string | und
   const snapshots = await client.snapshots.list(volumePath(typed ?? ""), { signal });
   const hasAlarm = !output.json && snapshots.some(({ role }) => role === SnapshotRole.GOOD_STATE);
   const alarms = hasAlarm ? await openAlarms(context, "") : [];
-  // A replica before version 0.5 marks no snapshot as suspect, so warn based on the open alarms.
+  // A snapshot is "suspect" if it may hold the damage that raised an alarm. A replica before version 0.5 does not set
+  // that flag, so derive the warning from the open alarms.
   if (!snapshots.some(({ suspect }) => suspect))
     for (const { path, alarm } of alarms)
       if (snapshots.slice(0, -1).some(({ name }) => name === alarm?.snapshot))
@@ -130,8 +131,8 @@ function documentOf(snapshot: Snapshot) {
 }
 
 /**
- * A snapshot's relation to an alarm. An alarm's snapshot is created when damage is detected, but holds the files of an
- * earlier time, so that time is shown.
+ * Describes how a snapshot relates to an alarm. An alarm keeps a snapshot of the last good state. That snapshot is
+ * created when the damage is detected but holds older files, so the note gives the time of those files.
  */
 function alarmNote(snapshot: Snapshot, alarms: readonly Incident[]): string | undefined {
   const own = alarms.find(({ alarm }) => alarm?.snapshot === snapshot.name)?.alarm;

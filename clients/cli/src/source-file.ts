@@ -5,15 +5,18 @@ import { CliError } from "./failure.js";
 import { onDisk, shownName } from "./names.js";
 
 const PIECE_BYTES = 1024 * 1024;
-/** During the second read, an empty piece is yielded at this interval to keep the upload alive. */
+/**
+ * The file is read in pieces of PIECE_BYTES, and then a second time for verification. That second read sends no data,
+ * so after every PULSE_PIECES pieces it yields an empty piece to keep the upload alive.
+ */
 const PULSE_PIECES = 16;
 
 /**
  * A large local file as the source of an upload.
  *
- * The last piece is yielded only once all pieces are known to come from one state of the file, so no replica ever holds
- * a complete upload that mixes states. To verify that, the file is read twice and the CRC32C of each piece is compared,
- * which is far cheaper than a digest. Timestamps would not suffice: a write through mmap may not update them.
+ * A replica must never receive a complete upload that mixes two states of the file. So the last piece is held back
+ * until the whole file has been read a second time, and every piece has had the same CRC32C in both reads. A CRC is far
+ * cheaper than a digest. Comparing timestamps would not suffice, because a write through mmap may not update them.
  */
 export class SourceFile {
   /** The CRC32C of each piece, as it was first read. */
@@ -22,7 +25,7 @@ export class SourceFile {
   private constructor(
     private readonly local: string,
     private readonly sizeBytes: number,
-    /** Device, inode, size and times. Nearly every change alters it, but not all, so it is only a hint. */
+    /** The file's device, inode, size and times. Some writes change none of these, so equal stamps are only a hint. */
     readonly stamp: string,
   ) {}
 

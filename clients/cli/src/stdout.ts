@@ -5,12 +5,14 @@ import { localReason } from "@safefile/client/internal/sync/local-reason";
 import { CliError } from "./failure.js";
 import { unlessInterrupted } from "./interruption.js";
 
-/** Ends a command whose only work is to print, once its reader has all that it wants, as in `safefile ls | head`. */
+/**
+ * Thrown when the reader has closed stdout, as in `safefile ls | head`. It ends a command that does nothing but print.
+ */
 export class ReaderGone extends Error {}
 
 /**
- * The command's stdout, and what became of the writes to it. After a failed write the rest is dropped and the command
- * goes on, so that its work and its exit code do not depend on who reads.
+ * Wraps the command's stdout and remembers the first write error. By default, later output is then dropped and the
+ * command goes on, so that a closed pipe affects neither its work nor its exit code.
  */
 export class Stdout {
   #failure: NodeJS.ErrnoException | undefined;
@@ -21,7 +23,7 @@ export class Stdout {
     private readonly stream: Writable,
     private readonly signal?: AbortSignal,
   ) {
-    // The callback of the write gets the error, too.
+    // The empty listener only prevents an unhandled "error" event. `write` gets the same error through its callback.
     stream.on("error", () => undefined);
   }
 
@@ -30,7 +32,7 @@ export class Stdout {
     return this.#failure !== undefined;
   }
 
-  /** From now on a failed write throws. */
+  /** Declares that printing is the command's only work. From now on a failed write throws, which ends the command. */
   beOnlyWork(): void {
     this.#isOnlyWork = true;
   }
@@ -65,8 +67,8 @@ const sentenceOf = (error: NodeJS.ErrnoException): string =>
   `The output is incomplete, because stdout failed: ${localReason(error) ?? error.message} (${error.code}).`;
 
 /**
- * The stdout of this process. `process.stdout` is used only for pipes, sockets and terminals: it silently drops all
- * output to a block device, and the rest of a short write to a file, as on a full disk.
+ * The stdout of this process. `process.stdout` is used only for pipes, sockets and terminals. For other targets it can
+ * lose data silently: it drops all output to a block device, and ignores a short write to a file on a full disk.
  */
 export function processStdout(): Writable {
   const stats = fstatSync(1);

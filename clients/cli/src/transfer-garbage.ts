@@ -2,7 +2,10 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { spend } from "#services/model/spent-buffers.js";
 
-/** Below this size no collection is forced, because the transfer ends before V8 runs a full one. */
+/**
+ * Garbage collection is forced only after this many bytes. A smaller transfer ends before V8 would run a full
+ * collection.
+ */
 const BYTES_MIN = 8 * 1024 * 1024;
 
 /**

@@ -1,4 +1,7 @@
-/** The excludes of the commands whose tree the service walks: capture, status, snapshot, restore, undo and export. */
+/**
+ * Builds the exclude list for the commands in which the service walks the tree: capture, status, snapshot, restore,
+ * undo and export.
+ */
 import { SafefileError } from "@safefile/client";
 import { GITIGNORE, splitExclude } from "#services/model/exclude.js";
 import { isExcludeWarning } from "#services/model/foreign-excludes.js";
@@ -8,7 +11,7 @@ import { CliError, EXIT } from "./failure.js";
 import { fromHostPath } from "./host-patterns.js";
 import { shellWord, shownName } from "./names.js";
 
-/** The entries of `exclude` for the lines of a .gitignore. */
+/** Packs .gitignore patterns into one entry of a request's `exclude` list, marked by the GITIGNORE prefix. */
 export const gitignoreOf = (patterns: readonly string[]): string[] =>
   patterns.length > 0 ? [GITIGNORE + patterns.join("\n")] : [];
 
@@ -49,15 +52,15 @@ export const excludeWords = ({ exclude = [], excludeFrom = [] }: ExcludeFlags): 
   ].join("");
 
 /**
- * Prints the excludes that a schedule has added, so that the user does not assume those paths were stored. `used` is
- * the list that the service applied.
+ * Prints the excludes that the service added from a capture schedule, so that the user does not assume those paths were
+ * stored. `used` is the list that the service applied: `asked`, followed by the additions.
  */
 export function noteStored({ output }: CommandContext, used: readonly string[], asked: readonly string[]): void {
   const stored = used.slice(asked.length);
   if (stored.length > 0) output.note(`It leaves out what a schedule excludes: ${stored.map(excludeText).join(", ")}.`);
 }
 
-/** An entry of `exclude` in a few words. `--json` has all of it. */
+/** Summarizes one entry of an `exclude` list for text output. `--json` shows the full entry. */
 export function excludeText(entry: string): string {
   const { tree, body: rest } = splitExclude(entry);
   const lines = rest.split("\n").length;

@@ -139,7 +139,10 @@ function resultOf(output: Output, job: TreeJob): string {
   return `The job ${end} after ${entriesDone} of ${entries(entriesTotal)}, which stay done. Do the rest with ${rest}, or go back with ${undo}.`;
 }
 
-/** The deepest common ancestor of two paths. It narrows an undo by label, which reads the history of its whole tree. */
+/**
+ * The deepest common ancestor of two paths. The suggested undo is limited to it, because an undo by label reads the
+ * history of the whole tree that it is given.
+ */
 function treeAround(one: string, other: string): string {
   const names = one.split("/");
   const others = other.split("/");

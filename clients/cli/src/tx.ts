@@ -38,7 +38,7 @@ async function replaceHostPaths(context: CommandContext, document: unknown): Pro
       if (typeof step?.[name] === "string") step[name] = await absoluteMeant(context, volume, step[name]);
 }
 
-/** A check changes nothing, so it is only counted. */
+/** Formats a step for a dry run. A "check" step changes nothing, so it gets no line. */
 function plannedLine(step: TransactionStep): string[] {
   const verb = step.action === "attributes" ? "set the attributes of" : step.action;
   return step.action === "check" ? [] : [`would ${verb} ${step.path}${"target" in step ? ` to ${step.target}` : ""}`];

@@ -1,7 +1,8 @@
 /**
- * Maps typed paths to volume paths. Paths are relative to the volume's root, but users also type host paths, so an
- * absolute path inside the mounted volume means that file. A relative path is not resolved against the working
- * directory, because scripts rely on the root. Where the user may expect that, the command asks or warns.
+ * Maps the paths on the command line to volume paths. Paths are relative to the volume's root. Users also type host
+ * paths, so an absolute path inside the mounted volume is converted. A relative path is not resolved against the
+ * working directory, because scripts rely on it starting at the root. If the user may have meant the working directory,
+ * the command asks or warns.
  */
 import { posix } from "node:path";
 import { SafefileError } from "@safefile/client";
@@ -46,7 +47,8 @@ const CHANGES: Readonly<Record<string, (flags: OptionValues) => boolean>> = {
 };
 
 /**
- * `capture` and `snapshot create` also warn about host paths, so that nobody believes a host directory is protected.
+ * `capture` and `snapshot create`. They change no file, but also warn about a host path outside the volume. Otherwise
+ * the user might believe that the host's directory is protected.
  */
 const STORES = ["capture", "create"];
 
@@ -72,7 +74,10 @@ export class TypedPaths {
     this.volume = new ServedVolume(context);
   }
 
-  /** Runs an action with paths of the volume in the place of those of the host. `args` are as commander gives them. */
+  /**
+   * Converts the host paths in `args` to volume paths, then runs `action`. `args` are in commander's order: the
+   * operands, the options, the `Command`.
+   */
   async run(args: readonly unknown[], action: (args: readonly unknown[]) => Promise<void>): Promise<void> {
     const { command } = this;
     const given = [...args];
@@ -83,7 +88,8 @@ export class TypedPaths {
       given[at] = argument.variadic ? meant : meant[0];
       command.args.splice(at, meant.length, ...meant);
     }
-    // Without a path, these commands remove something from the whole volume, so confirm as for ".".
+    // Without a path, these commands act on the whole volume. So ask for the same confirmation as if "." had been
+    // typed.
     if (["prune", "unschedule"].includes(command.name()) && !given[0] && this.context.output.isAttended)
       await this.meantBy(".");
     for (const option of command.options.filter(({ flags }) => flags.endsWith("<path>"))) {
@@ -119,8 +125,8 @@ export class TypedPaths {
   }
 
   /**
-   * Whether a path such as `data/a`, typed in the parent of the volume `data`, is known when read as a host path, and
-   * unknown when read from the volume's root.
+   * Whether a relative path makes sense only as a host path. For example, the user types `data/a` in /mnt, and the
+   * volume is /mnt/data. The result is true if the volume has or had `a`, but never a `data` of its own.
    */
   private async leadsOnlyInto(location: HostLocation, typed: string, directory: string): Promise<boolean> {
     const { volume } = this;
@@ -165,7 +171,8 @@ export class TypedPaths {
     const what = path === "" ? "the whole volume" : shownName(posix.join(root, path));
     const meaning = `means ${what}, not ${shownName(posix.resolve(directory, typed))}`;
     const advice = `${FROM_ROOT}: write ${other} for the latter, or ${shellWord(`/${path}`)} for the former.`;
-    // For these commands, `./` only names the directory that receives one entry.
+    // A script may not change the whole volume by ".". These commands are exempt, because for them `./` only names the
+    // directory that receives one entry.
     const isInto =
       ["mv", "cp", "ln"].includes(command.name()) || (command.name() === "put" && !command.opts().recursive);
     if (!isAsked && !(changes && path === "" && !isInto)) return output.doubt(path, `this ${meaning}. ${advice}`);
@@ -183,7 +190,9 @@ export class TypedPaths {
   }
 }
 
-/** The path of the volume for an absolute path, which may be one of the host. */
+/**
+ * Converts `typed` to a volume path if it is an absolute host path inside the volume. Otherwise returns it unchanged.
+ */
 export async function absoluteMeant(context: CommandContext, volume: ServedVolume, typed: string): Promise<string> {
   const locations = typed.startsWith("/") ? locationsOf(posix.resolve(unspelled(typed))) : [];
   if (locations.length === 0) warnOfHostPath(context, typed);
@@ -196,7 +205,7 @@ export async function absoluteMeant(context: CommandContext, volume: ServedVolum
  */
 function warnOfHostPath({ output }: CommandContext, typed: string): void {
   const [, first] = /^\/+([^/.][^/]*)/.exec(typed) ?? [];
-  // A shell leaves the tilde of `--to=~/old` as it is.
+  // `~/` counts as a host path, too, because a shell does not expand the tilde in `--to=~/old`.
   if (!(first ? hostEntry("/", first) : /^(~\/|[a-z]:\\|file:\/)/i.test(typed))) return;
   const advice = `${FROM_ROOT}${first ? "; without the first slash there is no warning" : ""}`;
   const note = `this is a path in the volume, not the host's ${shownName(typed)}. ${advice}. \`safefile get\` writes to the host.`;
@@ -212,9 +221,10 @@ async function hostPathMeant(
   const served = await volume.among(locations);
   const isServed = typeof served === "object";
   const { root, entrance, path } = isServed ? served : locations[0]!;
-  // A volume at /data may contain a directory data, and up to version 0.3.0 /data/a meant a file in it. The choice
-  // depends on that directory, not on which of the two files exists: otherwise a second `rm /data/a` would delete the
-  // other file. The host is checked, too, because the replica hides the directory from a write-only caller.
+  // If the volume at /data has its own directory `data`, then /data/a is ambiguous. It is read as `data/a`, as it was
+  // up to version 0.3.0. The choice depends only on that directory, not on which of the two files exists. Otherwise a
+  // second `rm /data/a` would delete the other file. The directory is also looked up on the host, because the replica
+  // hides it from a caller who may only write.
   const hasOwn = async () => (isServed && hostEntry(root, entrance)) || (await volume.hasOrHad(volumePath(entrance)));
   if (typed.startsWith("/") && entrance !== "/" && (await hasOwn())) {
     const other = `For the host's ${shownName(typed)}, write ${shellWord(path || "/")}`;

@@ -3,7 +3,10 @@ import type { CommandContext } from "./command-context.js";
 import { shownName } from "./names.js";
 import { excludeText } from "./tree-excludes.js";
 
-/** Limits of the probe, which only produces a warning. A full comparison, as by `safefile status`, can take minutes. */
+/**
+ * Limits of `uncapturedIn`, which probes for live files that the history lacks. It stops early, because its result is
+ * only a warning and a full comparison can take minutes.
+ */
 const PROBE_MS_MAX = 2_000;
 const FILES_MAX = 1_000;
 
@@ -27,7 +30,8 @@ export async function uncapturedIn({ client, signal }: CommandContext): Promise<
     for await (const { event } of client.captures.status("", options)) {
       if (event.case === "summary") return { ...found, isCounted: true, storedExclude: event.value.storedExclude };
       if (event.case !== "entry" && event.case !== "problem") continue;
-      // A write makes its parents without a revision, and a rebuild makes them again.
+      // A directory without a revision is no loss. A write creates its parent directories without revisions, and a
+      // rebuild creates them again in the same way.
       const isNoLoss =
         event.case === "entry"
           ? event.value.type === FileType.DIRECTORY && event.value.state === EntryState.UNPROTECTED

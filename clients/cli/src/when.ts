@@ -2,9 +2,9 @@
 import { InvalidArgumentError } from "commander";
 import { durationOf, parseWhen as parseTime, type Tense } from "#services/model/when.js";
 
-/** Timers of Node hold no more than 24 days. */
+/** The largest --timeout. Node's timers overflow at just under 25 days. */
 const TIMEOUT_MS_MAX = 24 * 86_400_000;
-/** About the longest duration of the API. */
+/** The longest retention period that is accepted. It is of the order of the longest duration that the API can carry. */
 const KEEP_MS_MAX = 1e14;
 
 export function parseWhen(text: string, now: Date, tense?: Tense): Date {
@@ -15,21 +15,21 @@ export function parseWhen(text: string, now: Date, tense?: Tense): Date {
   }
 }
 
-/** Parses a time in the future, or how long it is until then. */
+/** Parses a future time, given either as a time or as a duration from now. */
 export function parseEnd(text: string, now: Date): Date {
   const end = parseWhen(text, now, "future");
   if (end > now) return end;
   throw new InvalidArgumentError("That is over. Give a time in the future, or a duration as 12h or 90d.");
 }
 
-/** Parses a duration within bounds into milliseconds. `forms` completes "Give …". */
+/** Parses a duration into milliseconds. If it is invalid or out of bounds, the error message is `Give <forms>.` */
 export function parseDuration(text: string, msMin: number, msMax: number, forms: string): number {
   const ms = durationOf(text);
   if (ms !== undefined && ms >= msMin && ms <= msMax) return ms;
   throw new InvalidArgumentError(`Give ${forms}.`);
 }
 
-/** For the options that also take a number of seconds. */
+/** Appends "s" to a bare number, for the options that read such a number as seconds. */
 export const withUnit = (text: string): string => (/^[\d.]+$/.test(text) ? `${text}s` : text);
 
 export const parseTimeout = (text: string): number =>

@@ -17,18 +17,21 @@ export interface GivenAccess extends Access {
   readonly profile?: string | undefined;
 }
 
-/** Each option wins over variables and profiles, as the options of the command do. */
+/** The options of `SafefileClient.fromEnvironment`. Each takes precedence over environment variables and profiles. */
 export interface EnvironmentOptions extends ClientOptions, Pick<GivenAccess, "profile" | "tokenFile"> {
   /** The variables. Default: those of the process. */
   readonly env?: Environment;
-  /** Ends the `tokenCommand` of a profile, whenever it runs. */
+  /** Aborting it stops the profile's `tokenCommand`, also in the later runs that renew the token. */
   readonly signal?: AbortSignal;
 }
 
 /**
- * Resolves address and credentials. The order of precedence is: explicit settings, environment variables, the default
- * profile. A profile named explicitly or in a variable ranks with that source. Sources below the one that supplies the
- * address are ignored, so credentials never go to an address that they were not meant for.
+ * Resolves the address and the credentials from three sources, in this order of precedence. First come the explicit
+ * settings, with the profile that they name. Second come the environment variables, with SAFEFILE_PROFILE. Last comes
+ * the default profile.
+ *
+ * Once a source supplies the address, later sources are ignored. So their credentials never go to an address that they
+ * were not meant for.
  */
 export async function accessOf(given: GivenAccess, env: Environment = process.env): Promise<Access> {
   const profiles = new Profiles(env);
@@ -37,7 +40,7 @@ export async function accessOf(given: GivenAccess, env: Environment = process.en
   const own = { ...given, addresses: given.address === undefined ? given.addresses : addressesIn(given.address) };
   const first = filled(own, given.profile === undefined ? {} : await profiles.named(given.profile));
   if (first.addresses !== undefined) return first;
-  // Treating an empty variable as unset would send the calls to another replica, or under another identity.
+  // Reject an empty variable. Treating it as unset could send the calls to another replica, or under another identity.
   const empty = VARIABLES.find((name) => env[name] === "");
   if (empty !== undefined) {
     throw new ProfileError(
@@ -51,12 +54,13 @@ export async function accessOf(given: GivenAccess, env: Environment = process.en
 }
 
 /**
- * The client options for `access`. A token command runs once up front, so that a login is not subject to a deadline.
+ * The client options for `access`. A token command is run once here, so that an interactive login does not count
+ * against the deadline of the first call.
  */
 export async function clientOptionsOf(access: Access, signal?: AbortSignal): Promise<ClientOptions> {
   const { addresses = [ADDRESS_DEFAULT], serverName, ca, certificate, key, tokenFile, tokenCommand } = access;
   const options = { addresses, serverName, ca, certificate, key };
-  // Read for each call, because such files are replaced while a program runs.
+  // The token file is read for each call, because it may be rotated while the program runs.
   if (tokenFile !== undefined)
     return { ...options, token: async () => savedTextOf(await readFile(tokenFile), tokenFile).trim() };
   if (tokenCommand === undefined) return options;
@@ -65,7 +69,7 @@ export async function clientOptionsOf(access: Access, signal?: AbortSignal): Pro
   return { ...options, token: (isRefused) => command.token(isRefused) };
 }
 
-/** The options of `SafefileClient.fromEnvironment`, completed. */
+/** Fills in the options of `SafefileClient.fromEnvironment` from the environment variables and the profiles. */
 export async function completed({ env, signal, ...given }: EnvironmentOptions): Promise<ClientOptions> {
   const access = await accessOf(given, env);
   const needed = given.token === undefined ? access : { ...access, tokenFile: undefined, tokenCommand: undefined };

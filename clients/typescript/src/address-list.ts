@@ -3,8 +3,8 @@ import { experimental } from "@grpc/grpc-js";
 const SCHEME = "safefile";
 
 /**
- * A grpc-js resolver for a list of `host:port`, of which the first that answers is used. The built-in list schemes
- * accept only IP addresses. Names are looked up for each new connection.
+ * A grpc-js resolver for a list of `host:port` addresses. It is needed because the built-in list schemes accept only IP
+ * addresses. Host names are passed on unresolved, so each new connection looks them up.
  */
 class AddressList implements experimental.Resolver {
   #isTold = false;

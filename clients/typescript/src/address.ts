@@ -41,7 +41,9 @@ export function readAddress(address: string, isPortOptional: boolean): Target {
   return { isLocal: hosts.every(isLoopback), isDirect: hosts.some(isLoopback), host: hosts[0]! };
 }
 
-/** Reads several addresses. Each is `host:port`: a proxy, or a scheme of grpc-js, is for a single address. */
+/**
+ * Parses a list of addresses. Each must be `host:port`. Proxies and grpc-js schemes work only with a single address.
+ */
 export function readAddresses(addresses: readonly string[], isPortOptional: boolean): Target {
   const hosts = addresses.map((address) => hostOf(address, address, isPortOptional));
   return { isLocal: hosts.every(isLoopback), isDirect: true, host: hosts[0]! };
@@ -73,7 +75,7 @@ function hostOf(address: string, endpoint: string, isPortOptional: boolean): str
 
 function isLoopback(host: string): boolean {
   const family = isIP(host);
-  // The resolver takes 127.1 for 127.0.0.1.
+  // Also accept short forms such as 127.1, which the system's resolver reads as 127.0.0.1.
   if (family === 0) return /^(?:(?:.+\.)?localhost\.?|127(?:\.\d+){1,2})$/i.test(host);
   return LOOPBACK.check(host, family === 4 ? "ipv4" : "ipv6");
 }

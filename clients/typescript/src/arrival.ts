@@ -49,7 +49,7 @@ export class Arrival {
     this.#at += data.length;
     if (this.#at - this.#start > this.sizeBytes) throw broken(this.#path, "held more bytes than it said");
     if (this.#isDigested) this.#hash.update(data);
-    // The CRC32C is needed only where a SHA-256 may be missing at the end.
+    // Skip the chunk's CRC32C if the SHA-256 of the whole content is certain to be checked at the end.
     const hasDigest = this.#isDigested && this.#knownSha256.length > 0;
     if (!hasDigest && sum !== undefined && crc32c(data) !== sum) throw broken(this.#path, "was damaged on the way");
     return data;
@@ -59,7 +59,8 @@ export class Arrival {
   resume(): { offset: number; limit: number } {
     this.#streamStart = this.#at;
     const limit = this.#start + this.sizeBytes - this.#at;
-    // A limit of zero means "to the end". So if nothing is missing, an offset past any file requests only the trailer.
+    // If all bytes have arrived, only the trailer is missing. A limit of zero cannot express that, because it means "to
+    // the end". So request an offset beyond the end of any file.
     return { offset: limit === 0 ? Number.MAX_SAFE_INTEGER : this.#at, limit };
   }
 
@@ -77,7 +78,7 @@ export class Arrival {
     if (Number(trailer.sizeBytes) !== this.#at - this.#streamStart || sentBytes !== this.sizeBytes) {
       throw broken(this.#path, `came with ${sentBytes} bytes of ${this.sizeBytes}`);
     }
-    // The trailer of a resumed stream has no digest.
+    // The trailer of a resumed stream has no digest, so fall back to the digest in the original header.
     const expected = trailer.sha256.length > 0 ? trailer.sha256 : this.#knownSha256;
     if (!this.#isDigested || expected.length === 0) return;
     const sha256 = this.#hash.digest();

@@ -29,7 +29,8 @@ export interface Condition {
   /** The file has exactly this etag. */
   readonly etag?: string;
   /**
-   * The file is at exactly this revision. 0 means that nothing is there; otherwise the call fails with ALREADY_EXISTS.
+   * The file is at exactly this revision. 0 requires that the path does not exist, and fails with ALREADY_EXISTS if it
+   * does.
    */
   readonly ifRevision?: number | bigint;
 }
@@ -45,15 +46,17 @@ export interface ChangeOptions extends CallOptions, Condition {
   /** The order among waiting operations: -100 to 100, higher first. */
   readonly priority?: number;
   /**
-   * The client lock under which the change is made. The change fails with LOCK_LOST when the lock has ended. Default:
-   * that of the `locks.withLock` around the call.
+   * The client lock under which the change is made. The change fails with LOCK_LOST if the lock has ended. Default: the
+   * lock of the enclosing `locks.withLock`.
    */
   readonly lockId?: string;
   /** Stored with the revision, and readable by everyone who reads it: put no secrets here. */
   readonly labels?: Readonly<Record<string, string>>;
 }
 
-/** Options in the form that requests have. The request id is chosen here, so all attempts of a call share it. */
+/**
+ * Converts the options to their protobuf message. The request id is chosen here, so all attempts of a call share it.
+ */
 export function mutationOptions(options: ChangeOptions & { readonly fencingLockIds?: string[] }): MutationOptions {
   checkDryRun(options, "validateOnly");
   return create(MutationOptionsSchema, {

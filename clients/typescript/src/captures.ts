@@ -19,7 +19,7 @@ import { newRequestId } from "./request-id.js";
 
 export interface CaptureOptions extends CallOptions {
   /**
-   * Globs, relative to the path, of what to leave out. `gitignore://` begins an entry with the lines of a .gitignore.
+   * Globs to exclude, relative to the path. An entry may also be `gitignore://` followed by the lines of a .gitignore.
    */
   readonly exclude?: readonly string[];
   /** The idempotency key, which makes it safe to retry the whole call. Default: a new UUID. */
@@ -54,7 +54,10 @@ export type ScheduleOptions = CallOptions &
 /** Lazy, so that the CLI builds this service descriptor only when it calls the service. */
 const methods = () => CaptureService.method;
 
-/** Protection for files that other programs write; `client.captures`. The path "" is the whole volume. */
+/**
+ * `client.captures`. A capture is a job that records, as revisions, what other programs have written to the volume
+ * directly. The path "" is the whole volume.
+ */
 export class Captures {
   readonly #channel: Channel;
   readonly #call: Call;
@@ -112,7 +115,8 @@ export class Captures {
   status(path: string, options: StatusOptions = {}): AsyncGenerator<GetStatusResponse> {
     const { fold = false, entriesMax = 0, signal } = options;
     const request = () => ({ ...this.#tree(path, options), fold, entriesMax });
-    // The stream cannot resume, and restarting it would repeat entries.
+    // `positionOf` returns undefined to disable resuming. This stream has no cursor, and a restart would repeat
+    // entries.
     return follow(
       this.#channel,
       { method: methods().getStatus, from: "", request, positionOf: () => undefined },
@@ -146,7 +150,10 @@ export class Captures {
     return coverageOf(path, answer.schedules, listed, Date.now()).map(toTreeCoverage);
   }
 
-  /** Warnings about the globs that match nothing in the tree, everything, or less than in a .gitignore. */
+  /**
+   * Returns a warning for each glob that matches nothing in the tree, matches everything, or matches less than the same
+   * pattern would in a .gitignore.
+   */
   async checkExcludes(path: string, exclude: readonly string[], options: CallOptions = {}): Promise<string[]> {
     const request = { volume: this.#volumeOf(options), path, exclude: [...exclude] };
     return (await this.#call(methods().checkExcludes, request, options)).warnings;

@@ -55,7 +55,7 @@ export class CertificateFileCredentials extends ChannelCredentials {
   #encrypt(socket: Socket): Promise<experimental.SecureConnectResult> {
     return new Promise((resolve, reject) => {
       const host = this.#serverName;
-      // TLS has no server name for IP addresses; Node compares `host` with the certificate all the same.
+      // SNI (`servername`) must not be an IP address. Node still checks the certificate against `host`.
       const named = isIP(host) === 0 ? { servername: host } : {};
       const encrypted = connect({ socket, host, ...named, secureContext: this.#read(), ALPNProtocols: ["h2"] });
       encrypted.once("secureConnect", () => resolve({ socket: encrypted, secure: true }));
@@ -88,8 +88,8 @@ const CERTIFICATE = /-----BEGIN CERTIFICATE-----(.+?)-----END CERTIFICATE-----/g
 const TRUSTED = Buffer.from("300c300a06082b06010505070301", "hex");
 
 /**
- * Marks each certificate as an anchor, so that an intermediate one does not need its root. Node has the option
- * `allowPartialTrustChain` only from 20.18 on.
+ * Marks each CA certificate as a trust anchor, so that an intermediate CA works without its root. Node's option
+ * `allowPartialTrustChain` does the same, but needs Node 20.18.
  */
 const asAnchors = (authorities: Buffer): string =>
   authorities.toString().replace(CERTIFICATE, (_, body: string) => {

@@ -83,14 +83,16 @@ export abstract class ChangeCalls extends HistoryCalls {
 
   /**
    * Sends many small writes on one stream. Each is answered as it commits, in any order. A write that fails does not
-   * end the stream: its answer holds the error. The source is read at most `inFlight` writes, or 16 MiB, ahead of the
-   * answers that the caller has taken. When the stream breaks, unanswered writes are sent again with the same request
-   * ids, so nothing is written twice.
+   * end the stream: its answer holds the error. `writes` is read at most `inFlight` writes, or 16 MiB, ahead of the
+   * answers that the caller has consumed. When the stream breaks, unanswered writes are sent again with the same
+   * request ids, so nothing is written twice.
    *
-   * Every write taken from the source is answered once. An error that ends the whole (the service stays UNAVAILABLE,
-   * the signal is aborted) is first the answer to each open write and is then thrown; an error of the source is thrown
-   * after the last answer. Leaving the loop early abandons the open writes: each may be committed or not. Two writes of
-   * one path may commit in either order, so wait for the first one's answer.
+   * Every write taken from `writes` is answered once. If the service stays UNAVAILABLE or the signal is aborted, each
+   * pending write is answered with that error, and then the error is thrown. If `writes` itself throws, its error is
+   * thrown after the last answer.
+   *
+   * Leaving the loop early abandons the pending writes, which may or may not be committed. Two writes of one path may
+   * commit in either order, so wait for the first answer before supplying the second write.
    */
   writeMany(writes: WriteSource<Content>, options: WriteManyOptions = {}): AsyncGenerator<WriteAnswer, void, void> {
     const { channel, volume } = this.calling(options);
@@ -108,9 +110,9 @@ export abstract class ChangeCalls extends HistoryCalls {
   }
 
   /**
-   * Replaces parts of a file that exists. Readers see all edits or none. Give 1 to 1,000 edits, by rising offset,
-   * without overlap, and with at most 1 MiB of data together. Name what the offsets refer to by `etag` or `ifRevision`:
-   * another change may have moved the bytes.
+   * Replaces parts of an existing file. Readers see all edits or none. Give 1 to 1,000 edits, by rising offset, without
+   * overlap, and with at most 1 MiB of data together. Pass the `etag` or `ifRevision` of the version that the offsets
+   * refer to, because a concurrent change may move the bytes.
    */
   patch(path: string, edits: readonly Edit<Content>[], options: PatchOptions = {}): Promise<MutationResult> {
     return patch(this.calling(options).change, path, edits, options);

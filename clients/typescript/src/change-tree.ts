@@ -32,14 +32,20 @@ import { encodeChunk } from "./upload-frame.js";
 
 /** The most paths of one large transaction. */
 export const TREE_PATHS_MAX = 250_000;
-/** A message stays below 1 MiB with this many bytes of paths, links and extended attributes. */
+/**
+ * The estimated size at which a message of operations is sent. It counts paths, link targets and extended attributes,
+ * and keeps the encoded message below 1 MiB.
+ */
 const MESSAGE_BYTES = 256 * 1024;
 const OPERATION_BYTES = 128;
 
 export type TreeChangeProgress =
   /** `doneBytes` includes what an earlier attempt left on the server. */
   | { readonly phase: "send"; readonly doneBytes: number; readonly totalBytes: number }
-  /** `stage` is the server's, in lower case: "lock" while it waits for the paths, "commit" while it publishes. */
+  /**
+   * `stage` is the server's current stage, such as "lock" while it waits for locks, or "commit" while it applies
+   * changes.
+   */
   | { readonly phase: "apply"; readonly stage: string; readonly doneCount: number; readonly pathCount: number };
 
 /** The call has no deadline: it ends when the server has been silent for the client's `idleMs`. */
@@ -96,7 +102,7 @@ async function send(
   settings: ImportSettings,
 ): Promise<TreeChanged> {
   const carried = mutationOptions(options);
-  // The server rejects too many steps by their count alone, so in that case no content is read.
+  // With too many steps, skip reading their contents. The server will reject the call by the count in its header.
   const steps: MeasuredStep[] = [];
   for (const step of given.length > TREE_PATHS_MAX ? [] : given) {
     if (options.signal?.aborted) throw cancelled(options.signal, carried.requestId, "NOT_COMMITTED");
@@ -109,7 +115,8 @@ async function send(
     try {
       return changedOf(await attempt.run());
     } catch (failure) {
-      // A content could not be read again. The earlier attempt may have committed, so its outcome stays unknown.
+      // This attempt failed locally, as when a content cannot be read again. An earlier attempt may still have
+      // committed, so throw that attempt's error, whose outcome is UNKNOWN.
       if (!(failure instanceof SafefileError) && retry.unsettled) throw retry.unsettled.with({ cause: failure });
       if (attempt.heldBytes > heldBytes) retry.reset();
       heldBytes = Math.max(heldBytes, attempt.heldBytes);
@@ -147,7 +154,8 @@ class TreeAttempt {
     const cancel = (): void => this.#call.cancel();
     this.#call.on("data", (response: ChangeTreeResponse) => this.#hear(response));
     this.#call.on("error", this.#result.reject);
-    // After an error, grpc-js ends the stream first and reports the error next.
+    // After an error, grpc-js emits "end" before "error". Wait one turn, so that the real error wins over this generic
+    // one.
     this.#call.on("end", () => setImmediate(() => this.#result.reject(this.#broken(Code.UNAVAILABLE, ENDED))));
     signal?.addEventListener("abort", cancel, { once: true });
     if (signal?.aborted) cancel();
@@ -163,7 +171,7 @@ class TreeAttempt {
       clearTimeout(this.#timer);
       signal?.removeEventListener("abort", cancel);
       cancel();
-      // Lets the sender close the content that it has open.
+      // Wake `#send` if it is waiting, so that it ends and closes the content that it is reading.
       this.#ready.resolve();
       this.#wake();
     }

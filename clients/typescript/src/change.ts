@@ -36,12 +36,15 @@ export function pathsIn(request: object): string[] {
 /** The most content that WriteFile, AppendFile, PatchFile or a whole transaction may carry. */
 export const DATA_BYTES_MAX = 1024 * 1024;
 
-/** Refuses content that does not fit into a message. gRPC would refuse it without saying what became of the file. */
+/**
+ * Rejects content that does not fit into a message. gRPC would reject it, too, but its error would not say that nothing
+ * was changed.
+ */
 export function checkSize(sizeBytes: number, field: string, { requestId }: { readonly requestId: string }): void {
   if (sizeBytes > DATA_BYTES_MAX) throw refusal(field, `must be at most ${DATA_BYTES_MAX} bytes`, requestId);
 }
 
-/** Returns a field that every answer of the service has. */
+/** Unwraps a response field that is optional in protobuf, but that the service always sets. Throws if it is missing. */
 export function present<T>(field: T | undefined): T {
   if (field === undefined) throw new TypeError("the server's answer lacks a field that it always has");
   return field;

@@ -39,9 +39,12 @@ export interface CallContext {
   readonly requestId: string | undefined;
 }
 
-/** A page of 1,000 long paths fits. A larger message does not come from this service. */
+/** The size limit of a received message. It fits a page of 1,000 long paths, and the service sends nothing larger. */
 const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
-/** A dead connection is noticed after the sum of both times, even by a stream on which the client only listens. */
+/**
+ * The interval of keepalive pings, and (below) how long to wait for the answer. A dead connection is noticed after the
+ * sum of both, even on a stream where the client only listens.
+ */
 const KEEPALIVE_MS = 30_000;
 const KEEPALIVE_ANSWER_MS_MAX = 15_000;
 /** How grpc-js begins its message when the request was never sent. */
@@ -76,12 +79,13 @@ export class Channel {
       "grpc.keepalive_timeout_ms": KEEPALIVE_ANSWER_MS_MAX,
       "grpc.initial_reconnect_backoff_ms": retry.backoffMsMin,
       "grpc.max_reconnect_backoff_ms": Math.max(retry.backoffMsMin, retry.backoffMsMax),
-      // channelz counts every call and message for a debugging service that this client does not offer.
+      // Turn off channelz. It counts every call and message for a debugging service that this client does not offer.
       "grpc.enable_channelz": 0,
       // `Retry` does the retrying, because it knows request ids and outcomes. gRPC's own retries would buffer a second
       // copy of every upload.
       "grpc.enable_retries": 0,
-      // Otherwise grpc-js would connect through grpc_proxy, https_proxy or http_proxy, and reach the proxy's loopback.
+      // Ignore grpc_proxy, https_proxy and http_proxy. Through a proxy, a loopback address would reach the proxy's
+      // machine.
       ...(isDirect ? { "grpc.enable_http_proxy": 0 } : {}),
       ...(serverName === undefined
         ? {}
@@ -100,7 +104,8 @@ export class Channel {
   }
 
   /**
-   * Starts a call. A retry may come after `close`, where grpc-js would throw an untyped error, so that is checked here.
+   * Starts a call. It first checks for `close`, because a retry may come later and grpc-js would throw an untyped
+   * error.
    */
   #begin<O extends DescMessage, C extends AnyCall>(
     output: O,
@@ -134,7 +139,7 @@ export class Channel {
     }
   }
 
-  /** Repeats an attempt that failed before the caller had received anything. */
+  /** Runs `attempt` with retries. Use it only for steps that have not yet delivered any data to the caller. */
   async repeated<T>(signal: AbortSignal | undefined, attempt: () => Promise<T>): Promise<T> {
     const retry = this.retry();
     for (;;) {
@@ -146,7 +151,7 @@ export class Channel {
     }
   }
 
-  /** Counts the attempts of a call that does not go through `unary`. */
+  /** Creates the retry state for a call that runs its own retry loop. */
   retry(): Retry {
     return new Retry(this.#retry, this.#token, this.#failover);
   }
@@ -210,7 +215,9 @@ export class Channel {
     );
   }
 
-  /** Fails over for a stream that has reported UNAVAILABLE within a message. */
+  /**
+   * Fails over to another replica. For a stream that reported UNAVAILABLE inside a message, and not as its gRPC status.
+   */
   leave(call: AnyCall): void {
     this.#failover.leave(call);
   }
@@ -255,8 +262,9 @@ export class Channel {
 }
 
 /**
- * Converts the error of a call. Where the service gave no outcome, a change that was never sent, that the server does
- * not know, or whose caller was refused, is NOT_COMMITTED; any other gets the outcome `unanswered`.
+ * Converts a gRPC error to a SafefileError. For a change, it also sets the outcome if the service gave none. The
+ * outcome is NOT_COMMITTED if the request was never sent, the RPC is unimplemented, or the service rejected the request
+ * or the caller. Otherwise it is the value of `unanswered`.
  */
 export function failed(
   error: grpc.ServiceError,
@@ -271,7 +279,7 @@ export function failed(
   return found.with({ outcome, metadata: { request_id: requestId } });
 }
 
-/** Whether the service certainly did nothing: the call was never sent, or the server does not know it. */
+/** Whether the service certainly did nothing: the call was never sent, or the server does not implement the RPC. */
 export function neverBegan(error: grpc.ServiceError): boolean {
   return NEVER_SENT.test(error.details ?? "") || error.code === grpc.status.UNIMPLEMENTED;
 }

@@ -2,8 +2,8 @@
 export type UploadSource = Uint8Array | Pieces | (() => Pieces);
 
 /**
- * A Readable, an async generator, an array of buffers. An empty piece is sent at once: a source that pauses yields such
- * pieces, so that the service does not end the call after `uploadIdleMs`.
+ * A sequence of buffers ("pieces"), such as a Readable, an async generator or an array. An empty piece is sent at once
+ * as a keepalive. A source that pauses should yield empty pieces, or the service ends the call after `uploadIdleMs`.
  */
 export type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 

@@ -18,8 +18,8 @@ export interface ClientOptions {
    */
   readonly address?: string;
   /**
-   * In place of `address`: a list of `host:port`, of which the client uses the first that answers, or one
-   * `dns:///host:port`, whose name has an address for each replica.
+   * An alternative to `address`. Give either a list of `host:port`, of which the client uses the first that answers, or
+   * a single `dns:///host:port` whose host name resolves to all replicas.
    */
   readonly addresses?: readonly string[];
   /**
@@ -38,9 +38,9 @@ export interface ClientOptions {
    */
   readonly serverName?: string;
   /**
-   * A token that names the caller, or a function that is asked for one for each call. When the service refuses it, the
-   * function is asked once more, and the call is repeated once with its request id. A token is sent over TLS, or to a
-   * loopback address or Unix socket; otherwise the constructor throws a CredentialError.
+   * A bearer token that identifies the caller, or a function that supplies the token for each call. If the service
+   * rejects a token, the function is called again, and the call is retried once with the same request id. A token
+   * requires TLS, a loopback address or a Unix socket; otherwise the constructor throws a CredentialError.
    */
   readonly token?: TokenSource;
   /** Other credentials of gRPC, in place of `ca`, `certificate` and `key`. Default: plain text. */
@@ -71,7 +71,10 @@ export interface Windows {
 }
 
 export interface StatOptions extends CallOptions {
-  /** Have the server read a file unless it can prove that no other program has changed it. That may take long. */
+  /**
+   * Makes sure that the reported digest is current: the server reads the file unless it can prove that no other program
+   * has changed it. That may take long.
+   */
   readonly verify?: boolean;
 }
 
@@ -80,7 +83,7 @@ export interface ListOptions extends StatOptions {
   readonly recursive?: boolean;
   /** Entries per page. Default 1,000. */
   readonly pageSize?: number;
-  /** Called for each entry whose name the service does not take as a path. `list` yields all other entries. */
+  /** Called for each entry that the listing omits, such as one whose name is not valid in a path. */
   readonly onLeftOut?: (entry: LeftOutEntry) => void;
 }
 
@@ -117,7 +120,7 @@ export interface DrainOptions extends CallOptions {
   readonly drainWaitMs?: number;
 }
 
-/** The range of bytes in the form that requests have. */
+/** Converts the byte range to the fields of a request. */
 export function rangeOf({ offset, limit }: ReadOptions): { offset: bigint; limit: bigint } {
   return { offset: BigInt(offset ?? 0), limit: BigInt(limit ?? 0) };
 }

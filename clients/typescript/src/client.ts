@@ -42,7 +42,7 @@ import { type ChangesOptions, changesIn, type FileWatchOptions, type WatchedChan
 import { receiveWhole, type Whole } from "./whole.js";
 
 const DEADLINE_MS = 30_000;
-/** One call may move or delete a directory with 250,000 entries. */
+/** The default deadline of a move or a recursive remove. It is long, because a directory may have 250,000 entries. */
 const TREE_DEADLINE_MS = 3_600_000;
 const IDLE_MS_MAX = 60_000;
 const RECEIVE_BYTES = 4 * 1024 * 1024;
@@ -58,13 +58,13 @@ export class SafefileClient extends ChangeCalls {
   readonly #chunkBytes: number;
   /** Locks that a program holds over several calls. A single change needs none: the service locks what it changes. */
   readonly locks: Locks;
-  /** Protection for files that other programs write. */
+  /** Captures, which record as revisions what other programs have written to the volume directly. */
   readonly captures: Captures;
   /** Moves, deletions and copies of any size, in batches. */
   readonly treeJobs: TreeJobs;
   /** Named states of trees. */
   readonly snapshots: Snapshots;
-  /** Files and trees as they were, what is gone, and what changed. */
+  /** Reads the past: earlier states of files and trees, deleted paths, and differences between two points in time. */
   readonly history: History;
 
   constructor(options: ClientOptions) {
@@ -182,8 +182,8 @@ export class SafefileClient extends ChangeCalls {
   }
 
   /**
-   * As `watch`, but yields only changes, each at least once. Where some may be missing, it throws DATA_LOSS. The watch
-   * begins with the iteration, and `onStarted` says when.
+   * Like `watch`, but yields only changes, each at least once. Throws DATA_LOSS if changes may have been missed. The
+   * watch starts only when the iteration does, and `onStarted` is called once it is active.
    */
   changes(path = "", options: ChangesOptions = {}): AsyncGenerator<WatchedChange> {
     return changesIn(this.watch(path, options), path, options);
@@ -238,8 +238,8 @@ export class SafefileClient extends ChangeCalls {
   }
 
   /**
-   * Drains a replica: it finishes the changes under way, then its process ends. The incarnation names it, so that a
-   * repeated call cannot drain the replica that took its place. `reason` goes to its log.
+   * Drains a replica: it finishes the changes under way, then its process ends. `incarnation` is the unique id of that
+   * process, so a retried call cannot drain a restarted replica. `reason` is written to the replica's log.
    */
   drain(incarnation: string, reason: string, options: DrainOptions = {}): Promise<DrainReplicaResponse> {
     const { drainWaitMs } = options;
@@ -291,8 +291,8 @@ export class SafefileClient extends ChangeCalls {
     const carried = { volume: this.#volume(options), options: mutationOptions(options) };
     const message = request(carried);
     return this.#channel.locks.under({ volume: carried.volume, paths: pathsIn(message) }, options, (fencing) => {
-      // `message` references `carried.options`, so this updates it. The lock depends on the paths, which are known only
-      // once the message is built.
+      // The choice of lock depends on the paths, which are known only after `message` is built. `message` references
+      // `carried.options`, so setting the lock ids here updates the request.
       carried.options.lockId = fencing.lockId ?? "";
       carried.options.fencingLockIds = fencing.fencingLockIds;
       return this.#channel.unary(method, message, this.#context(options, carried.options.requestId));

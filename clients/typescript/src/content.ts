@@ -3,7 +3,7 @@ import { isUtf8 } from "node:buffer";
 /** Bytes, or a text that is written in UTF-8. */
 export type Content = Uint8Array | string;
 
-/** The bytes of a content for `path`. Node would write U+FFFD for half of a surrogate pair, so that is refused. */
+/** Converts content to bytes; `path` is for the error. Rejects a lone surrogate, which Node would write as U+FFFD. */
 export function bytesOf(content: Content, path: string): Uint8Array {
   if (content instanceof Uint8Array) return content;
   if (typeof content !== "string") throw new TypeError(`the data of ${path} must be a Uint8Array or a string`);

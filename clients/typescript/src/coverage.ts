@@ -1,6 +1,7 @@
 /**
- * Computes how well captures and restore points cover a tree. The service runs this for ListCaptureSchedules; a client
- * does only against a replica before version 0.5. The web console imports this file, so it must not use Node APIs.
+ * Computes how well captures and restore points cover a tree. The service runs this code for ListCaptureSchedules. A
+ * client runs it only if the replica is older than version 0.5. The web console imports this file, too, so it must not
+ * use Node APIs.
  */
 import { create } from "@bufbuild/protobuf";
 import { durationMs, type Timestamp, timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
@@ -13,7 +14,8 @@ import {
 import { type ListSnapshotsResponse, type Snapshot, SnapshotRole } from "./gen/safefile/v1/snapshot_service_pb.js";
 
 /**
- * A capture takes time, so a schedule is late only when it is overdue by a whole interval, and by at least this long.
+ * The minimum grace period before a scheduled capture is reported as late. A capture takes time, so it may be overdue
+ * by one interval of its schedule or by this long, whichever is more.
  */
 const LATE_MS_MIN = 600_000;
 
@@ -25,7 +27,10 @@ export interface Coverage {
   readonly captureMs: number | undefined;
   /** What is wrong with its captures, for people. Empty when nothing is. */
   readonly problem: string;
-  /** The snapshots that schedules and callers have made of it, oldest first. Those of alarms do not count. */
+  /**
+   * The snapshots that schedules and callers have made of the tree, oldest first. Snapshots kept for alarms are
+   * omitted.
+   */
   readonly restorePoints: readonly Snapshot[];
 }
 
@@ -36,9 +41,12 @@ const msOf = (time: Timestamp | undefined): number => (time ? timestampMs(time) 
 export const overlaps = (one: string, other: string): boolean => isWithin(one, other) || isWithin(other, one);
 
 /**
- * The coverage of the trees related to `path`, those with a problem first. These are: scheduled trees at, above or
- * below `path`, captured trees at or above it, and the topmost other captured trees. Only captures and snapshots that
- * cover a whole tree apply to it. `listed` is the answer of ListSnapshots for `path`.
+ * Returns the coverage of the trees related to `path`, with the trees that have a problem first. `listed` is the answer
+ * of ListSnapshots for `path`.
+ *
+ * A scheduled tree is included if it lies at, above or below `path`. A captured tree is included if it lies at or above
+ * `path`, or if no other included tree contains it. A capture or snapshot counts for a tree only if it covers the whole
+ * tree.
  */
 export function coverageOf(
   path: string,
@@ -46,7 +54,8 @@ export function coverageOf(
   listed: Pick<ListSnapshotsResponse, "snapshots" | "captures">,
   nowMs: number,
 ): Coverage[] {
-  // A tree whose name the caller may not read lies above `path`.
+  // A snapshot with `pathHidden` is of an ancestor of `path` that the caller may not read. Attribute it to `path`
+  // itself.
   const all = listed.snapshots.map((each) => (each.pathHidden ? { ...each, path } : each));
   const snapshots = all.filter(({ role }) => role === SnapshotRole.UNSPECIFIED || role === SnapshotRole.RESTORE_POINT);
   const hasAlarmAbove = all.some(({ role, pathHidden }) => pathHidden && role === SnapshotRole.GOOD_STATE);
@@ -60,8 +69,8 @@ export function coverageOf(
     const states = listed.captures.filter(has).sort((left, right) => msOf(left.confirmTime) - msOf(right.confirmTime));
     const job = schedule?.lastCapture;
     const restorePoints = snapshots.filter(has);
-    // Also use the times of the last job and snapshot: version 0.3.0 recorded no capture states, and those of a parent
-    // tree may be hidden from the caller.
+    // `states` can be incomplete: version 0.3.0 did not record them, and those of a parent tree may be hidden from the
+    // caller. So also use the times of the last successful job and of the last snapshot.
     const jobMs = job?.progress?.state === CaptureState.SUCCEEDED ? msOf(job.endTime) : 0;
     const snapshotMs = msOf(restorePoints.findLast(({ captured }) => captured)?.createTime);
     const captureMs = Math.max(msOf(states.at(-1)?.confirmTime), jobMs, snapshotMs) || undefined;

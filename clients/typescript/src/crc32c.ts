@@ -4,14 +4,18 @@ import { createRequire } from "node:module";
 const POLYNOMIAL = 0x82f63b78;
 const LANES = 8;
 
-// The tables and the implementation are initialized lazily, so a program that transfers no content starts sooner.
+// The lookup tables, and the chosen implementation. Both are set up lazily, so that a program that transfers no content
+// starts sooner.
 let lanes: Int32Array[] | undefined;
 let fastest: typeof crc32c | undefined;
 
 /** Computes the CRC32C of `bytes`, as ContentChunk.crc32c has it. */
 export const crc32c = (bytes: Uint8Array): number => fastestCrc32c()(bytes);
 
-/** Prefers the native package, which uses the CPU instruction and is five times as fast, but lacks some platforms. */
+/**
+ * Returns the fastest available implementation. The native package uses the CPU instruction and is five times as fast,
+ * but does not exist for every platform.
+ */
 export function fastestCrc32c(): (bytes: Uint8Array) => number {
   fastest ??= optional("@node-rs/crc32")?.crc32c ?? portableCrc32c;
   return fastest;

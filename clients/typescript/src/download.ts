@@ -143,8 +143,8 @@ export class Download implements AsyncIterable<Uint8Array> {
     if (this.#taken) throw new Error("a Download can be read once");
     this.#taken = true;
     try {
-      // Read to the very end. To cancel after the last byte would reset the stream, and HTTP/2 servers close
-      // connections that reset some thousand streams (CVE-2023-44487).
+      // Read until the server ends the stream. Cancelling after the last byte would reset the stream, and HTTP/2
+      // servers close a connection after a few thousand resets (CVE-2023-44487).
       for (let next = await this.#next(); next; next = await this.#next()) {
         const data = this.#arrival.take(next);
         if (data) yield data;
@@ -171,7 +171,8 @@ export class Download implements AsyncIterable<Uint8Array> {
   }
 
   /**
-   * Opens the missing range. Tries the live file first, because the server must read a stored revision from its start.
+   * Opens the range that is still missing. It prefers the live file, if that is unchanged, because the server can seek
+   * in it. The server has to read a stored revision from its start.
    */
   async #rest({ open }: Resumption): Promise<Download> {
     const range = this.#arrival.resume();
@@ -189,7 +190,7 @@ export class Download implements AsyncIterable<Uint8Array> {
   }
 }
 
-/** The messages of the call, one at a time. A message that is not asked for stays on the connection. */
+/** Reads the messages of the call one at a time. Unread messages stay on the connection, which applies backpressure. */
 class Parts {
   readonly #iterator: AsyncIterator<ContentPart>;
   readonly #idle: IdleTimer;
@@ -200,7 +201,8 @@ class Parts {
     private readonly call: ClientReadableStream<ContentPart>,
     readonly options: DownloadOptions,
   ) {
-    // Nothing awaits errors after the last read, such as the one caused by cancelling. They must not go unhandled.
+    // An error can arrive after the last read, for example from cancelling. This listener keeps it from going
+    // unhandled.
     call.on("error", () => undefined);
     this.#iterator = call[Symbol.asyncIterator]() as AsyncIterator<ContentPart>;
     this.#idle = new IdleTimer(options.idleMsMax, () => call.cancel());

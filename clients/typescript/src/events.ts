@@ -6,7 +6,9 @@ import { AdminService, EventSeverity, type WatchEventsResponse } from "./gen/saf
 export interface EventsOptions extends Pick<CallOptions, "signal" | "volume"> {
   /** Only events of at least this severity. */
   readonly severityMin?: EventSeverity;
-  /** Also the events and anchors of the audit trail. */
+  /**
+   * Also yield the events of the audit trail, and its anchors (digests against which the trail can be verified later).
+   */
   readonly includeAudit?: boolean;
   /** The `resumeToken` of the last message seen. Default: from now on. */
   readonly resumeToken?: string;

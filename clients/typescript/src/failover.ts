@@ -24,7 +24,9 @@ export class Failover {
   #address: string | undefined;
   /** Like `#address`, but kept after the connection breaks, until the failover. */
   #lastAddress: string | undefined;
-  /** The open calls, and the replica of each. `getPeer` of grpc-js knows that only once the replica has answered. */
+  /**
+   * The open calls, with the replica of each. grpc-js cannot tell this: `getPeer` works only after the replica answers.
+   */
   readonly #calls = new Map<AnyCall, string | undefined>();
   readonly #silence = new SilenceDetector({
     awaited: () => [...this.#calls.values()].map((address) => (this.#hasAlternative(address) ? address : undefined)),
@@ -89,7 +91,10 @@ export class Failover {
     if (isUnavailable(status)) this.#failOver(address);
   }
 
-  /** Does nothing when the client has left that replica already, so calls that fail together cause one failover. */
+  /**
+   * Moves new calls away from `address`. Does nothing if that has happened already, so that calls which fail together
+   * cause only one failover.
+   */
   #failOver(address: string): void {
     if (address !== this.#lastAddress || !this.#hasAlternative(address)) return;
     this.#lastAddress = undefined;
@@ -114,7 +119,8 @@ export class Failover {
     });
     let isEnded = false;
     const call = client.makeUnaryRequest(HEALTH_CHECK, same, same, Buffer.alloc(0), (error) => {
-      // Any result counts as an answer, except "unreachable", which the network reports for a host that is down.
+      // Even an error shows that the replica is not silent. The exception is "unreachable", which comes from the
+      // network when the host is down.
       if (!isEnded && !/E(HOST|NET)UNREACH/.test(error?.details ?? "")) onAnswer();
     });
     return () => {

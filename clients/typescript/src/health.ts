@@ -12,9 +12,9 @@ export interface Health {
    */
   readonly serving: boolean;
   readonly takesChanges: boolean | undefined;
-  /** The manifest of the history can be read. */
+  /** Whether the replica can read the manifest, the root file of the stored history. */
   readonly storeReads: boolean | undefined;
-  /** False while a committed change cannot be published. */
+  /** False while a committed change cannot be applied to the live files. */
   readonly published: boolean | undefined;
 }
 

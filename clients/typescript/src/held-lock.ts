@@ -18,8 +18,9 @@ export class HeldLock implements AsyncDisposable {
   #endsMs: number;
 
   /**
-   * `askedMs` is when the last renewal was requested, by `performance.now()`. The lock lasts for at least `ttlMs` from
-   * then on, however long the answer took. `firstPath` is the first exclusive path that the caller named.
+   * `askedMs` is the `performance.now()` at which the last renewal was requested. The lock lasts for at least `ttlMs`
+   * from then on, however long the answer took. `firstPath` is the first path that the caller locked exclusively, and
+   * selects the `fencingToken`.
    */
   constructor(
     locks: Locks,
@@ -50,13 +51,16 @@ export class HeldLock implements AsyncDisposable {
     return this.#losing.signal;
   }
 
-  /** Throws when the lock is lost. Compares the clock, too: if the process was stopped for long, no timer has run. */
+  /**
+   * Throws if the lock is lost. It also checks the expiry time itself, because after a long pause of the process the
+   * renewal timer may not have run yet.
+   */
   throwIfLost(): void {
     if (performance.now() >= this.#endsMs) this.#losing.abort(this.#expired());
     this.signal.throwIfAborted();
   }
 
-  /** `cause` is the last failed renewal. */
+  /** The LOCK_LOST error for a lock that has expired. `cause` is the error of the last failed renewal. */
   #expired(cause?: unknown): SafefileError {
     const why = cause instanceof Error ? ` The last renewal failed: ${cause.message}` : "";
     const message = `The lock ${this.lockId} ran out before it was renewed, so another program may hold it. Acquire a new lock, and read the files again.${why}`;
@@ -92,7 +96,7 @@ export class HeldLock implements AsyncDisposable {
         signal.removeEventListener("abort", end);
         resolve();
       };
-      // The timer keeps no process alive: a program that holds a lock has other work to wait for.
+      // The timer is unref'd, so that renewals alone do not keep the process alive once its work is done.
       const timer = setTimeout(end, Math.max(0, ms)).unref();
       if (signal.aborted) end();
       else signal.addEventListener("abort", end, { once: true });

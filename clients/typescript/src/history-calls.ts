@@ -42,7 +42,7 @@ import { SafefileError } from "./safefile-error.js";
 
 /** Lazy, so that the CLI builds this service descriptor only when it calls the service. */
 const methods = () => v1.RecoveryService.method;
-/** Retention and a rebuild read the whole history before they answer. */
+/** The default deadline of maintenance calls, such as retention or an index rebuild. They read the whole history. */
 const MAINTENANCE_DEADLINE_MS = 60 * 60_000;
 
 /** What one call needs of the client. */
@@ -103,8 +103,7 @@ export abstract class HistoryCalls {
   }
 
   async #pin(fields: { path: string; revision: bigint; pinned: boolean }, options: PinOptions): Promise<Revision> {
-    // Bypasses `change`, which may attach a lock id: a pin needs no lock, and the service rejects one that names a
-    // lock.
+    // Do not go through `change`, which may attach a `lockId`. The service rejects a pin request that has one.
     const { channel, volume, answerMsMax: deadlineMs } = this.calling(options);
     const request = {
       volume,
@@ -217,15 +216,18 @@ export abstract class HistoryCalls {
     return this.waitForRestore((await this.undo(path, changes, { ...options, lockId })).restoreId, options);
   }
 
-  /** A job that is awaited ends within the caller's `withLock`, so it acts under that lock. */
+  /**
+   * Chooses the lock for a job that the caller waits for. Such a job ends before any enclosing `withLock` block does,
+   * so it can act under that block's lock.
+   */
   #lockFor(path: string, options: UndoOptions): string | undefined {
     const { channel, volume } = this.calling(options);
     return channel.locks.fencing({ volume, paths: [path] }, options.lockId).lockId;
   }
 
   /**
-   * Waits for the end of a restore, undo or import. Throws JOB_INCOMPLETE unless it has done all. After any other
-   * error, and after an abort, the job goes on; a SafefileError has its id in `metadata.job_id`.
+   * Waits for the end of a restore, undo or import. Throws JOB_INCOMPLETE if the job did not do all its work. After any
+   * other error, and after an abort, the job keeps running. A SafefileError then has the job's id in `metadata.job_id`.
    */
   async waitForRestore(restoreId: string, options: RestoreWaitOptions = {}): Promise<v1.Restore> {
     let restore: v1.Restore;
@@ -236,7 +238,8 @@ export abstract class HistoryCalls {
       }
       restore = await this.getRestore(restoreId, options);
     } catch (error) {
-      // Override the outcome of the failed read, which would wrongly suggest that the job has changed nothing.
+      // The error is that of the watch, not of the job. Set UNKNOWN, so that it does not suggest that the job changed
+      // nothing.
       throw error instanceof SafefileError
         ? error.with({ outcome: "UNKNOWN", metadata: { job_id: restoreId } })
         : error;
@@ -308,7 +311,8 @@ export abstract class HistoryCalls {
   async exportTree(path: string, options: ExportOptions = {}): Promise<Download> {
     const { asOf, include = [], exclude = [], allowIncomplete, skipDigests } = options;
     const { channel, volume, open } = this.calling(options);
-    // Fail early on a replica that predates snapshots, which would ignore the field and export the live files.
+    // A replica that predates snapshots would ignore the snapshot field and export the live files. GetSnapshot fails on
+    // such a replica, so call it first.
     if (asOf && "snapshot" in asOf)
       await this.call(SnapshotService.method.getSnapshot, { volume, name: asOf.snapshot }, options);
     const point = asOf && pointOf(asOf);

@@ -84,8 +84,8 @@ export interface ExportOptions extends Pick<CallOptions, "volume" | "signal"> {
   /** Leave out what cannot be exported, such as sockets and pipes. The download's `warnings` list it. */
   readonly allowIncomplete?: boolean;
   /**
-   * Only for a caller that compares each file with the SHA-256 in its extended header. The archive is then checked by
-   * the CRC32C of its chunks, and the download has no `sha256`.
+   * Skips the SHA-256 of the whole archive. The archive is then checked only by the CRC32C of its chunks, and the
+   * download has no `sha256`. Use this only if you verify each file against the SHA-256 in its pax header.
    */
   readonly skipDigests?: boolean;
 }

@@ -33,7 +33,9 @@ export interface ListPastOptions extends ListDeletedOptions, StatPastOptions {
 
 export interface OperationsOptions extends CallOptions {
   readonly pageSize?: number;
-  /** Called when damage may have hidden operations. Without it, that fails the listing. */
+  /**
+   * Called if operations may be missing because the history is damaged. Without this callback, the listing then fails.
+   */
   readonly onWarning?: (warning: string) => void;
 }
 
@@ -80,8 +82,8 @@ export class History {
   }
 
   /**
-   * Describes how to restore a deleted path: a `file` by `undelete`, a directory by a restore to `restoreTime`. For a
-   * directory, a replica before version 0.5 gives UNIMPLEMENTED.
+   * Finds out how to restore a deleted path. If the answer has `file`, use `undelete`. Otherwise the path was a
+   * directory: restore it as of `restoreTime`. For a directory, a replica before version 0.5 gives UNIMPLEMENTED.
    */
   async deletion(path: string, options: CallOptions = {}): Promise<v1.DeletionSummary> {
     const request = { volume: this.#parts.volume(options), path, summarize: true };
@@ -108,7 +110,10 @@ export class History {
     return present(file);
   }
 
-  /** The entries that a directory had, sorted, over all pages. For a path that was no directory, that entry. */
+  /**
+   * The entries that a directory had, sorted, over all pages. If the path was not a directory, yields only its own
+   * entry.
+   */
   async *list(path: string, asOf: AsOf, options: ListPastOptions = {}): AsyncGenerator<FileInfo> {
     const { recursive, pageSize = PAGE_SIZE, onUnknown = refuseUnknown, onNote } = options;
     const request = { ...this.#at(path, asOf, options), recursive, pageSize };
@@ -171,7 +176,7 @@ export class History {
   }
 }
 
-/** A stream that is repeated only before its first message. */
+/** The `follow` settings for a stream that cannot resume. It is retried only if it fails before its first message. */
 const ONCE = { from: "", positionOf: () => undefined };
 
 function refuseUnknown({ path, note }: v1.PathNote): never {

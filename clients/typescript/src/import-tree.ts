@@ -40,7 +40,10 @@ type Part = NonNullable<MessageInitShape<typeof ImportTreeRequestSchema>["part"]
 const encode = (part: Part): Buffer =>
   Buffer.from(toBinary(ImportTreeRequestSchema, create(ImportTreeRequestSchema, { part })));
 
-/** Sends an archive no faster than the server takes it. Only the trailer can start the job. */
+/**
+ * Streams an archive to the server, with backpressure. The server starts the import job only on the last message (the
+ * trailer), so an earlier failure changes nothing.
+ */
 export async function importTree(
   path: string,
   archive: UploadSource,
@@ -73,7 +76,7 @@ export async function importTree(
     isAnswered = true;
     wake();
   };
-  /** Waits for `step`, unless the server answers first, which it does early only to refuse. */
+  /** Waits for `step`, or until the server answers. An answer before the end of the archive is always a rejection. */
   const unlessAnswered = <T>(step: Promise<T>): Promise<T | undefined> =>
     new Promise((resolve, reject) => {
       wake = () => resolve(undefined);
@@ -104,7 +107,7 @@ export async function importTree(
   } finally {
     signal?.removeEventListener("abort", cancel);
     cancel();
-    // Closes the source. A source that hangs must not hold up the answer.
+    // Close the source without awaiting it, so that a source that hangs cannot delay the answer.
     parts.return().catch(() => undefined);
   }
 }

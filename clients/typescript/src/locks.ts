@@ -54,7 +54,7 @@ export interface LockOptions extends CallOptions {
 export interface LocksOptions extends CallOptions {
   /** Only locks that cover this path or lie below it. */
   readonly path?: string;
-  /** Leave out the leases that changes hold. */
+  /** List only the locks that clients have acquired, not the short leases that the service takes for each change. */
   readonly clientLocksOnly?: boolean;
   readonly pageSize?: number;
 }
@@ -142,8 +142,8 @@ export class Locks {
   async hold(wishes: LockWish | readonly LockWish[], options: LockOptions = {}): Promise<HeldLock> {
     const { lockId, remaining } = await this.acquire(wishes, options);
     const ttlMs = remaining ? durationMs(remaining) : 0;
-    // The latency of the answer is unknown, and so is the lock's expiry. An immediate renewal gives a bound: the lock
-    // lasts for at least `ttlMs` from that request.
+    // `acquire` may have waited, and its answer may have been delayed, so the lock's expiry on the local clock is
+    // unknown. Renew at once to get a bound: the lock then lasts for at least `ttlMs` from `askedMs`.
     const askedMs = performance.now();
     try {
       const lock = await this.renew(lockId, { ...options, ttlMs });
@@ -155,19 +155,18 @@ export class Locks {
       held.signal.addEventListener("abort", () => this.#channel.locks.lose(lockId));
       return held;
     } catch (error) {
-      // No other code knows the id, so without this the lock would stay until it expires.
+      // Release the lock here. The caller never gets its id, so it would otherwise be held until it expires.
       await this.release(lockId).catch(() => undefined);
       throw error;
     }
   }
 
   /**
-   * Runs `work` while holding the lock, and releases the lock afterwards. When the lock is lost meanwhile, its `signal`
-   * is aborted and `withLock` fails even if `work` succeeds, since another holder may have made changes at the same
-   * time.
+   * Runs `work` while holding the lock, and releases the lock afterwards. If the lock is lost meanwhile, `held.signal`
+   * is aborted. `withLock` then fails even if `work` succeeds, since another holder may have made concurrent changes.
    *
-   * The lock fences each change that `work` makes through this client, whatever its path: after its loss they fail with
-   * LOCK_LOST. Other tasks that share the client wait for the lock like any other caller.
+   * The lock fences every change that `work` makes through this client, on any path: once the lock is lost, those
+   * changes fail with LOCK_LOST. Other tasks that share the client wait for the lock like any other caller.
    */
   async withLock<T>(
     wishes: LockWish | readonly LockWish[],
@@ -209,8 +208,8 @@ export class Locks {
   }
 
   /**
-   * Yields the locks held now, then every event, until `signal` is aborted. After a broken connection it resumes by
-   * itself; when events may be missing, the first one is a GAP.
+   * Yields the locks held now, then every lock event, until `signal` is aborted. After a broken connection it resumes
+   * by itself. If events may have been missed meanwhile, it first yields an event of the kind GAP.
    */
   watch(options: LockWatchOptions = {}): AsyncGenerator<WatchLocksResponse> {
     const { path = "", clientLocksOnly = false, resumeToken: from = "", signal } = options;

@@ -13,7 +13,7 @@ import {
 export interface TargetOptions {
   /** Replace a file at the target; its content stays as a revision. Without it the call fails with ALREADY_EXISTS. */
   readonly overwrite?: boolean;
-  /** What must be true of the target. `etag` and `ifRevision` beside it are about the source. */
+  /** The precondition for the target. The call's own `etag` and `ifRevision` options apply to the source. */
   readonly targetPrecondition?: Condition;
 }
 
@@ -40,7 +40,7 @@ export interface MakeDirectoryOptions extends ChangeOptions {
 export interface Moved {
   /** The change at the target. Its `backupRevision` is a revision of the target. */
   readonly result: MutationResult;
-  /** The revision that records the end of the source. Undefined for `validateOnly`. */
+  /** The revision that records the removal of the source. Undefined for `validateOnly`. */
   readonly sourceRevision: Revision | undefined;
 }
 

@@ -3,13 +3,15 @@ import { durationMs } from "@bufbuild/protobuf/wkt";
 import { type Lock, LockMode, LockScope, type LockTarget } from "./gen/safefile/v1/lock_service_pb.js";
 import { isReason, SafefileError } from "./safefile-error.js";
 
-/** The paths that a call is about. The volume "" is the replica's only one. */
+/** The volume and the paths that a call affects. The volume "" stands for the replica's only volume. */
 export interface Reach {
   readonly volume: string;
   readonly paths: readonly string[];
 }
 
-/** The locks that a request names. */
+/**
+ * The lock ids of a request: the lock that it acts under, and further locks that must still be held (see `OwnLocks`).
+ */
 export interface Fencing {
   readonly lockId: string | undefined;
   readonly fencingLockIds: string[];
@@ -20,11 +22,16 @@ export interface ScopedLock {
   readonly client: OwnLocks;
   readonly lock: Lock;
   readonly session: string;
-  /** Stays false for a lost lock, so that even a task that outlives the block fails with LOCK_LOST. */
+  /**
+   * Whether the lock was released normally. It stays false for a lost lock, so that the changes of a task that outlives
+   * the block still fail with LOCK_LOST.
+   */
   isReleased: boolean;
 }
 
-/** The scope of the running task, the innermost lock first. One storage serves all clients. */
+/**
+ * The scope of the running task: the locks of its enclosing `withLock` blocks, innermost first. Shared by all clients.
+ */
 const entered = new AsyncLocalStorage<readonly ScopedLock[]>();
 
 /**
@@ -35,12 +42,15 @@ const entered = new AsyncLocalStorage<readonly ScopedLock[]>();
  * So a task that has lost its lock cannot overwrite the work of the next holder.
  */
 export class OwnLocks {
-  /** By id, the least recently renewed first. */
+  /** The locks that this client holds, by id, with their expiry. The least recently renewed lock comes first. */
   readonly #held = new Map<string, { readonly lock: Lock; readonly endsMs: number }>();
   /** The locks whose `withLock` block is still running, by id. */
   readonly #scoped = new Map<string, ScopedLock>();
 
-  /** The `inherited` locks fence all changes, in any scope. */
+  /**
+   * `inherited` are the ids of locks held elsewhere, such as by a parent process. They fence every change of this
+   * client.
+   */
   constructor(private readonly inherited: readonly string[]) {}
 
   /** Notes a lock that was acquired or renewed, and forgets those that ran out. */
@@ -61,7 +71,8 @@ export class OwnLocks {
     const scoped = this.#scoped.get(lockId);
     this.#held.delete(lockId);
     this.#scoped.delete(lockId);
-    // Only the answer reveals whether the lock had been broken, so it keeps fencing its scope until then.
+    // The lock may have been broken without this client knowing, and only the answer of `release` reveals that. So the
+    // lock keeps fencing its scope until that answer has come.
     let wasHeld = true;
     try {
       wasHeld = await release();
@@ -71,17 +82,23 @@ export class OwnLocks {
     }
   }
 
-  /** Records that a lock is lost, so that it keeps fencing its scope even after a release. */
+  /**
+   * Records that a lock is lost. `remove` then treats it as expired, so it keeps fencing its scope even after a
+   * release.
+   */
   lose(lockId: string): void {
     this.#held.delete(lockId);
   }
 
-  /** Runs `work` so that the lock fences it, and all that it starts, until the lock is released. */
+  /**
+   * Runs `work` with the lock in its scope. Until it is released, the lock fences `work` and all tasks that `work`
+   * starts.
+   */
   within<T>(lock: Lock, session: string, work: () => T): T {
     const scoped = { client: this, lock, session, isReleased: false };
     this.#scoped.set(lock.lockId, scoped);
-    // A task that outlives a lost lock may take a new one, as a leader does that schedules its next round from
-    // within the block. The old lock then no longer fences it.
+    // Drop this client's locks whose blocks have ended. For example, a leader schedules its next round from inside the
+    // block, and that round takes a new lock. If the old lock was lost, it must not fail the new round's changes.
     const outer = (entered.getStore() ?? []).filter(
       (each) => each.client !== this || this.#scoped.has(each.lock.lockId),
     );
@@ -93,18 +110,23 @@ export class OwnLocks {
     return (entered.getStore() ?? []).filter(({ client, isReleased }) => client === this && !isReleased);
   }
 
-  /** The ids of all scoped and inherited locks, for a call that they only fence. */
+  /**
+   * The ids of all scoped and inherited locks. For a call that acts under none of them, but must fail if one is lost.
+   */
   get fencingLockIds(): string[] {
     return this.scope.map(({ lock }) => lock.lockId).concat(this.inherited);
   }
 
-  /** Chooses the lock that a change acts under, unless the caller has `named` one, and the others that fence it. */
+  /**
+   * Chooses the `lockId` of a change from the scope, unless the caller has `named` one. All other locks only fence it.
+   */
   fencing({ volume, paths }: Reach, named: string | undefined, scope = this.scope): Fencing {
     const locks = scope.filter(({ lock, isReleased }) => !isReleased && isOn(lock, volume)).map(({ lock }) => lock);
     const passed =
       locks.find((lock) => paths.some((path) => allowsChange(lock, path))) ??
       locks.find((lock) => paths.some((path) => isExclusiveBelow(lock, path))) ??
-      // Never fall back to a shared lock: a change under it could modify the paths that it is meant to keep unchanged.
+      // If no lock matches the paths, use any lock without a shared target. A change under a shared lock could modify
+      // the paths that the lock is meant to keep unchanged.
       locks.find((lock) => targetsOf(lock).every(({ mode }) => mode !== LockMode.SHARED));
     const lockId = named ?? passed?.lockId;
     return {

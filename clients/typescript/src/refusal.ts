@@ -1,7 +1,9 @@
 import { status as Code } from "@grpc/grpc-js";
 import { SafefileError } from "./safefile-error.js";
 
-/** The error with which the service would refuse the request. Nothing was sent. */
+/**
+ * Builds the error for a request that the client rejects before sending it, in the same form as the service's error.
+ */
 export function refusal(field: string, problem: string, requestId?: string): SafefileError {
   return new SafefileError(Code.INVALID_ARGUMENT, `${field} ${problem}. Nothing was changed.`, {
     reason: "ARGUMENT_INVALID",
@@ -21,8 +23,9 @@ export function guard(field: string, value: string | undefined): string | undefi
 }
 
 /**
- * Rejects `dryRun` or `validateOnly` on a call that lacks that option and would make a real change. Type checks miss
- * this in JavaScript, and for options held in a variable. `own` is the option that the call supports, if any.
+ * Rejects `dryRun` or `validateOnly` if the call does not support that option, because it would then make a real
+ * change. The compiler does not catch this in JavaScript, or when the options are in a variable. `own` is the option
+ * that the call does support, if any.
  */
 export function checkDryRun(options: object, own?: "dryRun" | "validateOnly"): void {
   const given: { readonly dryRun?: unknown; readonly validateOnly?: unknown } = options;

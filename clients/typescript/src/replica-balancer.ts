@@ -2,8 +2,8 @@ import { type ChannelOptions, connectivityState, experimental, Metadata } from "
 
 const POLICY = "safefile_failover";
 /**
- * The channel option that holds the `BalancerListener`. Its prefix excludes it from the subchannel key, so clients
- * still share connections.
+ * The name of the channel option that holds the `BalancerListener`. grpc-js shares a connection only among channels
+ * with equal options. The prefix exempts this option from that comparison.
  */
 const LISTENER = `${experimental.SUBCHANNEL_ARGS_EXCLUDE_KEY_PREFIX}.safefile_listener`;
 
@@ -21,14 +21,14 @@ export const balancerOptions = (listener: BalancerListener): ChannelOptions => (
 let generations = 0;
 
 /**
- * A grpc-js load-balancing policy that wraps `pick_first`, which by itself never abandons an open connection. `leave`
- * restarts it with the failed replicas at the end of the address list.
+ * A grpc-js load-balancing policy that adds failover to `pick_first`, which never abandons an open connection by
+ * itself. `leave` restarts `pick_first` with the failed replicas moved to the end of the address list.
  */
 export class ReplicaBalancer implements experimental.LoadBalancer {
   #child: experimental.ChildLoadBalancerHandler;
   #update: Update | undefined;
   #known: readonly string[] = [];
-  /** The most recent failure is last. */
+  /** The addresses of the replicas that have failed, with the most recent failure last. */
   #failed: readonly string[] = [];
   #generation = 0;
 
@@ -61,7 +61,8 @@ export class ReplicaBalancer implements experimental.LoadBalancer {
     return this.#child.updateAddressList(
       found.ok ? experimental.statusOrFromValue([...found.value].sort((a, b) => rank(a) - rank(b))) : found,
       experimental.parseLoadBalancingConfig({ pick_first: {} }),
-      // With the same options, `pick_first` would find the open connection to the failed replica, and prefer it.
+      // An option that changes with each failover forces new connections. Otherwise `pick_first` would find the open
+      // connection to the failed replica, and prefer it.
       { ...options, "safefile.generation": this.#generation },
       note,
     );

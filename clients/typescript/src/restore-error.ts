@@ -2,7 +2,10 @@ import { status as Code } from "@grpc/grpc-js";
 import { type RestoreProgress, RestoreState } from "./gen/safefile/v1/recovery_service_pb.js";
 import { SafefileError } from "./safefile-error.js";
 
-/** The error JOB_INCOMPLETE of a restore, undo or import, from its last progress. Undefined when it has done all. */
+/**
+ * Builds the JOB_INCOMPLETE error of a restore, undo or import from its last progress message. Undefined if the job did
+ * all its work.
+ */
 export function restoreError(restoreId: string, last: RestoreProgress): SafefileError | undefined {
   if (last.complete) return undefined;
   if (last.incompleteError) return SafefileError.fromStatus(last.incompleteError);
@@ -13,7 +16,7 @@ export function restoreError(restoreId: string, last: RestoreProgress): Safefile
   return new SafefileError(Code.FAILED_PRECONDITION, message, { reason: "JOB_INCOMPLETE", metadata });
 }
 
-/** A replica up to version 0.4.0 does not say whether a job is complete. */
+/** Derives from the counters why a job is incomplete, because a replica up to version 0.4.0 does not report that. */
 function causeByCounts({ state, filesFailed, filesLeft, hardLinksNotKept, filesTotal }: RestoreProgress) {
   if (state === RestoreState.CANCELLED) return "cancelled";
   if (state !== RestoreState.SUCCEEDED && state !== RestoreState.PARTIALLY_FAILED) return "failed";

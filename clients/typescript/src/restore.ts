@@ -33,8 +33,8 @@ export interface RestoreOptions extends CallOptions {
   /** Let other callers change the tree meanwhile. Files that they change are left alone and reported. */
   readonly allowWriters?: boolean;
   /**
-   * If the restore does not fit otherwise, drop for good what other programs wrote after the point. Each progress lists
-   * that in `dropped`. Needs the right `administer`.
+   * If the volume has too little free space for the restore, permanently drop what other programs wrote after `asOf`.
+   * Progress messages list that content in `dropped`. Needs the permission `administer`.
    */
   readonly makeRoom?: boolean;
   readonly include?: readonly string[];
@@ -46,7 +46,7 @@ export interface RestoreOptions extends CallOptions {
   /** Restore to this path and leave the original one alone. */
   readonly targetPath?: string;
   readonly dryRun?: boolean;
-  /** A lock of the caller under which the job acts. The job fails if the lock ends before it does. */
+  /** A lock of the caller under which the job acts. The job fails if the lock ends while the job is still running. */
   readonly lockId?: string;
   readonly requestId?: string;
   readonly priority?: number;
@@ -90,7 +90,7 @@ export function pointOf(asOf: RestoreOptions["asOf"]) {
       : { case: "asOfOperation" as const, value: asOf.operation };
 }
 
-/** A misspelled policy must not become "always". */
+/** Converts the `overwrite` option. An unknown name throws, because it would otherwise act as the default, "always". */
 export function policyOf(overwrite: keyof typeof POLICIES = "always"): OverwritePolicy {
   if (Object.hasOwn(POLICIES, overwrite)) return POLICIES[overwrite];
   throw new RangeError(`overwrite must be one of ${Object.keys(POLICIES).join(", ")}`);
@@ -138,7 +138,7 @@ export async function* watchRestore(
   for await (const response of follow(channel, followed, signal)) {
     const { event } = response;
     if (event.case === "progress") {
-      // A replica up to version 0.4.0 does not send these.
+      // A replica up to version 0.4.0 does not send the "processed" counts, so fall back to the "done" counts.
       event.value.filesProcessed ||= event.value.filesDone;
       event.value.bytesProcessed ||= event.value.bytesDone;
     }

@@ -10,7 +10,10 @@ export interface RetryPolicy {
   readonly attemptsMax: number;
   /** No attempt begins later than this after the first failure. */
   readonly timeMsMax: number;
-  /** The first pause. Each next one is twice as long, up to `backoffMsMax`, less a random part of up to a half. */
+  /**
+   * The pause before the first retry. It doubles with each retry, up to `backoffMsMax`. Jitter shortens each pause by
+   * up to half.
+   */
   readonly backoffMsMin: number;
   readonly backoffMsMax: number;
 }
@@ -22,7 +25,10 @@ export const RETRY_DEFAULT: RetryPolicy = {
   backoffMsMax: 5_000,
 };
 
-/** With these codes the service may answer before it has looked up the request id. */
+/**
+ * The status codes that the service may return before it has looked up the request id. They say nothing about whether
+ * an earlier attempt with that id has committed.
+ */
 const BEFORE_REQUEST_ID: ReadonlySet<Code> = new Set([
   Code.UNAVAILABLE,
   Code.UNAUTHENTICATED,
@@ -61,8 +67,8 @@ export class Retry {
     const error = this.#settle(failure);
     if (this.#renewsToken(error, signal)) return;
     if (!(error instanceof SafefileError) || error.code !== Code.UNAVAILABLE || signal?.aborted) throw error;
-    // No backoff while untried replicas remain: failed ones go to the end of the list, so each failover reaches a new
-    // one.
+    // Skip the backoff if the client has just failed over to a replica that this call has not tried. Failed replicas
+    // move to the end of the list, so each failover reaches a new one until all have been tried.
     const isUntried = this.failover.count > this.#failovers && this.#attempts < this.failover.replicas;
     const pauseMs = isUntried ? 0 : Math.max(this.#backoffMs(), error.retryAfterMs ?? 0);
     const nowMs = performance.now();
@@ -109,7 +115,7 @@ export class Retry {
     this.#policy = { ...this.#policy, attemptsMax: Infinity, timeMsMax: isEndless ? Infinity : timeMsMax };
   }
 
-  /** A call whose token was refused is repeated once, at once, with another token. */
+  /** Whether to retry at once with a new token. That happens only once, and only if the service rejected the token. */
   #renewsToken(error: unknown, signal: AbortSignal | undefined): boolean {
     const isRefused = error instanceof SafefileError && error.code === Code.UNAUTHENTICATED;
     if (!isRefused || this.#hasNewToken || signal?.aborted) return false;
@@ -123,8 +129,8 @@ export class Retry {
   }
 
   /**
-   * When one attempt may have committed, a later one does not change that if it never reached the service or was
-   * refused before its request id was looked up. Only an answer to the same request id settles the outcome.
+   * Corrects the outcome of a failure. After an attempt that may have committed, later failures are UNKNOWN, too. The
+   * exception is an error that the service gave after looking up the request id, because that covers all attempts.
    */
   #settle<F>(failure: F): F | SafefileError {
     if (!(failure instanceof SafefileError)) return failure;

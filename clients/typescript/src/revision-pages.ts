@@ -5,9 +5,12 @@ import type { ListRevisionsResponse } from "./gen/safefile/v1/recovery_service_p
 import { SafefileError } from "./safefile-error.js";
 
 export interface RevisionsOptions extends Omit<ListOptions, "onLeftOut" | "verify"> {
-  /** Also the revisions that the file had under its earlier names. Read `path` in each. */
+  /** Also list the revisions that the file had before it was moved. Their `path` is the file's name at that time. */
   readonly follow?: boolean;
-  /** Called when the replica has not followed a move, as an older one does not. Without this, the listing fails. */
+  /**
+   * Called if `follow` is set but the replica did not follow a move, as with an older replica. Without this callback,
+   * the listing then fails.
+   */
   readonly onNotFollowed?: () => void;
 }
 

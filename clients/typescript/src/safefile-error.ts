@@ -54,9 +54,12 @@ export interface ErrorFacts {
 
 const DETAILS_KEY = "grpc-status-details-bin";
 const DOMAIN = "safefile";
-/** What grpc-js puts before the message of a call for which there was no token. */
+/** The prefix that grpc-js adds to the error message when the client could not obtain a token for the call. */
 const PLUGIN_FAILED = /^Getting metadata from plugin failed with error: /;
-/** grpc-js reports these as INTERNAL. They also hit a call that begins just as the server renews its connection. */
+/**
+ * The messages for a broken HTTP/2 stream. grpc-js reports them as INTERNAL, but this client treats them as UNAVAILABLE
+ * and retries. They occur even in normal operation, if a call begins just as the server renews the connection.
+ */
 const STREAM_BROKE = /^(Received RST_STREAM with code [012]\b|Write error: )/;
 /** How grpc-js reports the answer of a proxy that limits the size of requests. */
 const TOO_LARGE = /HTTP status code 413\b/;
@@ -177,7 +180,10 @@ function factsOf({ details }: Status): ErrorFacts {
   };
 }
 
-/** Finds the first detail of a type. Undefined also when the details are unreadable: code and message remain. */
+/**
+ * Finds the first error detail of a type. Returns undefined if the details cannot be decoded, so that the error is
+ * still reported with its code and message.
+ */
 function find<D extends DescMessage>(details: readonly Any[], schema: D): MessageShape<D> | undefined {
   try {
     for (const any of details) {

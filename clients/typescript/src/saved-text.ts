@@ -56,7 +56,7 @@ function notUtf8(bytes: Uint8Array): TextError {
     else good = middle;
   }
   const before = (beginningOf(bytes, good) ?? "").replace(/\r\n?/g, "\n");
-  // Leaves out a last character that is cut off, so `at` is where the invalid one begins.
+  // `beginningOf` omits an incomplete last character, so `at` is the offset at which the invalid sequence begins.
   const at = Buffer.byteLength(beginningOf(bytes, good) ?? "") + (hasMark(bytes) ? 3 : 0);
   const byte = bytes[at] ?? 0;
   const column = before.length - before.lastIndexOf("\n");

@@ -1,4 +1,7 @@
-/** Time is counted in ticks of a timer, so a pause of this process never looks like a replica's silence. */
+/**
+ * The interval of the detector's timer. Silence is counted in ticks and not by the clock, so a pause of this process is
+ * not mistaken for a silent replica.
+ */
 const TICK_MS = 250;
 const CHECK_AFTER_TICKS = 2_000 / TICK_MS;
 export const SILENT_MS = 5_000;
@@ -25,8 +28,8 @@ export class SilenceDetector {
   }
 
   /**
-   * Starts timing a replica's silence. Timing continues after the call ends, so short deadlines also lead to a
-   * failover.
+   * Starts timing a replica's silence. Timing continues after the call has ended. Otherwise calls with a deadline below
+   * SILENT_MS would never lead to a failover.
    */
   expect(address: string): void {
     if (!this.#quiet.has(address)) this.#quiet.set(address, { ticks: 0 });

@@ -13,13 +13,16 @@ import type { Call } from "./locks.js";
 import { checkDryRun, guard } from "./refusal.js";
 import { newRequestId } from "./request-id.js";
 
-/** There is no deadline, because the time of a first capture grows with the tree. `signal` cancels the call. */
+/**
+ * The options of `Snapshots.create`. There is no deadline, because the first capture of a large tree can take very
+ * long. Use `signal` to cancel the call.
+ */
 export interface SnapshotOptions extends Pick<CallOptions, "signal" | "volume"> {
   /** The snapshot is deleted this long after it is made. Default: never. */
   readonly lifetimeMs?: number;
   /** Globs, relative to the path, of what is no part of the snapshot. */
   readonly exclude?: readonly string[];
-  /** Take only what has a history already. */
+  /** Do not capture the tree first. The snapshot then lacks what other programs have written since the last capture. */
   readonly skipCapture?: boolean;
   /** A lock of the caller on the tree, under which the capture acts. */
   readonly lockId?: string;
@@ -37,7 +40,8 @@ export type SnapshotMade = Pick<
 };
 
 /**
- * The limit on resuming an interrupted call. Without it, a call that always fails after some progress would never end.
+ * How often an interrupted `create` is resumed. Each message resets the retry count, so without this limit a call that
+ * always fails after some progress would never end.
  */
 const INTERRUPTIONS_MAX = 8;
 
@@ -85,7 +89,7 @@ export class Snapshots {
     return { snapshot: present(snapshot), progress, leftOut, replayed, unsteadyPaths, limitedByOlderReplica, warnings };
   }
 
-  /** Fails with BACKUP_VERSION when there is none of that name. */
+  /** Returns the snapshot with this name. Fails with BACKUP_VERSION if there is none. */
   async get(name: string, options: CallOptions = {}): Promise<Snapshot> {
     const request = { volume: this.#volumeOf(options), name };
     return present((await this.#call(methods().getSnapshot, request, options)).snapshot);
@@ -100,7 +104,7 @@ export class Snapshots {
   async delete(name: string, options: CallOptions = {}): Promise<Snapshot> {
     checkDryRun(options);
     const snapshot = await this.get(name, options);
-    // With the id, a repeated call cannot delete a later snapshot of that name.
+    // Send the snapshot's id, too, so that a retry cannot delete a newer snapshot with the same name.
     const request = { volume: this.#volumeOf(options), name, snapshotId: snapshot.snapshotId };
     await this.#call(methods().deleteSnapshot, request, options);
     return snapshot;

@@ -17,7 +17,10 @@ export interface TestCluster extends AsyncDisposable {
   /** A client of all replicas. */
   readonly client: SafefileClient;
   readonly addresses: readonly string[];
-  /** The first process of each replica. A killed replica starts again at its address. */
+  /**
+   * The pid with which each replica was first started. A killed replica is restarted at the same address, with a new
+   * pid.
+   */
   readonly pids: readonly number[];
   /** The URL of the web console. */
   readonly console: string;

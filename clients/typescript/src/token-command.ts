@@ -14,7 +14,7 @@ export class TokenCommand {
   }
 
   token(isRefused: boolean): Promise<string> {
-    // Concurrent calls are rejected for the same old token, so they share one run of the command.
+    // When a token expires, several concurrent calls are rejected at once. They all share one run of the command.
     if (this.#token === undefined || (isRefused && !this.#isRunning)) this.#token = this.#run();
     return this.#token;
   }

@@ -2,8 +2,8 @@ import { type CallCredentials, status as Code, credentials, Metadata } from "@gr
 import { CredentialError } from "./certificate-files.js";
 
 /**
- * A token, or a function that is asked for one for each call. `isRefused` is true when the service has refused a token
- * since the last time, so that a function that keeps its token gets another one.
+ * A token, or a function that supplies the token for each call. `isRefused` is true if the service has rejected a token
+ * since the function last ran. A function that caches its token should then fetch a new one.
  */
 export type TokenSource = string | ((isRefused: boolean) => string | Promise<string>);
 

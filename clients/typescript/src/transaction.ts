@@ -208,7 +208,8 @@ function actionOf(step: TransactionStep): NonNullable<MessageInitShape<typeof Tr
     case "check":
       return { case: undefined };
     default:
-      // A caller without type checks may misspell an action. It must not pass as a mere check.
+      // A JavaScript caller may misspell an action. Throw, because the service treats a step without an action as a
+      // check.
       throw new TypeError(`"${(step as { action: unknown }).action}" is no action of a transaction`);
   }
 }

@@ -20,7 +20,7 @@ interface Write<Data extends Content = Uint8Array> extends Replacing {
   readonly action: "write";
   readonly data: Data | TreeContent;
   /**
-   * With both `sizeBytes` and `sha256`, the content is read only to send it. Otherwise it is read once more, before.
+   * Unless both `sizeBytes` and `sha256` are given, the content is read an extra time to compute them before sending.
    */
   readonly sizeBytes?: number;
   readonly sha256?: Uint8Array;
@@ -44,7 +44,7 @@ type Action<Data extends Content> =
   | ({
       readonly action: "copy";
       readonly target: string;
-      /** These three are only for a file. */
+      /** `revision`, `mode` and `modifiedTime` apply only to the copy of a file. */
       readonly revision?: number | bigint;
       readonly mode?: number;
       readonly modifiedTime?: ModifiedTime;
@@ -117,7 +117,8 @@ function actionOf(step: MeasuredStep): NonNullable<MessageInitShape<typeof TreeO
     case "check":
       return { case: undefined };
     default:
-      // A caller without type checks may misspell an action. It must not pass as a mere check.
+      // A JavaScript caller may misspell an action. Throw, because the service treats a step without an action as a
+      // check.
       throw new TypeError(`"${(step as { action: unknown }).action}" is no action of a large transaction`);
   }
 }

@@ -8,8 +8,8 @@ import { refusal } from "./refusal.js";
 import { isReason, SafefileError } from "./safefile-error.js";
 
 /**
- * Each attempt sets its own precondition and request id. `deadlineMs` covers all attempts; without it, each RPC has the
- * default deadline.
+ * The options of `update`, a read-modify-write that retries after a conflict. It takes no precondition or request id,
+ * because each attempt sets its own. `deadlineMs` covers all attempts; without it, each RPC has the default deadline.
  */
 export interface UpdateOptions
   extends Omit<WriteOptions, keyof Condition | "requestId">,
@@ -68,11 +68,11 @@ export async function update(
         if (missing && isReason(error, "PATH_NOT_FOUND")) return { bytes: missing, file: undefined };
         throw end.named(error instanceof SafefileError ? error.with({ outcome: "NOT_COMMITTED" }) : error);
       });
-    // The function gets a copy, because it may change the bytes in place and return them.
+    // `transform` gets a copy. If it changed the original bytes in place, the comparison below would see no difference.
     const bytes = bytesOf(await end.unlessReached(() => transform(Buffer.from(before.bytes))), path);
     if (before.file && Buffer.compare(bytes, before.bytes) === 0)
       return { changed: false, bytes, file: before.file, result: undefined };
-    // Unlike a revision, the etag also fits a file that another program wrote.
+    // Use the etag as the precondition, because a file that another program wrote has an etag but no revision.
     const condition = before.file ? { etag: before.file.etag } : { ifRevision: 0 };
     try {
       const result = await files.write(path, bytes, { ...options, ...condition, signal });

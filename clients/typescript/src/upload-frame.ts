@@ -11,7 +11,10 @@ export interface UploadChunk {
   readonly crc32c: number | undefined;
 }
 
-/** Space for tags, lengths and numbers around the data: 1 + 10, 1 + 5, 1 + 10 and 1 + 4 bytes at most. */
+/**
+ * The most bytes that protobuf adds to a chunk's data. Each field has a one-byte tag, followed by the chunk's length
+ * (up to 10 bytes), the data's length (5), the offset (10) or the CRC (4).
+ */
 const OVERHEAD_BYTES_MAX = 33;
 
 /**
@@ -29,8 +32,8 @@ export function encodeUploadFrame(
 }
 
 /**
- * Encodes a chunk by hand, because nearly all bytes of an upload pass here: that takes one copy of the data instead of
- * three, and no buffer that grows by doubling. A test compares the bytes with those of `toBinary`.
+ * Encodes a chunk by hand, because nearly all bytes of an upload pass through here. This copies the data once, while
+ * `toBinary` copies it three times and grows its buffer by doubling. A test checks that both give the same bytes.
  */
 export function encodeChunk(
   field: number,
@@ -71,7 +74,7 @@ function varintBytes(value: number): number {
   return bytes;
 }
 
-/** Divides instead of shifting, because offsets exceed 32 bits. */
+/** Writes a varint, and returns the position after it. It divides, because JavaScript's shifts truncate to 32 bits. */
 function writeVarint(out: Buffer, start: number, value: number): number {
   let at = start;
   let rest = value;

@@ -23,17 +23,19 @@ export interface UploadOptions extends ChangeOptions {
   /** SHA-256 of the whole content, when known. The server then refuses any other content. */
   readonly sha256?: Uint8Array;
   /**
-   * Computes `sha256` for a source that can be read again, only where the upload needs it: to resume an earlier
-   * process, to repeat a request that was committed, and for a content rule that requires it. Other uploads read the
-   * source once.
+   * Computes `sha256` lazily, for a source that can be read again. It is called in three cases: the upload resumes that
+   * of an earlier process, the request id was already committed, or the service requires a digest for this path. In all
+   * other cases the source is read only once.
    */
   readonly sha256OnDemand?: () => Promise<Uint8Array>;
   /** Send a CRC32C with each chunk, so that the server refuses a damaged one. Default true. */
   readonly crc32c?: boolean;
   /**
-   * The name under which the service keeps the bytes when the stream breaks. Default: a random one, or none for a
-   * source that cannot be read again. Give a name to resume an upload of an earlier process: the client then first asks
-   * how much the service holds. A name stands for one content; uploads that use the same name at once abort each other.
+   * The name under which the service keeps the received bytes if the stream breaks. Default: a random name, or none if
+   * the source cannot be read again.
+   *
+   * Give a name to resume an upload of an earlier process. The client then first asks how much the service holds. Use
+   * each name for only one content. Concurrent uploads with the same name abort each other.
    */
   readonly uploadId?: string;
   /**
@@ -60,10 +62,16 @@ export interface UploadSettings {
 /** How many chunks may wait for the connection. With the flow-control window of HTTP/2 this bounds the memory. */
 const CHUNKS_IN_FLIGHT_MAX = 4;
 
-/** How often the service may name another offset without holding more bytes than before. */
+/**
+ * The service rejects a chunk at the wrong offset, and tells the client where to resume. This limits how often in a row
+ * that may happen without the service holding more bytes than before.
+ */
 const OFFSETS_WITHOUT_PROGRESS_MAX = 3;
 
-/** An offset past any file. A first chunk there makes the service report how much it holds, and never commits. */
+/**
+ * An offset beyond the end of any file, used as a probe. The service rejects a first chunk at this offset, and its
+ * error says how many bytes it holds. The probe can never commit the upload.
+ */
 const BEHIND_ALL = Number.MAX_SAFE_INTEGER;
 
 /**
@@ -82,7 +90,8 @@ export async function upload(
   const digest = replayable && !content.isDeclared ? options.sha256OnDemand : undefined;
   const withDigest = (sha256: Uint8Array) =>
     upload(source, options, { ...settings, header: { ...settings.header, sha256 } });
-  // How much an earlier process uploaded is unknown. A first chunk past that point makes the service report its offset.
+  // If an earlier process may have uploaded a part, start at or beyond the end of the content. The service then reports
+  // the offset at which to resume.
   let offset = 0;
   if (digest) offset = BEHIND_ALL;
   else if (options.uploadId !== undefined && replayable) offset = settings.sizeBytes ?? BEHIND_ALL;
@@ -99,12 +108,14 @@ export async function upload(
     try {
       const result = await attempt.run(source, offset);
       if (!digest || offset !== BEHIND_ALL) return result;
-      // The request id was committed before. Repeat with the digest, so that the service can compare the content.
+      // The probe succeeded, which means that this request id was committed before. Repeat the call with the digest, so
+      // that the service can check that the content is the same.
       return digest().then(withDigest);
     } catch (failure) {
       if (digest && offset === BEHIND_ALL && needsDigest(failure)) return digest().then(withDigest);
       if (!replayable && attempt.began) throw failure;
-      // The source could not be read again. The earlier attempt may have committed, so its outcome stays unknown.
+      // This attempt failed locally, as when the source cannot be read again. An earlier attempt may still have
+      // committed, so throw that attempt's error, whose outcome is UNKNOWN.
       if (!(failure instanceof SafefileError) && retry.unsettled !== undefined)
         throw retry.unsettled.with({ cause: failure });
       const named = offsetIn(failure);
@@ -118,8 +129,8 @@ export async function upload(
         continue;
       }
       await retry.after(failure, options.signal);
-      // This offset is a guess. When the service holds less than was handed to the connection, it names its own offset.
-      // An attempt that never reached the service leaves the guess as it was.
+      // Assume that the service has received all that was sent. If it holds less, it rejects the next attempt and
+      // reports the right offset. An attempt that never reached the service leaves the offset unchanged.
       offset = uploadId === "" ? 0 : Math.max(offset, attempt.sentBytes);
     }
   }
@@ -230,7 +241,8 @@ class Attempt {
       // The service may hold the whole content, so the source is not read yet.
       this.content.unread ||= this.content.hashedBytes < start;
     } else end = await this.#chunks(source, start, withCrc);
-    // An answer before the last byte is final: the server has not been asked to commit.
+    // If the server has answered before the last byte, send nothing more. Otherwise send the empty chunk that asks it
+    // to commit.
     this.#ended = !this.#answered;
     if (this.#ended) await this.#write({ data: new Uint8Array(), offset: end, crc32c: undefined });
   }
@@ -246,7 +258,7 @@ class Attempt {
       const rest = data.subarray(Math.min(data.length, Math.max(0, start - offset)));
       if (rest.length > 0 || offset >= start) {
         const at = offset + data.length - rest.length;
-        // Without a checksum, an empty chunk would end the upload.
+        // An empty keepalive chunk always gets a CRC, because an empty chunk without one marks the end of the upload.
         await this.#write({ data: rest, offset: at, crc32c: withCrc || rest.length === 0 ? crc32c(rest) : undefined });
         end = offset + data.length;
         if (this.#answered) return end;

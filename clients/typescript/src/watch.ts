@@ -10,7 +10,10 @@ import { SafefileError } from "./safefile-error.js";
 export interface FileWatchOptions extends Pick<CallOptions, "signal" | "volume"> {
   /** Report changes at any depth below the path. Default: only the path itself and its direct entries. */
   readonly recursive?: boolean;
-  /** At a deployed path, also report the changes of the served release, and a gap at each switch. */
+  /**
+   * If the path is a link made by `deploy`, also report the changes in the release that it points to. Each switch to
+   * another release is reported as a "gap" event.
+   */
   readonly followReleases?: boolean;
   /** The `resumeToken` of the last event seen. Default: from now on. */
   readonly resumeToken?: string;
@@ -62,7 +65,9 @@ export interface WatchedChange {
   readonly resumeToken: string;
 }
 
-/** Yields only the changes among the messages of a watch. Where some may be missing, it throws. */
+/**
+ * Yields only the changes among the messages of a watch. Throws DATA_LOSS at a gap, where changes may have been missed.
+ */
 export async function* changesIn(
   messages: AsyncIterable<WatchFilesResponse>,
   path: string,

@@ -29,7 +29,8 @@ export interface FileWrite<Data extends Content = Uint8Array> extends Omit<Chang
 
 export interface WriteManyOptions extends CallOptions {
   /**
-   * How many writes are taken from the source ahead of the answers that the caller has taken, 1 to 1,024. Default 64.
+   * The most writes that have been read from the source but whose answers the caller has not consumed. From 1 to 1,024;
+   * default 64.
    */
   readonly inFlight?: number;
   /**
@@ -53,11 +54,12 @@ export interface WriteManySettings {
   readonly answerMsMax: (write: FileWrite<Content>) => number;
 }
 
-/** The server reads this many writes of a stream before it has answered the first. */
+/** The default of `inFlight`. It matches the number of writes of one stream that the server works on at once. */
 const IN_FLIGHT = 64;
 const IN_FLIGHT_MAX = 1024;
 /**
- * Writes stay in memory until they are answered, because they may be sent again. Above this sum the source is not read.
+ * The limit on the total size of unanswered writes; above it, reading from the source pauses. A write stays in memory
+ * until it is answered, because it may have to be sent again.
  */
 const HELD_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -73,8 +75,8 @@ export class WriteMany {
   readonly #inFlightMax: number;
   readonly #source: AsyncIterator<FileWrite<Content>> | Iterator<FileWrite<Content>>;
   /**
-   * The caller's `withLock` scope, saved because the source is also read in connection events, outside its async
-   * context.
+   * The locks of the caller's enclosing `withLock` blocks. They are saved here because writes are also prepared in the
+   * connection's event handlers, which run outside the caller's async context.
    */
   readonly #scope: readonly ScopedLock[];
   readonly #retry: Retry;
@@ -180,7 +182,8 @@ export class WriteMany {
     const data = bytesOf(write.data, path);
     const fencing = channel.locks.fencing({ volume, paths: [path] }, write.lockId, this.#scope);
     const requestId = write.requestId ?? newRequestId();
-    // The service would end the stream for either mistake, and with it all other writes.
+    // Reject an empty or duplicate request id here. The service would end the whole stream, failing the other writes
+    // too.
     if (requestId === "") throw new RangeError(`the request id of ${path} is empty`);
     if (this.#pending.has(requestId)) throw new RangeError(`the request id ${requestId} is in flight already`);
     let options: MutationOptions;
@@ -247,8 +250,8 @@ export class WriteMany {
   }
 
   /**
-   * Sends a write again after a pause, on a new stream. A replica that drains waits for its streams to end, so this one
-   * is ended; the new one may reach another replica. It also carries another token, if this one was refused.
+   * Sends a write again after a pause, on a new stream. The old stream is ended, because a draining replica waits for
+   * its streams to end. The new stream may reach another replica, and gets a new token if the old token was rejected.
    */
   async #repeat(stream: WriteStream, write: PendingWrite, error: SafefileError): Promise<void> {
     stream.end();
@@ -311,14 +314,14 @@ export class WriteMany {
 
   async #leave(): Promise<void> {
     this.#left.abort();
-    // The last answer may come before the end of its stream. A stream without open writes is ended, not cancelled.
+    // All answers may have arrived while a stream is still open. In that case end it cleanly, and otherwise cancel it.
     for (const stream of this.#streams) {
       if (this.#pending.size === 0 && this.#failure === undefined) stream.end();
       else stream.cancel();
     }
     const ended = this.#drained && this.#sourceFailure === undefined;
     if (ended || this.#source.return === undefined) return;
-    // When the source is being read at this moment, it closes after that read, and nothing waits for it.
+    // Close the source. If a read is in progress, the close is not awaited, because that read may block indefinitely.
     const closed = Promise.resolve(this.#source.return()).catch(() => undefined);
     if (!this.#reading) await closed;
   }

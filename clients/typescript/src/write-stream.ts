@@ -142,7 +142,8 @@ export class WriteStream {
     clearTimeout(this.#timer);
     const left = [...this.#pending.values()];
     this.#pending.clear();
-    // The service authenticates the caller before it reads the first write, so no write was applied then.
+    // The service authenticates the caller before it reads the first write. So UNAUTHENTICATED before any answer means
+    // that no write was applied.
     const isRefused = cause?.code === Code.UNAUTHENTICATED && !this.#isHeard;
     const isLost = cause === undefined || !(neverBegan(cause) || isRefused);
     for (const write of left) {

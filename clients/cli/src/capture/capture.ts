@@ -54,7 +54,7 @@ export async function watchCapture(context: CommandContext, captureId: string): 
     const details = [ended.error?.message ?? ""];
     throw new CliError(`The capture could not go on. What was captured stays; ${rest}`, EXIT.failed, { details });
   }
-  // A replica up to version 0.4.0 gives only the state.
+  // A replica up to version 0.4.0 sends no `incompleteError`, so fall back to a generic message.
   const what = incompleteError?.message ?? "The capture is not complete.";
   throw new CliError(`${what} ${rest}`, state === CaptureState.PARTIALLY_FAILED ? EXIT.partial : EXIT.failed);
 }

@@ -5,7 +5,9 @@ import { nameOf, timeText } from "../shown.js";
 
 const line = (title: string, text: string): string => title.padEnd(16) + text;
 
-/** The part of `status` about replicas and Redis servers. Only administrators may know them. */
+/**
+ * Builds the section of `status` about replicas and Redis servers. It is empty unless the caller is an administrator.
+ */
 export async function clusterPart({ client, volume, signal }: CommandContext, { mayAdminister }: GetVersionResponse) {
   if (!mayAdminister) return { document: {}, lines: [] };
   const request = { volume, availabilityOnly: true };

@@ -1,4 +1,7 @@
-/** The last lines of `status`: captures, restore points, the mirror and alarms, as far as the caller may know them. */
+/**
+ * Builds the last sections of `status`: captures, restore points, the mirror and alarms. Each section shows only what
+ * the caller is permitted to see.
+ */
 import {
   AdminService,
   ageText,
@@ -17,7 +20,7 @@ import { clusterPart } from "./cluster.js";
 import { intervalText } from "./schedules.js";
 import { treeText } from "./shown.js";
 
-/** How many trees get lines of their own. `--json` has all. */
+/** The maximum number of trees that the text output lists. `--json` lists all trees. */
 const TREES_MAX = 5;
 /** Shown to non-administrators instead of "none": a parent tree may have captures or alarms that they may not see. */
 const NONE_SEEN = "none that you may see";

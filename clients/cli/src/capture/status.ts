@@ -31,7 +31,8 @@ export async function status(context: CommandContext, typed: string | undefined,
   const { all = false, check = false, checkSafe = false } = flags;
   const path = volumePath(typed ?? "");
   const exclude = await treeExcludes(context, path, flags);
-  // A script must get its exit code, even if nobody reads the list.
+  // `onlyPrints` lets the command end successfully as soon as stdout is closed. With --check or --check-safe the
+  // command must instead run to its end, because a script needs the exit code.
   if (!check && !checkSafe) output.onlyPrints();
   const entriesMax = all || output.json ? 0 : LINES_MAX;
   const { summary, listed } = await list(context, path, { exclude, fold: !all, entriesMax }).catch((error: unknown) =>
@@ -40,12 +41,13 @@ export async function status(context: CommandContext, typed: string | undefined,
   const { entriesExamined, entriesFailed, entriesSkipped, room, gone, storedExclude } = summary;
   const differing = differingIn(summary);
   const unlisted = differing + entriesFailed + entriesSkipped - listed;
-  // A replica before version 0.5 sends only the counts.
+  // A replica before version 0.5 does not set `protection`, so the verdict is then derived from the counts.
   const isJudged = summary.protection !== Protection.UNSPECIFIED;
   const isProtected = isJudged ? summary.protection === Protection.COMPLETE : differing + entriesFailed === 0n && !gone;
   const command = `${output.proposal`capture ${path}`.slice(0, -1)}${excludeWords(flags)}\``;
   const safety = await safetyOf(context, path);
-  // Once a capture has stored damaged files, they equal their history. So an open alarm overrides "is protected".
+  // After a capture has stored damaged files, the tree matches its history again and would be called "protected". That
+  // would mislead, so an open alarm is reported instead.
   const verdict = summary.alarmOpen || safety.document.alarms?.length ? "has an open alarm" : "is protected";
   await output.item(
     {
@@ -86,7 +88,10 @@ export async function dryRun(context: CommandContext, path: string, exclude: rea
     throw new CliError(`${entries(entriesFailed)} would be left out, named above with the reason.`, EXIT.partial);
 }
 
-/** Prints entries and problems as they come. Returns the summary, and how many entries the lines stand for. */
+/**
+ * Prints entries and problems as they arrive. Returns the summary and the number of entries that were listed. A line
+ * that summarizes a directory also counts for all entries below that directory.
+ */
 async function list({ client, output, signal }: CommandContext, path: string, options: StatusOptions) {
   let listed = 0n;
   for await (const { event } of client.captures.status(path, { ...options, signal })) {

@@ -81,6 +81,9 @@ export function addCapture(program: Command, invocation: Invocation): void {
     .action(connected(unschedule));
 }
 
-/** A number without a unit is refused: cron's users would mean minutes, and get seconds. */
+/**
+ * Parses `--every`. A number without a unit is rejected, because a user of cron would mean minutes, while other options
+ * of this command read it as seconds.
+ */
 const interval = (text: string): number =>
   parseDuration(text, INTERVAL_MS_MIN, INTERVAL_MS_MAX, "a duration from 1s to 7d, as 10min, 1h30min, 1d");

@@ -1,4 +1,4 @@
-/** Checks, for all commands, for options and operands that would be ignored or misread, and rejects them. */
+/** Validates the command line of every command. Rejects options and operands that would be ignored or misread. */
 import type { Command, Option, OptionValues } from "commander";
 import { unspelled } from "#services/model/spelling.js";
 import { isLocalTime } from "#services/model/when.js";
@@ -19,7 +19,10 @@ const withRecursive = (commands: readonly string[], flag: string): Dependence =>
   only: "with -r",
 });
 
-/** Options that take effect only together with others. Options that are sent to the service are validated there. */
+/**
+ * Options that take effect only together with other options or operands. Combinations that the service validates itself
+ * are not listed.
+ */
 const DEPENDENCES: readonly Dependence[] = [
   ...["--parallel", "--exclude", "--exclude-from", "--links"].map((flag) => withRecursive(["put", "get"], flag)),
   withRecursive(["put"], "--dry-run"),
@@ -119,7 +122,10 @@ function refuseEmptyOptions(command: Command): void {
   }
 }
 
-/** Rejects a repeated option, whose last value would silently win, unless its description allows repetition. */
+/**
+ * Rejects an option that was given several values, because the last value would silently win. An option whose help text
+ * says "may be repeated" is exempt.
+ */
 function refuseRepeated(option: Option): void {
   if (!option.description.includes("repeated")) refuse(`${option.long} takes one value, and has several`);
 }
@@ -129,7 +135,8 @@ function refuseRepeated(option: Option): void {
  * that names a file may have any bytes.
  */
 function refuseMisread(args: readonly string[], command: Command): void {
-  // Only on Linux does the command get such bytes. Elsewhere Node has replaced them.
+  // Only on Linux can the command recover argument bytes that are not UTF-8. On other systems Node has already replaced
+  // them with U+FFFD, so look for that character.
   const isMisread = (word: string): boolean =>
     process.platform === "linux"
       ? !word.isWellFormed() && !command.args.includes(word)

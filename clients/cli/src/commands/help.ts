@@ -126,7 +126,10 @@ const GUESSES: ReadonlyMap<string, string> = new Map([
 
 export const adviceFor = (guess: string): string | undefined => GUESSES.get(guess);
 
-/** Call this after all commands are added: those added later would inherit the format. */
+/**
+ * Adds `help` and the format of the top-level help. Call this after adding all other commands, because a command that
+ * is added later would inherit the top-level format.
+ */
 export function addHelp(program: Command): void {
   program
     .helpCommand(false)

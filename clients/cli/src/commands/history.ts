@@ -83,7 +83,7 @@ function diffAny(
   return diffTree(context, path, flags);
 }
 
-/** Also takes `r3`, as `safefile log` prints it. */
+/** Parses a revision number. Accepts both `3` and `r3`, the form that `safefile log` prints. */
 const revision = (text: string): number => positive(text.replace(/^r/, ""));
 
 const withRules = (command: Command): Command =>

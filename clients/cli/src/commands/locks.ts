@@ -4,7 +4,10 @@ import * as locking from "../lock.js";
 import { parseDuration, withUnit } from "../when.js";
 import { integer, pair } from "./options.js";
 
-/** Sets no upper bound: the service enforces its own, and states it in its error. */
+/**
+ * Returns a parser for the duration of --ttl or --wait. It sets no upper bound, because the service enforces its own
+ * limit and names that limit in its error.
+ */
 const lockTime = (msMin: number) => (text: string) =>
   parseDuration(withUnit(text), msMin, Number.MAX_SAFE_INTEGER, "a duration as 30s or 10min, or a number of seconds");
 

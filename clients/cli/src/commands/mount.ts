@@ -30,7 +30,7 @@ export function addMount(program: Command, invocation: Invocation): void {
     .addHelpText("after", HELP)
     .action(async (dir: string) => {
       const { around, options } = invocation;
-      // Node would replace such bytes in the arguments of a program.
+      // Node cannot pass bytes that are not UTF-8 as an argument, so the mount program would get a different name.
       if (!dir.isWellFormed()) throw new CliError(`The name of the directory is not UTF-8. Give it to ${PROGRAM}.`);
       const timeout = options.timeout === undefined ? [] : ["--timeout", `${options.timeout}ms`];
       const words = [...accessWords(program), ...timeout, "--", dir];
@@ -49,7 +49,10 @@ function programFile(): string {
   return isInstalled && existsSync(beside) ? beside : PROGRAM;
 }
 
-/** Waits for the mount, also after a signal, so that the directory is free when the command has ended. */
+/**
+ * Waits for the mount program and returns its exit code. After a signal it sends SIGTERM and keeps waiting, so that the
+ * directory is unmounted by the time this command exits.
+ */
 async function exitOf(child: ChildProcess, signal: AbortSignal): Promise<number> {
   const passOn = (): void => {
     if (signal.reason instanceof Interrupted) signal.reason.isPatient = true;

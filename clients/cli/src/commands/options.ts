@@ -6,21 +6,21 @@ const PARALLEL = 16;
 const PARALLEL_MAX = 64;
 const MODE_MAX = 0o777;
 
-/** Adds the options of every change. */
+/** Adds the options that every mutating command has: --request-id, --label and --lock-id. */
 export function identified(command: Command): Command {
   return labelled(
     command.option("--request-id <id>", "the id of an earlier call: repeats it safely, and changes nothing twice"),
   );
 }
 
-/** `identified` without `--request-id`, for a command that makes several calls. */
+/** Adds --label and --lock-id. A command that makes several calls uses this, because it cannot take --request-id. */
 export function labelled(command: Command): Command {
   return command
     .option("--label <key=value>", "stored with the revision; may be repeated", pair)
     .addOption(underLock());
 }
 
-/** Adds the options that leave parts of a tree alone. */
+/** Adds --exclude and --exclude-from. */
 export function excluding(command: Command): Command {
   return command
     .option("--exclude <pattern>", "pass over what matches, in the syntax of .gitignore; may be repeated", repeated)
@@ -42,7 +42,7 @@ export function underLock(): Option {
   return new Option("--lock-id <id>", "make the change under this lock, from `safefile lock`").env("SAFEFILE_LOCK_ID");
 }
 
-/** Adds the options of a change of one path. */
+/** Adds the options of a command that changes one path: those of `identified`, plus the preconditions. */
 export function changing(command: Command): Command {
   return identified(command)
     .option("--if-revision <number>", "only if the file is at this revision; 0: only if nothing is there", whole)
@@ -53,7 +53,7 @@ export function parallel(): Option {
   return parallelOption("").default(PARALLEL);
 }
 
-/** Without a default value; `more` is added to the description. */
+/** The --parallel option without a default value. `more` is appended to its help text. */
 export function parallelOption(more: string): Option {
   return new Option(
     "--parallel <files>",

@@ -94,7 +94,7 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .action(connected(undo));
 }
 
-/** A second value for a key would silently replace the first. */
+/** Parses `key=value` like `pair`, but rejects every repeated key, because a change has only one value per label. */
 function distinctPair(text: string, before: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
   const labels = pair(text, before);
   if (Object.keys(labels).length > Object.keys(before).length) return labels;

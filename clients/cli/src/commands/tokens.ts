@@ -8,14 +8,14 @@ import { repeated } from "./options.js";
 /** The path to which `safefile-server init` writes the identity file in the setup of docs/production.md. */
 const IDENTITY_FILE = "/etc/safefile/identities.yaml";
 /**
- * Global options that `token` rejects. They suggest that it acts on a replica or writes the token file, but it only
- * edits the local identity file.
+ * Global options that `token` rejects. A user who gives them expects `token` to call a replica or to write the token
+ * file, but `token` only edits the local identity file.
  */
 const WITHOUT_EFFECT = ["--address", "--profile", "--token-file"];
 
 /** Adds `token` and its commands. */
 export function addTokens(program: Command, invocation: Invocation): void {
-  // Loaded late, because the schema of the file takes long to build.
+  // The module is loaded lazily, because it builds the schema of the identity file, which would slow every command.
   const tokens = () => import("../tokens/tokens.js");
   const token = program
     .command("token")

@@ -1,4 +1,4 @@
-/** What holds for all commands, in paragraphs. The help, the reference and the man page show it. */
+/** Help paragraphs that apply to all commands, by heading. They appear in the help, the reference and the man page. */
 export const TOPICS: Readonly<Record<string, readonly string[]>> = {
   Paths: [
     "Paths count from the root of the volume: `team/a.txt` and `/team/a.txt` are the same file, and `/` or `.` is the whole volume.",

@@ -9,7 +9,10 @@ import { quotedForBash, type TypedLine, typedLine } from "./typed-line.js";
 
 /** The deadline for fetching candidates. It is short, because the user is waiting at the prompt. */
 const LIST_MS_MAX = 2_000;
-/** Placeholder names from the help that complete to local files, and (below) to snapshot names. */
+/**
+ * Placeholders in the help, such as `<file>`, whose values are completed as local files. Those in SNAPSHOTS are
+ * completed as snapshot names.
+ */
 const LOCAL = new Set(["local", "file", "dir", "edits"]);
 const SNAPSHOTS = new Set(["snapshot", "snapshots", "point"]);
 
@@ -22,15 +25,17 @@ interface Slot {
 }
 
 /**
- * `__complete LINE [PIECE]`. Bash replaces only the part of a word after `:`, `=` or a quotation mark, and does no
- * quoting. So its script passes that part as PIECE, and receives candidates that are ready to insert.
+ * `__complete LINE [PIECE]`: prints the completion candidates for LINE, the command line up to the cursor.
+ *
+ * Bash replaces only the part of a word after `:`, `=` or a quotation mark, and does not quote what it inserts. So the
+ * bash script passes that part as PIECE, and receives quoted replacements for just that part.
  */
 export async function complete(program: Command, invocation: Invocation, [text = "", piece]: string[]): Promise<void> {
   const line = typedLine(text);
   const { output } = invocation;
   const { name = "", choices = [], prefix = "" } = slotOf(program, line);
   if (LOCAL.has(name)) return output.result({}, "files");
-  // An error message would garble the prompt. The command itself reports the problem when it runs.
+  // Errors are ignored, because a message would garble the prompt. The user sees the problem on running the command.
   const values = PATH_NAMES.has(name)
     ? await pathsOf(program, invocation, line.words, line.current.slice(prefix.length)).catch(() => [])
     : SNAPSHOTS.has(name)
@@ -76,7 +81,7 @@ function slotOf(program: Command, { words, current }: TypedLine): Slot {
 
 const valueSlot = ({ flags, argChoices }: Option): Slot => ({ name: /<(.*)>/.exec(flags)?.[1], choices: argChoices });
 
-/** The entries of the directory that `typed` lies in, at the service that the line names. */
+/** Lists the parent directory of the partial path `typed`. The options in `words` choose the service to ask. */
 async function pathsOf(program: Command, invocation: Invocation, words: readonly string[], typed: string) {
   if (!(await mayCall(program, invocation, words))) return [];
   const directory = typed.slice(0, typed.lastIndexOf("/") + 1);
@@ -97,8 +102,8 @@ async function snapshotsOf(program: Command, invocation: Invocation, words: read
 }
 
 /**
- * Applies the global options of the line, and returns whether completion may call the service. It may not if that needs
- * a token command: the Tab key must not start a login.
+ * Applies the global options of the typed line, and returns whether completion may call the service. Returns false if
+ * the token would come from an external command, because the Tab key must not start a login.
  */
 async function mayCall(program: Command, invocation: Invocation, words: readonly string[]): Promise<boolean> {
   program.parseOptions(words.filter((word) => word !== "--version" && word !== "-V"));

@@ -1,6 +1,7 @@
 /**
- * The scripts for shells. Each hands the line up to the cursor to `safefile __complete`, which prints "files" for local
- * files, or "words" and then one candidate per line. So a saved script fits every version of the command.
+ * The completion scripts for shells. Each passes the line up to the cursor to `safefile __complete`. That command
+ * prints either "files", to request local file names, or "words" followed by one candidate per line. The scripts know
+ * no commands or options, so a saved script keeps working after an upgrade.
  */
 export const COMPLETE = "__complete";
 

@@ -4,17 +4,17 @@ import { promisify } from "node:util";
 import { type Check, ok, warn } from "./check.js";
 import type { Scratch } from "./scratch.js";
 
-/** Limits of the walk. It is breadth-first, because quotas are usually set near the top of a tree. */
+/** Limits of the directory walk. The walk is breadth-first, because quotas are usually set near the top of a tree. */
 const DIRECTORIES_MAX = 20_000;
 const WALK_MS_MAX = 20_000;
-/** Paths in one command line. */
+/** The number of paths that are passed to one run of `lsattr` or `getfattr`. */
 const BATCH = 100;
 const SHOWN_MAX = 5;
 const CEPH_TYPES = [0xc36400, 0x65735546];
 
 /**
- * Finds directories into which no file can be renamed from `.safefile`. The check only reads, because a trial rename
- * would change the directories' times.
+ * Finds rename boundaries: directories into which no file can be renamed from `.safefile`, such as other mounts and
+ * quota projects. The check only reads, because a trial rename would change the directories' times.
  */
 export const renameBoundaries: Check = {
   name: "rename-boundaries",
@@ -42,7 +42,7 @@ export const renameBoundaries: Check = {
   },
 };
 
-/** Lists the directories on the volume's own device, and notes the others in `found`. */
+/** Lists the directories on the volume's own device. Directories on other devices are added to `found`. */
 async function walk({ disk, volume, dir }: Scratch, found: Map<string, string>) {
   const untilMs = performance.now() + WALK_MS_MAX;
   const { dev } = await disk.stat(volume);
@@ -67,7 +67,10 @@ const outputOf = (program: string, words: readonly string[]): Promise<string | u
     (error: { code?: unknown; stdout?: string }) => (error.code === "ENOENT" ? undefined : (error.stdout ?? "")),
   );
 
-/** Compares project ids and encryption with those of `own`, which like `.safefile` is a new directory in the root. */
+/**
+ * Adds to `found` each directory whose quota project or encryption differs from that of the scratch directory `own`.
+ * `own` stands in for `.safefile`, since both are created in the volume's root. Returns false if `lsattr` is missing.
+ */
 async function projects(own: string, directories: readonly string[], found: Map<string, string>): Promise<boolean> {
   const output = await outputOf("lsattr", ["-dp", own, ...directories]);
   const lines = [...(output ?? "").matchAll(/^ *(\d+) (\S+) (.+)$/gm)];

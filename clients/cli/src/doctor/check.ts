@@ -11,7 +11,7 @@ export interface Finding {
 }
 
 export interface Check {
-  /** Stays the same over versions, for scripts. */
+  /** The name of the check. It never changes between versions, because scripts depend on it. */
   readonly name: string;
   readonly run: (scratch: Scratch) => Promise<Finding>;
 }
@@ -24,7 +24,7 @@ export const ok = (seen: string, follows: string): Finding => ({ result: "ok", s
 export const warn = (seen: string, follows: string): Finding => ({ result: "warn", seen, follows });
 export const fail = (seen: string, follows: string): Finding => ({ result: "fail", seen, follows });
 
-/** A check that takes longer has failed: a volume that hangs must not hang `doctor`, too. */
+/** The time limit of one check, so that a volume that hangs does not hang `doctor`, too. */
 const CHECK_MS_MAX = 60_000;
 
 /**

@@ -4,8 +4,8 @@ import { type Check, fail, ok, warn } from "./check.js";
 const WRITES = 40;
 const NS_PER_MS = 1_000_000n;
 /**
- * Timestamps normally advance with the kernel's tick, every 1 to 10 ms. Above this granularity, changes in quick
- * succession get the same timestamp.
+ * The timestamp granularity above which the check warns, because changes in quick succession would get the same
+ * timestamp. Timestamps normally advance with the kernel's tick, every 1 to 10 ms.
  */
 const COARSE_MS = 20;
 const SKEW_MS_MAX = 1_000;
@@ -25,10 +25,11 @@ export const timestamps: Check = {
     }
     const sorted = [...times].sort((a, b) => (a < b ? -1 : 1));
     const stepsMs = sorted.slice(1).map((time, at) => Number(time - sorted[at]!) / 1e6);
-    // All writes fell within one step, which is then one or two seconds long.
+    // If all writes got the same mtime, the granularity cannot be measured. Such file systems count in steps of one or
+    // two seconds, so assume one second.
     const stepMs = stepsMs.length === 0 ? 1_000 : Math.min(...stepsMs);
 
-    // A program can hide a change by setting mtime back, but it cannot set ctime.
+    // A program can hide a change by setting mtime back. Do that here, and check that ctime still reveals the change.
     const before = await disk.stat(file, { bigint: true });
     await sleep(Math.min(2_000, 2 * stepMs + 10));
     await disk.writeFile(file, "other");

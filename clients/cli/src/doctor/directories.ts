@@ -4,8 +4,8 @@ const RIVALS = 8;
 const ROUNDS = 25;
 
 /**
- * Checks the two properties that give each path a single baton (ownership record): only one concurrent mkdir succeeds,
- * and rmdir fails while a file in the directory is being renamed.
+ * Checks two properties: exactly one of several concurrent mkdirs succeeds, and rmdir fails while a file in the
+ * directory is being renamed. Replicas rely on both to keep at most one ownership record (baton) per path.
  */
 export const directoryExclusive: Check = {
   name: "directory-exclusive",

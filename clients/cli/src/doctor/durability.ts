@@ -1,9 +1,9 @@
 import { type Check, codeOf, fail, ok, warn } from "./check.js";
 
 const SYNCS = 10;
-/** A faster fsync is probably a no-op: no disk is that fast, and few battery-backed caches are. */
+/** An fsync that takes less than this is probably a no-op: no disk is that fast, and few battery-backed caches are. */
 const SUSPICIOUS_MS = 0.02;
-/** Above this, every change takes noticeably long. */
+/** The fsync time above which the check warns, because every change would be noticeably slow. */
 const SLOW_MS = 100;
 
 /** Checks that fsync and fdatasync of a file succeed, and that they take as long as a disk needs. */

@@ -2,7 +2,7 @@ import { type Check, codeOf, fail, ok, warn } from "./check.js";
 
 const FILES = 8;
 const GIB = 1024 ** 3;
-/** Just above what 32 bits can hold. */
+/** The size of the sparse test file: just above what 32 bits can hold. */
 const LARGE_BYTES = 4 * GIB + 1;
 
 /** Checks that inode numbers differ between files, survive a rename, and are read without loss. */
@@ -21,7 +21,7 @@ export const inodes: Check = {
       if ((await disk.stat(`${file}-renamed`, { bigint: true })).ino !== ino) moved++;
       found.add(ino);
     }
-    // Node reads all 64 bits as a signed number.
+    // Node returns the inode number as a signed 64-bit value, so convert it to unsigned before counting its bits.
     const bits = Math.max(...[...found].map((ino) => BigInt.asUintN(64, ino).toString(2).length));
     const seen = `${found.size} numbers for ${FILES} files, up to ${bits} bits; ${moved} changed by a rename`;
     if (found.size !== FILES) {

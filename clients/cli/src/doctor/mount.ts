@@ -17,7 +17,7 @@ const TESTED = new Set(["ext4", "xfs", "btrfs"]);
 const TESTED_SHARED = new Set(["fuse.glusterfs", "fuse.ceph-fuse"]);
 /** Other local (single-host) file systems. */
 const LOCAL = new Set(["ext2", "ext3", "zfs", "f2fs", "bcachefs", "jfs", "reiserfs", "nilfs2"]);
-/** Mount options that break promises, and what each does. */
+/** Mount options that break Safefile's guarantees, each with the text of its warning. */
 const RISKS: readonly (readonly [RegExp, string])[] = [
   [/^soft$/, "soft: a call may fail although the server carries it out later"],
   [/^softerr$/, "softerr: a call may fail although the server carries it out later"],
@@ -34,14 +34,18 @@ const RISKS: readonly (readonly [RegExp, string])[] = [
 interface Advice {
   readonly type: RegExp;
   /**
-   * Recommended mount options for a volume shared by several hosts. `set` matches an option that is already in place.
+   * Recommended mount options for a volume shared by several hosts. A recommendation is not shown if one of the current
+   * mount options matches `set`.
    */
   readonly options: readonly { readonly option: string; readonly set?: RegExp; readonly why: string }[];
   /** Further advice. */
   readonly more?: string;
 }
 
-/** From nfs(5), mount.ceph(8), mount.glusterfs(8) and the description of ceph-fuse's settings. */
+/**
+ * Advice by file system type. Its sources are nfs(5), mount.ceph(8), mount.glusterfs(8) and the description of
+ * ceph-fuse's settings.
+ */
 const ADVICE: readonly Advice[] = [
   {
     type: /^nfs/,
@@ -143,9 +147,7 @@ export function parseMounts(text: string): Mount[] {
   return mounts;
 }
 
-/**
- * The mount to which `dir` belongs: the one with the longest mount point, and of several at the same point the last.
- */
+/** Finds the mount that contains `dir`. The longest mount point wins. Among mounts at the same point, the last wins. */
 export function mountOf(dir: string, mounts: readonly Mount[]): Mount | undefined {
   const around = mounts.filter(({ point }) => dir === point || dir.startsWith(point === "/" ? "/" : `${point}/`));
   return around.reduce<Mount | undefined>(

@@ -23,7 +23,7 @@ export function kernelCheck(platform: NodeJS.Platform = process.platform, versio
   };
 }
 
-/** The oldest version that Node 24 and the replica's own kernel calls work with. */
+/** The oldest glibc that supports both Node 24 and the system calls that a replica makes itself. */
 const GLIBC_MIN = "2.28";
 
 function glibcVersion(): string | undefined {
@@ -46,7 +46,10 @@ export const libcCheck = (versionOf = glibcVersion): Check => ({
   },
 });
 
-/** Checks what a replica opens first: its own identity in /proc, and the store if there is one. */
+/**
+ * Checks access to what a replica opens at startup: the files in /proc that identify its process, and `.safefile` if
+ * that exists.
+ */
 export const replicaStart: Check = {
   name: "replica-start",
   async run({ volume }) {

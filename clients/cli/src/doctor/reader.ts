@@ -21,11 +21,13 @@ export interface ReaderReport {
 export interface ReaderTask {
   readonly file: string;
   readonly sizeBytes: number;
-  /** The thread ends when this is set to 1. */
+  /** A shared 32-bit flag. The thread ends when it is set to 1. */
   readonly stop: SharedArrayBuffer;
 }
 
-/** What a failed read counts as. Node has no code for ESTALE, only its number. */
+/**
+ * Chooses the counter of `ReaderReport` for a failed read. ESTALE is matched by errno, because Node has no name for it.
+ */
 export function kindOf({ errno, code, syscall }: NodeJS.ErrnoException): "missing" | "dropped" | "failed" {
   if (code === "ENOENT") return syscall === "open" ? "missing" : "dropped";
   return errno === -constants.errno.ESTALE ? "dropped" : "failed";

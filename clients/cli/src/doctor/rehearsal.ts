@@ -10,7 +10,10 @@ const PLAIN = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 const OVERWRITES = 5;
 const CONTENT_BYTES = 100_000;
 const MODE = 0o640;
-/** The journal is extended with zeros, and records are written over them. */
+/**
+ * The size of the test journal. Like a replica's journal, it is filled with zeros first and then overwritten by
+ * records.
+ */
 const JOURNAL_BYTES = 64 * 1024;
 
 /** The file system violated an assumption that replicas rely on. */
@@ -21,8 +24,8 @@ function expect(holds: boolean, otherwise: string): asserts holds {
 }
 
 /**
- * Writes files as a replica does: the same calls in the same order, with the comparisons that it makes in between. The
- * commit protocol (docs/internals/commit-protocol.md) says why.
+ * Writes files as a replica does: the same system calls in the same order, with the same checks between them.
+ * docs/internals/commit-protocol.md explains the order.
  */
 class Rehearsal {
   /** The current step, named in the finding if it fails. */
@@ -124,7 +127,7 @@ class Rehearsal {
     expect((await this.read(live)).equals(Buffer.from("several")), "a file holds other bytes than were published");
   }
 
-  /** What another program wrote is copied before it is replaced. */
+  /** Copies a live file into the store, as a replica does before it replaces a file that another program wrote. */
   private async keep(live: string): Promise<void> {
     this.step = "keeping a copy of a file";
     const copy = this.scratch.at(this.name, "objects", "copy");
@@ -152,7 +155,7 @@ class Rehearsal {
 
 const at = ({ fd }: FileHandle): string => `/proc/self/fd/${fd}`;
 
-/** Whether changes through a replica work here. */
+/** Checks that a replica's sequence of writes works on this file system. */
 export const replicaWrites: Check = {
   name: "replica-writes",
   async run(scratch) {

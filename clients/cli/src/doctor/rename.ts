@@ -38,8 +38,9 @@ export const renameAtomic: Check = {
         "Readers would get errors while a file is replaced (I2). Check the disk and the mount, then run this again.",
       );
     }
-    // The NFS client silly-renames a file that is open on the same mount before it replaces it, so the name is briefly
-    // missing. A replica avoids that by closing its own readers first.
+    // If the target of a rename is open on the same mount, the NFS client first moves the target aside ("silly
+    // rename"), so its name is briefly missing. This is only a warning, because a replica closes its own readers before
+    // it renames.
     if (torn === 0 && missing > 0 && (await disk.statfs(scratch.dir)).type === NFS) {
       return warn(
         seen,
@@ -66,7 +67,8 @@ export const renameAtomic: Check = {
 };
 
 /**
- * Checks what fencing depends on: a rename fails when its source is gone, and exactly one of several rivals succeeds.
+ * Checks that a rename fails when its source is gone, and that exactly one of several concurrent renames of a file
+ * succeeds. A replica relies on this to fence off a stale writer, by renaming that writer's staged file away.
  */
 export const renameSource: Check = {
   name: "rename-source-gone",

@@ -15,8 +15,9 @@ import { StagedFile } from "./staged-file.js";
 import { syncfs } from "./syncfs.js";
 
 /**
- * Limits on the staged files that wait for a flush before they replace existing ones. Until then both versions use disk
- * space, and a kill leaves the staged ones behind.
+ * A download is staged under a temporary name, and must be flushed before it replaces an existing file. These constants
+ * limit the number and the size of the staged files that wait for one shared flush. Waiting files take extra disk
+ * space, and stay behind if the process is killed.
  */
 const WAITING_MAX = 1000;
 const WAITING_BYTES_MAX = 128 * 1024 * 1024;
@@ -45,15 +46,16 @@ export interface Arriving {
 }
 
 /**
- * The local copy of a tree. Each path is handled once, whether it comes from an export or from a listing.
+ * Writes the local copy of a tree for `get -r`. Entries come from a tar export, from a listing, or from both, and each
+ * path is handled only once.
  *
- * A file is renamed to its final name only when it is complete. It replaces an existing file only after it has been
- * flushed, so a power cut cannot lose both versions. Everything else is flushed by `finish` at the latest.
+ * A file is renamed to its final name only when it is complete. A file that replaces an existing one is flushed before
+ * the rename, so a power cut cannot lose both versions. Everything else is flushed by `finish` at the latest.
  */
 export class Copy {
   /** The paths that are finished. The value is the size, for a file that was written. */
   readonly #done = new Map<string, number | undefined>();
-  /** Directories that could not be made. A directory comes before its entries, so those are skipped. */
+  /** Local directories that could not be created. The entries below them, which arrive later, are skipped. */
   readonly #missing = new Set<string>();
   readonly #directories: Pick<Placed, "path" | "into" | "mtimeNs">[];
   readonly #links: Placed[] = [];
@@ -61,7 +63,10 @@ export class Copy {
   #waitingBytes = 0;
   #isFlushed = true;
   #unflushedBytes = 0;
-  /** The background flush. A failed one is kept here, because the kernel reports a write error only once. */
+  /**
+   * The running background flush. If it fails, the rejected promise stays here for `#flush` to rethrow. A later flush
+   * would not see the write error, because the kernel reports it only once.
+   */
   #earlyFlush: Promise<void> | undefined;
 
   constructor(
@@ -77,7 +82,7 @@ export class Copy {
     return !this.#done.has(path) && !this.options.isExcluded(relative, type === "directory");
   }
 
-  /** Deals with an entry below the tree. Returns a file whose content is needed. */
+  /** Handles one entry of the tree. If it is a file that the caller must download, returns it with its local path. */
   async take<Of extends Entry>(found: Of): Promise<Placed<Of> | undefined> {
     const { type } = found;
     if (!this.needs(found)) return undefined;
@@ -165,7 +170,7 @@ export class Copy {
     this.#waitingBytes = 0;
     if (waiting.length === 0) return;
     try {
-      // A flush that is under way may have begun before the last of them was written.
+      // Force a new flush. A flush that is already running may have begun before the last waiting file was written.
       this.#isFlushed = false;
       await this.#flush();
     } catch (error) {
@@ -267,7 +272,10 @@ export class Copy {
     return path.join(root, unspelled(from === "" ? source : source.slice(from.length + 1)));
   }
 
-  /** A wrong or hostile server must not make the command write outside of the target. */
+  /**
+   * Returns a path from the server relative to the copied tree, and throws if it lies outside. This keeps a faulty or
+   * hostile server from making the command write outside the local directory.
+   */
   #relativeOf(found: string): string {
     const { from } = this.options;
     const relative = from === "" ? found : found.slice(from.length + 1);

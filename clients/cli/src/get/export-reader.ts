@@ -102,7 +102,7 @@ function entryOf(extended: Buffer, header: Buffer): ExportedEntry {
     },
     sizeBytes,
     mtimeNs: decodeTime(text("mtime")),
-    // A copy: a view would keep its whole chunk in memory.
+    // Copy the bytes, because a view would keep the whole received chunk in memory.
     link: type === "symlink" ? new Uint8Array(link!) : undefined,
     hardLinkOf: flag === "1" ? spelled(link!) : undefined,
     sha256: comment.startsWith(DIGEST) ? comment.slice(DIGEST.length) : undefined,

@@ -7,8 +7,9 @@ import type { Placed } from "./entry.js";
 import { type ExportedEntry, ExportReader, NoExportError } from "./export-reader.js";
 
 /**
- * Copies the tree from one tar export, and returns whether that was complete. An export is rejected as a whole, or
- * stops at its first failure. The caller then falls back to a listing, which finds each missing path and the reason.
+ * Copies the tree from one tar export, and returns whether the copy is complete. The service may reject the whole
+ * export, or stop it at the first failure. The caller then falls back to listing the tree, which finds each missing
+ * path and the reason.
  */
 export async function fromExport({ client, output, signal }: CommandContext, copy: Copy, options: ExportOptions) {
   let download: Download | undefined;
@@ -20,7 +21,8 @@ export async function fromExport({ client, output, signal }: CommandContext, cop
       signal,
     });
     copy.report.losses.defaults = download.defaultOwnership;
-    // The export names only the first files that changed while they were captured. A listing marks all of them.
+    // "Unsteady" files changed while they were captured, and each needs a warning. The export names only the first few.
+    // If there are more, fall back to the listing, which marks all of them.
     if (download.unsteady.count > download.unsteady.paths.length) return false;
     output.pointNote(download.pointNote);
     return (await new Unpacking(copy, download).run()) && download.warnings.length === 0;
@@ -33,7 +35,7 @@ export async function fromExport({ client, output, signal }: CommandContext, cop
 }
 
 class Unpacking {
-  /** The file whose bytes come next; undefined while they are skipped. */
+  /** The file that is being written. Undefined while the content of the current archive entry is skipped. */
   #open: (Arriving & { readonly file: Placed<ExportedEntry>; readonly digest: Hash }) | undefined;
   readonly #hardLinks: Placed<ExportedEntry>[] = [];
   readonly #unsteady: ReadonlySet<string>;
@@ -86,8 +88,8 @@ class Unpacking {
   }
 
   /**
-   * Writes to the current file. A file without a digest can be trusted, too: the replica sends the last byte only after
-   * it has verified the whole content.
+   * Writes to the current file, and checks its SHA-256 after the last byte. A file without a digest in the archive is
+   * accepted, because the replica sends the last byte only after it has verified the whole content.
    */
   async #write(data: Uint8Array): Promise<void> {
     const open = this.#open;

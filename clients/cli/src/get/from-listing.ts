@@ -9,7 +9,10 @@ import { attributesOf, type Entry, mtimeNsOf, type Placed, type Rights, rightsOf
 
 type Listed = Entry & Pick<FileInfo, "revision" | "hardLinkId">;
 
-/** Lists the tree, reports the entries that the listing omits, and downloads each missing file individually. */
+/**
+ * Lists the tree and downloads, one call per file, the files that `copy` does not have yet. Also reports the entries
+ * that the service omits from the listing.
+ */
 export async function fromListing(view: View, copy: Copy, parallel: number): Promise<void> {
   const { report, options } = copy;
   const { from, isExcluded, signal } = options;
@@ -50,7 +53,8 @@ export async function fromListing(view: View, copy: Copy, parallel: number): Pro
     if ((await read(view, copy, file, show)) && file.hardLinkId) firstNames.set(file.hardLinkId, file.path);
     await show(0);
   };
-  // Further hard links to a file are made after its first path has been downloaded and renamed.
+  // Of several hard links to one file, the first is downloaded. The others (`further`) are linked in a second pass,
+  // when the first has its final name.
   const ids = new Set<string>();
   const further = new Set(files.filter(({ hardLinkId: id }) => id !== "" && (ids.has(id) || !ids.add(id))));
   await eachParallel(
@@ -85,7 +89,10 @@ async function read(view: View, copy: Copy, file: Placed<Listed>, onBytes: (byte
   return isListed;
 }
 
-/** Stats an entry, because a listing has no ACL information. If that fails, the entry is assumed to have an ACL. */
+/**
+ * Gets an entry's permissions by a stat, because a listing does not show ACLs. If the stat fails, assumes an ACL and
+ * drops the group's permissions, so that the copy grants no more than the original.
+ */
 async function rightsAt(view: View, info: FileInfo): Promise<Rights> {
   try {
     return rightsOf(await view.stat(info.path));

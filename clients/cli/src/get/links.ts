@@ -5,13 +5,17 @@ import { onDisk } from "../names.js";
 import type { Placed } from "./entry.js";
 import { foundAt, type LocalNames, NameTaken } from "./local-names.js";
 
-/** Makes a symbolic link atomically, in the place of nothing, a file or another link. Throws NameTaken. */
+/**
+ * Creates a symbolic link atomically, replacing any file or link of that name. Throws NameTaken if something else is in
+ * the way.
+ */
 export async function makeLink(
   { into, link = new Uint8Array(), mtimeNs }: Placed,
   names: LocalNames,
   keepTimes: boolean,
 ) {
-  // Bypass the cache: a link that was just created may be one of the parents.
+  // Check that no parent is a symbolic link. Bypass the cache of known directories, because this command may just have
+  // created such a link.
   const other = names.linkAt(path.dirname(into), true);
   if (other) throw new NameTaken(`${other} is a symbolic link`);
   const found = foundAt(into);

@@ -6,12 +6,12 @@ import { onDisk } from "../names.js";
 export const OWNER = 0o700;
 
 /**
- * An entry cannot get its local name: it collides with another name of the volume on this file system, or a link, pipe
- * or device is in the way.
+ * Thrown when an entry cannot be written under its local name. Either the local file system treats two names of the
+ * volume as the same (such as `a` and `A`), or a link, pipe or device is in the way.
  */
 export class NameTaken extends Error {}
 
-/** Equal for names that a file system may take for the same. */
+/** Folds case and Unicode form, so that names which a file system may treat as the same get the same key. */
 const foldedName = (local: string): string => local.normalize("NFKC").toUpperCase().toLowerCase();
 
 /** lstat. Undefined also if that fails; the next operation on the path then reports the error. */
@@ -24,13 +24,17 @@ export function foundAt(local: string) {
 }
 
 /**
- * Guards the names below the local directory of `get -r`. Other users chose these names, so the command neither follows
- * nor replaces a link, pipe or device. The root may be a link, because the user named it.
+ * Checks the local paths that `get -r` writes. Their names come from the volume, where other users chose them. So the
+ * command neither follows nor replaces a local link, pipe or device. Only `root`, the destination directory, may be a
+ * link, because the user named it.
  */
 export class LocalNames {
-  /** The directories that are known to be no links. "new" ones hold only what this command has put there. */
+  /**
+   * A cache of the paths known to be real directories, not links. "new" means that this command created the directory,
+   * so it holds only what this command wrote.
+   */
   readonly #directories = new Map<string, "new" | "found">();
-  /** By folded name: what this command has written. */
+  /** The local paths that this command has written, keyed by `foldedName`. */
   readonly #written = new Map<string, string[]>();
   /** A directory of each file system below the root, by device. */
   readonly fileSystems = new Map<number, string>();
@@ -90,7 +94,7 @@ export class LocalNames {
     this.#written.set(folded, [...(this.#written.get(folded) ?? []), local]);
   }
 
-  /** Returns the mode of the directory. */
+  /** Records a directory in the cache and in `fileSystems`, and returns its mode. */
   #note(directory: string, isNew: boolean): number {
     const { dev, mode } = statSync(onDisk(directory));
     this.#directories.set(directory, isNew ? "new" : "found");

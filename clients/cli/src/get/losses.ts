@@ -5,12 +5,12 @@ import type { Rights } from "./entry.js";
 /** Counts the entries whose local copies lack an attribute or their owner. */
 export class Losses {
   /**
-   * Entries, grouped by mode and ownership. They are evaluated at the end, because `defaults` arrives only with a
-   * download.
+   * Counts of entries, grouped by mode and ownership. The groups are compared with the volume's default ownership
+   * (`defaults`) only at the end, because that is not known before the first download.
    */
   readonly #groups = new Map<string, Rights & { count: number }>();
 
-  /** Without `defaults`, as from a replica up to version 0.4.0, owners and labels are not counted. */
+  /** A replica up to version 0.4.0 sends no `defaults`. Lost owners and SELinux labels are then not counted. */
   constructor(public defaults?: Download["defaultOwnership"]) {}
 
   add({ mode, isStripped = false, ownership }: Rights): this {

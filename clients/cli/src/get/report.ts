@@ -8,9 +8,9 @@ import { unsteadyDocument, unsteadyLines } from "../unsteady.js";
 import type { Placed } from "./entry.js";
 import { Losses } from "./losses.js";
 
-/** What `get -r` says of each entry, and at its end. */
+/** Prints the output of `get -r`: a report for each entry, and the summary at the end. */
 export class Report {
-  /** The names that have become copies, because the local file system has refused the link. */
+  /** The hard links that were written as copies, because the local file system refused to link them. */
   readonly refusedLinks = new Set<string>();
   readonly progress: Progress;
   /** The files to download that are known so far. */
@@ -64,8 +64,8 @@ export class Report {
   }
 
   /**
-   * Reports an omitted entry. Those whose past state is unknown (`isUnknown`) can be many, so they are grouped by
-   * reason.
+   * Reports an entry that was not copied. `isUnknown` means that the history does not know the entry's state at the
+   * requested time. There can be many such entries, so they are printed at the end, grouped by reason.
    */
   async leaveOut(entry: LeftOut, isUnknown = false): Promise<void> {
     const { output } = this.context;
@@ -81,7 +81,7 @@ export class Report {
     this.context.output.note(`safefile: ${path}: skipped: not a file${link}`);
   }
 
-  /** Throws unless all was read. */
+  /** Prints the summary. Then throws if the command was interrupted, or if an entry failed or was omitted. */
   async end(): Promise<void> {
     const { output, signal } = this.context;
     const failed = this.#failed;

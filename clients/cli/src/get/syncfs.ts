@@ -4,7 +4,10 @@ import { once } from "node:events";
 import { access, constants, open, statfs } from "node:fs/promises";
 import { onDisk } from "../names.js";
 
-/** The kernel does not forward syncfs(2) to ordinary FUSE servers, such as GlusterFS or sshfs. */
+/**
+ * The statfs(2) type of FUSE. syncfs(2) is not used there, because the kernel does not forward it to ordinary FUSE
+ * servers, such as GlusterFS or sshfs.
+ */
 const FUSE_SUPER_MAGIC = 0x65735546;
 
 /** Flushes the file system of `directory`. Rejects with the reason that the program gives. */
@@ -22,7 +25,7 @@ export async function syncfs(directory: string): Promise<void> {
   }
 }
 
-/** Whether `syncfs` can flush `directory`. It tries the program on a file system that has nothing to flush. */
+/** Whether `syncfs` can flush `directory`. It tests `sync -f` on /proc, where the call has nothing to flush. */
 export const canSyncfs = (directory: string): Promise<boolean> =>
   Promise.all([statfs(onDisk(directory)), access(onDisk(directory), constants.R_OK), syncfs("/proc")]).then(
     ([{ type }]) => type !== FUSE_SUPER_MAGIC,

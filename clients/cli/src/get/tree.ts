@@ -23,7 +23,8 @@ export interface TreeOptions extends PointFlags, ExcludeFlags {
 }
 
 /**
- * `get -r PATH LOCAL`: copies the tree from one export. A listing follows, unless the export is known to be complete.
+ * `get -r PATH LOCAL`: copies the tree from one tar export. Unless that export is known to be complete, it then lists
+ * the tree, and downloads or reports whatever is still missing.
  */
 export async function getTree(
   context: CommandContext,
@@ -42,8 +43,9 @@ export async function getTree(
   const isNew =
     (await mkdir(onDisk(local), { recursive: true, mode: isDirectory ? rightsOf(top).mode | OWNER : 0o777 })) !==
     undefined;
-  // Normalize `local` like the parents of its entries. If it has ".." after a symbolic link, the result may differ from
-  // the directory just created, so it is not treated as new.
+  // `root` must equal the `path.dirname` of its entries, so `local` is normalized in the same way. If `local` has ".."
+  // after a symbolic link, `root` may differ from the directory that was just created. So a path with ".." is never
+  // treated as a new, empty directory.
   const root = path.dirname(path.join(local, "entry"));
   const names = new LocalNames(root, isNew && !local.split(path.sep).includes(".."));
   const report = new Report(context, from, links);
@@ -63,8 +65,8 @@ export async function getTree(
   try {
     const wanted = { asOf: asOfFrom(options), exclude: gitignoreOf(patterns) };
     const isWhole = (isDirectory || from === "") && (await fromExport(context, copy, wanted));
-    // With patterns, always list: the replica applies them without knowing which paths are directories, and may wrongly
-    // omit an empty one.
+    // With exclude patterns, always list the tree as well. The export applies the patterns without knowing which paths
+    // are directories, so it may wrongly omit an empty directory.
     if (!(isWhole && isPlain && patterns.length === 0) && !signal.aborted)
       await fromListing(view, copy, options.parallel);
   } finally {
@@ -76,8 +78,8 @@ export async function getTree(
 }
 
 /**
- * Stats the top of the tree. Undefined for the volume's root, whose mode the service does not report, and for a missing
- * path, which the listing reports.
+ * Stats the top directory of the tree. Returns undefined for the volume's root, because the service does not report its
+ * mode. Also returns undefined for a missing path, because the listing reports that error later.
  */
 async function topOf(view: View, from: string): Promise<FileInfo | undefined> {
   if (from === "") return undefined;
@@ -88,8 +90,8 @@ async function topOf(view: View, from: string): Promise<FileInfo | undefined> {
 }
 
 /**
- * Whether no path can have a warning, which only a listing would report. That holds for the live tree and for a
- * complete snapshot.
+ * Whether the state of every path is certain, as it is in the live tree and in a complete snapshot. At other points in
+ * the past, paths can have warnings. The export does not report those, so the tree must be listed, too.
  */
 async function hasNoDoubts({ client, signal }: CommandContext, flags: PointFlags): Promise<boolean> {
   const asOf = asOfFrom(flags);

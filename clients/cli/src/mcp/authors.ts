@@ -1,4 +1,7 @@
-/** Finds the authors of a path's changes. By default, a tool reverts only the agent's own changes. */
+/**
+ * Finds the authors of a path's changes. The MCP tools need them, because by default they revert only the agent's own
+ * changes.
+ */
 import { FileType, isReason, type RestoreItem, type Revision, RevisionKind } from "@safefile/client";
 import type { AgentContext } from "./tool.js";
 
@@ -19,12 +22,15 @@ function authorOf({ kind, labels, identity, outside }: Revision): string {
 
 const ownName = ({ labels }: AgentContext): string => `agent=${labels.agent}`;
 
-/** A revision, or a placeholder for a range that retention has removed, with the highest number of that range. */
+/**
+ * A revision, or a placeholder for consecutive revisions that retention has removed. A placeholder has no `kind`, and
+ * its `revision` is the highest removed number.
+ */
 type Change = Revision | { readonly revision: bigint; readonly kind?: undefined };
 
 /**
- * The changes of a path up to `newest` that are still in effect, newest first. An undo and what it took back cancel
- * out.
+ * Yields the changes of a path up to revision `newest` that are still in effect, newest first. An undo is skipped,
+ * together with the changes that it reverted.
  */
 async function* inEffect({ client, signal }: AgentContext, path: string, newest?: bigint): AsyncGenerator<Change> {
   let next = newest;
@@ -46,19 +52,22 @@ async function* inEffect({ client, signal }: AgentContext, path: string, newest?
   if (next) yield { revision: next };
 }
 
-/** The agent's newest change of a path that is not taken back. */
+/** The agent's newest change of a path that has not been undone. */
 export async function lastOwnChange(context: AgentContext, path: string): Promise<Revision | undefined> {
   for await (const change of inEffect(context, path))
     if (change.kind !== undefined && authorOf(change) === ownName(context)) return change;
   return undefined;
 }
 
-/** The other authors whose changes to a file would be reverted by this item of a restore to `snapshot`. */
+/**
+ * `item` is one path in the plan of a restore to `snapshot`. Returns the authors, other than this agent, whose changes
+ * of that path the restore would revert.
+ */
 export async function otherAuthors(context: AgentContext, item: RestoreItem, snapshot: string): Promise<string[]> {
   const { client, signal } = context;
   const live = await client.stat(item.path, { signal }).catch(asMissing);
   const isDirectory = item.type === FileType.DIRECTORY;
-  // Directories have no known author. They matter only if a restored directory would replace a file.
+  // The author of a directory is not known. So a directory is checked only if restoring it would replace a file.
   if (isDirectory && !live?.etag) return [];
   const authors = new Set(live?.etag && live.revision === 0n ? [PROGRAM] : []);
   // If the file is missing but its newest revision has content, another program deleted it.
@@ -89,13 +98,16 @@ export async function otherAuthors(context: AgentContext, item: RestoreItem, sna
   return [...authors];
 }
 
-/** 0 if the snapshot has no file at the path, or does not reach it. */
+/** The revision of `path` in a snapshot. 0 if the snapshot has no file there, or if `path` is outside its tree. */
 async function revisionIn({ client, signal }: AgentContext, path: string, snapshot: string): Promise<bigint> {
   const missing = (error: unknown) => (isReason(error, "ARGUMENT_INVALID") ? undefined : asMissing(error));
   return (await client.history.stat(path, { snapshot }, { signal }).catch(missing))?.revision ?? 0n;
 }
 
-/** A path is invalid when a file or link has taken the place of its directory. */
+/**
+ * Maps the errors that mean "no such file" to undefined, and rethrows the others. PATH_INVALID is among them, because
+ * it is returned when a parent directory has been replaced by a file or a link.
+ */
 function asMissing(error: unknown): undefined {
   if ((["PATH_NOT_FOUND", "PATH_INVALID", "BACKUP_VERSION"] as const).some((each) => isReason(error, each)))
     return undefined;

@@ -1,6 +1,9 @@
 import { jsonBytes } from "./text-file.js";
 
-/** A size-limited answer text. The first piece is always accepted, so that paging always makes progress. */
+/**
+ * Builds the text of a tool's answer, up to a size limit. The first string that is added is accepted even if it exceeds
+ * the limit, so that paging always makes progress.
+ */
 export class BoundedText {
   text = "";
   private sizeBytes = 0;

@@ -11,7 +11,10 @@ import { serviceEtag } from "./seen.js";
 import { readText, TEXT_BYTES_MAX, tooLarge } from "./text-file.js";
 import { type AgentContext, defaulted, ETAG, optional, PATH, TEXT, tool } from "./tool.js";
 
-/** The retry limit for a patch. An attempt conflicts only when another change of the file has succeeded. */
+/**
+ * The maximum number of attempts of a patch. An attempt is repeated only when another writer has changed the file
+ * between the read and the patch.
+ */
 const ATTEMPTS_MAX = 20;
 const BACKOFF_MS = 20;
 const EDITS_MAX = 100;
@@ -52,8 +55,8 @@ export async function plannedWrite(context: AgentContext, { path: typed, text, e
 }
 
 /**
- * The file's text, or undefined if it cannot be read. That is no error: an agent may overwrite its own file without
- * read permission, and the write itself reports a missing file.
+ * The file's text, or undefined if it cannot be read. The caller goes on without the text, because an agent may
+ * overwrite its own file without read permission. If the file is missing, the write reports that.
  */
 export async function textIfReadable(context: AgentContext, path: string): Promise<string | undefined> {
   try {
@@ -85,7 +88,8 @@ export const patch = tool({
     const attempt = async () => {
       const { path, edits, condition } = await plannedPatch(context, input);
       const { file } = await client.patch(path, edits, { ...condition, labels, signal });
-      // An agent that gave no etag does not know the whole content, so it gets none with which to replace it.
+      // Return the new etag only if the agent gave an etag. Otherwise the agent does not know the whole content, and
+      // the etag would let it overwrite text that it has not seen.
       return { path, revision: Number(file?.revision), etag: etag && file && seen.patched(path, etag, file.etag) };
     };
     return repeated(attempt, () => etag === undefined, signal);

@@ -1,4 +1,7 @@
-/** Globs as agents give them. The matcher is that of the service, whose time grows only with the length of a path. */
+/**
+ * Parses and matches the globs that agents pass to tools. It uses the service's matcher, whose running time grows only
+ * with the length of the path, so no glob can stall the process.
+ */
 import { z } from "zod";
 import { Glob, GlobError } from "#services/model/glob.js";
 import { comparable } from "#services/model/spelling.js";

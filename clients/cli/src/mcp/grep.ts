@@ -13,7 +13,7 @@ const PATTERN_LENGTH_MAX = 1_000;
 const CONTEXT_LINES_MAX = 5;
 /** A longer line is cut to this many characters around the match. */
 const LINE_LENGTH_MAX = 200;
-/** Each of these files may take 4 MiB of memory. */
+/** How many files are read at once. Each may take 4 MiB of memory. */
 const READS_PARALLEL = 8;
 /** Status codes that concern only one file. Any other failure would recur, so it ends the search. */
 const OF_ONE_FILE = new Set(["PERMISSION_DENIED", "INVALID_ARGUMENT", "FAILED_PRECONDITION", "DATA_LOSS"]);
@@ -51,7 +51,10 @@ class Search {
   private readonly isExcluded: (relative: string) => boolean;
   private matches = 0;
   private linesCut = 0;
-  /** A pattern that was too slow for one file may be so for all. The agent decides whether to go on. */
+  /**
+   * Set when the pattern timed out on a file. It may time out on every file, so the search returns early with a cursor,
+   * and the agent decides whether to continue.
+   */
   private wasTooSlow = false;
 
   constructor(
@@ -98,7 +101,9 @@ class Search {
     return undefined;
   }
 
-  /** A directory may hold included files, whatever its own name is. */
+  /**
+   * Whether the filters select an entry. `include` does not apply to directories, since any of them may hold matches.
+   */
   private selects(relative: string, type: FileType): boolean {
     return !this.isExcluded(relative) && (type === FileType.DIRECTORY || this.isIncluded(relative));
   }
@@ -126,10 +131,12 @@ class Search {
     const { contextLines, filesOnly, limit } = this.input;
     const { key, inside } = this.walk.from;
     const digest = digestOf(etag);
-    // In a file that has changed between two answers, lines may have moved. It is searched again from its start.
+    // Resume at the cursor's line only if the file is unchanged since the previous answer. Otherwise lines may have
+    // moved, so the file is searched again from its start.
     const from = position.key === key && inside?.[1] === digest ? inside[0] : 0;
     const lines = plainLines(text);
-    // `limit` is in bytes, but also bounds the number of matches, because each takes several bytes.
+    // `limit` is the size limit of the answer in bytes. It also serves as an upper bound on the number of matches,
+    // because more matches than bytes cannot fit.
     const matches = this.pattern.matchesIn(lines, from, filesOnly ? 1 : limit);
     if (!matches) {
       this.walk.pass(path, TOO_SLOW);

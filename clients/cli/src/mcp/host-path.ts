@@ -1,4 +1,7 @@
-/** An agent often knows where the volume is mounted, and then sends the path that a file has on its host. */
+/**
+ * Detects host paths in tool calls. Tools take paths relative to the volume's root, but an agent that knows the mount
+ * point often sends the file's absolute path on its host.
+ */
 import { FileType, isReason } from "@safefile/client";
 import type { CommandContext } from "../command-context.js";
 import { CliError } from "../failure.js";

@@ -8,7 +8,7 @@ import { BoundedText } from "./bounded-text.js";
 import { PART_BYTES } from "./text-file.js";
 import type { AgentContext, Answer } from "./tool.js";
 
-/** A job keeps up to this many changes in memory, and as many problems. The rest are only counted. */
+/** The maximum length of `Job.changes` and of `Job.problems`. Further items are only counted. */
 export const ITEMS_MAX = 5_000;
 
 const isChange = ({ action }: RestoreItem): boolean =>
@@ -42,14 +42,15 @@ export class Job {
     return this.incomplete === undefined;
   }
 
-  /** Does what this plan lists and no more. The service leaves a path alone that has changed since. */
+  /** Applies exactly the changes of this dry run. The service skips any path that has changed since the dry run. */
   async apply(): Promise<Job> {
     const { client, signal } = this.context;
     const { restoreId } = await client.startPlan(this.id, { signal });
     try {
       return await new Job(this.context, restoreId, false).follow();
     } catch (error) {
-      // Replace other errors: that of a broken connection would wrongly claim that nothing was changed.
+      // The job has started, but the message of a broken connection would claim that nothing was changed. So every
+      // error except a CliError is replaced.
       if (error instanceof CliError) throw error;
       throw new CliError(
         `The job ${restoreId} has begun, and its end is not known. It goes on when a replica runs; look at the files before you repeat it.`,
@@ -57,7 +58,10 @@ export class Job {
     }
   }
 
-  /** The counts, and a line for each path as far as they fit. What needs attention comes first. */
+  /**
+   * Builds the tool's answer: the counts, and one line per path up to the size limit. Problems come first, then changes
+   * with a remark, then the other changes.
+   */
   answer(remarks: ReadonlyMap<string, string> = new Map()): Answer {
     const remarkOf = ({ path, note, error }: RestoreItem) =>
       [error?.message, note, remarks.get(path)].filter(Boolean).join("; ");
@@ -104,7 +108,8 @@ export class Job {
       if (kept.length < ITEMS_MAX) kept.push(item);
     });
     await checkFinished(context, id, last);
-    // The service sends no item for a failure at a path that the caller may not read.
+    // Take this count from the job's progress, because the service sends no item for a path that the caller may not
+    // read.
     counts.failed = Number(last.filesFailed);
     this.incomplete = restoreError(id, last);
     return this;

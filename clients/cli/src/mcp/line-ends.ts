@@ -1,11 +1,14 @@
 /** Language models write "\n" whatever line endings a file has. These functions preserve the original endings. */
 import { diffArrays } from "diff";
 
-/** The time limit of the diff. After it, old and new lines are paired by line number. */
+/** The time limit of the diff that pairs old and new lines. If it is exceeded, lines are paired by line number. */
 const DIFF_MS_MAX = 1_000;
 const BOM = "\ufeff";
 
-/** A lone CR ends a line only in a file without any LF. Elsewhere it is content, as in the log of a progress bar. */
+/**
+ * The pattern of a file's line endings. A lone CR ends a line only in a file without any LF. In other files it is
+ * content, as in the logged output of a progress bar.
+ */
 const endingIn = (file: string): RegExp => (file.includes("\n") ? /(\r?\n)/g : /(\r\n?|\n)/g);
 
 function linesOf(text: string, ending: RegExp): { lines: string[]; ends: string[] } {
@@ -56,7 +59,8 @@ export class LineEnds {
   fitted(text: string, start: number, end: number): string {
     if (!this.file.includes("\r")) return text;
     const old = linesOf(this.file.slice(start, end), this.ending);
-    // The range ends inside a line, whose ending lies behind it. The last line of a file may have none.
+    // The last line of the range has its ending after the range, so look for it there. At the end of the file there may
+    // be none; then use the file's last line ending.
     old.ends.push(this.file.slice(end).match(this.ending)?.[0] ?? this.file.match(this.ending)?.at(-1) ?? "\n");
     const { lines, ends } = linesOf(text, this.ending);
     const sources = new Set(old.ends).size > 1 ? sourcesOf(old.lines, lines) : [];
@@ -70,7 +74,7 @@ function sourcesOf(old: string[], lines: string[]): number[] {
   const changes = diffArrays(old, lines, { timeout: DIFF_MS_MAX });
   if (!changes) return lines.map((_, at) => Math.min(at, old.length - 1));
   const sources: number[] = [];
-  // The old lines from `replaced` up to `next` were removed just before.
+  // The old lines in [replaced, next) are those that the diff has just removed. Added lines take their place.
   let replaced = 0;
   let next = 0;
   for (const { added, removed, count } of changes) {
@@ -84,10 +88,10 @@ function sourcesOf(old: string[], lines: string[]): number[] {
   return sources;
 }
 
-/** Fits a text that replaces a whole file to its line ends and its byte-order mark. */
+/** Gives `text`, which replaces all of `file`, the line endings and the byte-order mark that `file` has. */
 export function fittedTo(file: string, text: string): string {
   const marked = file.startsWith(BOM) && !text.startsWith(BOM) && text !== "" ? BOM + text : text;
   const fitted = new LineEnds(file).fitted(marked, 0, file.length);
-  // If only line endings or the byte-order mark differ, the agent intends to convert them.
+  // If only line endings or the byte-order mark differ, the agent intends to convert them, so keep `text` as given.
   return fitted === file ? text : fitted;
 }

@@ -4,7 +4,7 @@ import { CliError } from "../failure.js";
 /** The time limit of a search. Backtracking can take exponential time, and blocks all other calls. */
 export const MATCH_MS_MAX = 1_000;
 
-/** An escape, or a set in brackets. */
+/** Matches a backslash escape or a character class in the source of a regular expression. */
 const TOKEN = /\\.|\[(?:\\.|[^\]\\])*\]/gsu;
 const PUNCTUATION = /[ -/:-@[-`{-~]/;
 
@@ -15,15 +15,18 @@ export interface Match {
 }
 
 /**
- * Language models escape any punctuation, as other regex dialects allow. JavaScript's Unicode mode rejects that, so
- * such characters are written as `\xNN`.
+ * Writes a character as `\xNN`. Language models put a backslash before any punctuation, as other regex dialects allow.
+ * JavaScript's Unicode mode rejects such escapes, so they are rewritten in this form.
  */
 const coded = (character: string): string => `\\x${character.charCodeAt(0).toString(16)}`;
 
 /** A regular expression for single lines, searched under a time limit. */
 export class LinePattern {
   private readonly expression: RegExp;
-  /** Only a `vm` script can be interrupted in the middle of a match. The pattern is never evaluated as code. */
+  /**
+   * The search runs through a `vm` script, because only its timeout can interrupt a match in progress. The pattern is
+   * never evaluated as code.
+   */
   private readonly script = new Script("search()");
   private readonly globals = createContext({});
 

@@ -7,9 +7,9 @@ import { type LeftOut, leftOutOf } from "../left-out.js";
 import { entryDocument } from "../shown.js";
 import { type Answer, CURSOR, DIRECTORY, defaulted, TEXT, tool } from "./tool.js";
 
-/** An answer ends with the page on which it reaches this many entries. */
+/** The page size of listings. A tool also stops fetching pages once its answer has this many entries. */
 const PAGE_SIZE = 200;
-/** A search that finds little still answers soon, with a cursor. */
+/** The maximum number of pages for one answer, so that a search with few matches still returns soon, with a cursor. */
 const PAGES_MAX = 100;
 
 const POSITION = { path: DIRECTORY, cursor: CURSOR };
@@ -33,7 +33,9 @@ export const search = tool({
   run: (context, { pattern, ...position }) => entriesOf(context, { ...position, recursive: true }, matcherOf(pattern)),
 });
 
-/** Uses no regular expression, which would take very long with many stars. */
+/**
+ * Builds the matcher of `search`. It avoids a regular expression, which would backtrack for very long with many `*`.
+ */
 function matcherOf(pattern: string): (path: string) => boolean {
   const pieces = comparable(pattern.normalize("NFC")).toLowerCase().replaceAll("**/", "*").split("*");
   const ending = pieces.length > 1 ? pieces.pop()! : "";

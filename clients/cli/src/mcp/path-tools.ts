@@ -1,4 +1,7 @@
-/** The tools that move, delete and make directories. They accept links, and files of any size and encoding. */
+/**
+ * The tools that move paths, delete paths and create directories. Unlike the text tools, they accept links, and files
+ * of any size and encoding.
+ */
 import { FileType, isReason } from "@safefile/client";
 import { z } from "zod";
 import { baseName, filePath } from "../command-context.js";

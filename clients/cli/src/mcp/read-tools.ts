@@ -44,7 +44,10 @@ export const read = tool({
   },
 });
 
-/** As much of the lines `first` to `last` as fits, from `offset` on, with the numbers of the lines that it touches. */
+/**
+ * Selects lines `first` to `last` of `text`, starting no earlier than `offset` and cut to `limitBytes`. Returns that
+ * range, and the numbers of its first and last line.
+ */
 function linesOf(text: string, first: number, last: number, offset: number, limitBytes: number) {
   const starts = lineStarts(text);
   if (last < first) throw new CliError("endLine lies before startLine.");
@@ -69,7 +72,8 @@ export const history = tool({
     const page = await client.call(RecoveryService.method.listRevisions, request, { signal });
     const revisions = page.revisions.map((each) => {
       const { revision, kind, createTime, sizeBytes, linkTarget, movedFrom, movedTo, labels } = revisionDocument(each);
-      // Use the raw field: `revisionDocument` falls back to the caller of a capture, who is not the author.
+      // Take `identity` from the raw revision. For a change by another program, `revisionDocument` would instead name
+      // whoever started the capture, who is not the author.
       const { identity } = each;
       return { revision, kind, createTime, sizeBytes, linkTarget, movedFrom, movedTo, identity, labels };
     });

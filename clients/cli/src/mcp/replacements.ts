@@ -16,7 +16,8 @@ export function editsOf(text: string, replacements: readonly Replacement[]): Edi
     if (another) throw refusal(index, "is in the file more than once", "add the lines around it");
     const old = text.slice(...range);
     const fitted = ends.fitted(newText, ...range);
-    // If `oldText` matches exactly and only line endings change, the agent intends to convert them.
+    // If `oldText` matches exactly and `newText` differs from it only in line endings, the agent intends to convert
+    // them. So `newText` is then used as given.
     const data = Buffer.from(old === oldText && fitted === old ? newText : fitted);
     return { index, offset: Buffer.byteLength(text.slice(0, range[0])), length: Buffer.byteLength(old), data };
   });
@@ -32,8 +33,8 @@ export function editsOf(text: string, replacements: readonly Replacement[]): Edi
 type Range = readonly [start: number, end: number];
 
 /**
- * The first two occurrences of `piece`, ignoring line endings. If that gives no unique match and `piece` has a CR,
- * exact matches are preferred.
+ * Finds up to two occurrences of `piece` in `text`; two suffice to show that it is ambiguous. Line endings are ignored
+ * at first. If that gives no unique match and `piece` has a CR, exact matches are used if there are any.
  */
 function rangesOf(piece: string, text: string, ends: LineEnds): Range[] {
   const plain = firstTwo(ends.plainOf(piece), ends.plain);

@@ -1,20 +1,25 @@
 import { CliError } from "../failure.js";
 
 /**
- * The prefix of an etag that is returned with a partial read. It is in the etag itself so that it survives a restart of
- * this process, which the MCP host may do between calls.
+ * Prefixed to the etag that an agent gets when it has read only part of a file. The mark is part of the etag, and not
+ * just kept in memory, because the MCP host may restart this process between calls.
  */
 const PART = "part:";
-/** Beyond this many etags the oldest is forgotten. An agent must then read a long file again before it replaces it. */
+/**
+ * The maximum number of etags that `Seen` tracks. Beyond it, the least recently used etag is evicted, and an agent that
+ * was reading that file in parts must start again.
+ */
 const ETAGS_MAX = 10_000;
 
 /** Sorted, disjoint ranges of a text. */
 type Ranges = readonly (readonly [start: number, end: number])[];
 
-/** Models tend to drop the quotation marks of an etag, so tools use etags without them. */
+/**
+ * Strips the quotation marks of an etag. Tools hand out etags without them, because language models tend to drop them.
+ */
 const bare = (etag: string): string => etag.replaceAll('"', "");
 
-/** The service's etag for one that a tool has handed out. */
+/** Converts an etag that a tool has handed out back to the service's form: in quotation marks, and without `PART`. */
 export const serviceEtag = (etag: string): string => `"${bare(etag).replace(new RegExp(`^${PART}`), "")}"`;
 
 /**
@@ -22,10 +27,13 @@ export const serviceEtag = (etag: string): string => `"${bare(etag).replace(new 
  * seen completely may be overwritten, so that a write never destroys unread text.
  */
 export class Seen {
-  /** By etag, then by path, because the files of one transaction or restore share their etag. */
+  /**
+   * The ranges that the agent has read, by etag and then by path. The etag alone does not identify a file, because all
+   * files of one transaction or restore share it.
+   */
   private readonly contents = new Map<string, Map<string, Ranges | "whole">>();
 
-  /** Notes that the agent gets a range of a text of `length`, and returns the etag to give it. */
+  /** Records that the agent reads [start, end) of a text of `length` characters. Returns the etag to give the agent. */
   part(path: string, etag: string, start: number, end: number, length: number): string {
     const before = this.contents.get(etag)?.get(path) ?? [];
     if (before === "whole") return this.whole(path, etag);
@@ -35,15 +43,15 @@ export class Seen {
     return PART + bare(etag);
   }
 
-  /** Notes that the agent knows all of a content, and returns the etag to give it. */
+  /** Records that the agent knows the whole content of this version. Returns the etag to give the agent. */
   whole(path: string, etag: string): string {
     this.note(path, etag, "whole");
     return bare(etag);
   }
 
   /**
-   * Records a patch of the version with the etag `given`, and returns the new etag for the agent. The result is fully
-   * seen only if that version was.
+   * Records that a patch turned the version `given` into the version `etag`, and returns the etag to give the agent.
+   * The new version counts as fully seen only if the old version was.
    */
   patched(path: string, given: string, etag: string): string {
     if (this.gapOf(path, given) === undefined) return this.whole(path, etag);
@@ -61,7 +69,10 @@ export class Seen {
     );
   }
 
-  /** The first offset that the agent has not seen, if any. An unknown etag without the `PART` prefix is fully seen. */
+  /**
+   * The first offset that the agent has not seen, or undefined if it has seen everything. An etag that is not tracked,
+   * as after a restart, counts as fully seen unless it has the `PART` prefix.
+   */
   private gapOf(path: string, given: string): number | undefined {
     const paths = this.contents.get(serviceEtag(given));
     if (!paths) return bare(given).startsWith(PART) ? 0 : undefined;
@@ -72,7 +83,7 @@ export class Seen {
 
   private note(path: string, etag: string, seen: Ranges | "whole"): void {
     const paths = this.contents.get(etag) ?? new Map();
-    // A map keeps the order of insertion, so the first key is the one that was used longest ago.
+    // Reinsert the key to move it to the end of the map. The first key is then the least recently used.
     this.contents.delete(etag);
     this.contents.set(etag, paths.set(path, seen));
     if (this.contents.size > ETAGS_MAX) this.contents.delete(this.contents.keys().next().value!);

@@ -38,7 +38,10 @@ const CHANGES: Readonly<Record<string, Tool>> = {
 };
 /** Tools that only add. All other changing tools are marked destructive, so that the MCP host can ask its user. */
 const ADDITIONS: ReadonlySet<Tool> = new Set([mkdir, snapshot]);
-/** JSON may need six bytes for one byte of text. A longer message ends the connection. */
+/**
+ * The size limit of an incoming MCP message; a longer message ends the connection. It leaves room for JSON escapes,
+ * which can take six bytes for one byte of text.
+ */
 const MESSAGE_BYTES_MAX = 8 * TEXT_BYTES_MAX;
 
 const INSTRUCTIONS = `These tools work on a volume of files that people and other agents change at the same time.
@@ -88,7 +91,8 @@ function serverOf(context: AgentContext, isReadOnly: boolean): McpServer {
 async function resultOf(tool: Tool, context: AgentContext, input: Record<string, unknown>): Promise<CallToolResult> {
   try {
     const { text, ...facts } = await tool.run(context, input);
-    // Content has a block of its own, without the escapes of JSON: a model copies pieces of it into a patch.
+    // File content goes into a separate block without JSON escapes, so that the model can copy it literally into a
+    // patch.
     const blocks = [JSON.stringify(facts), ...(text ? [text] : [])];
     return { content: blocks.map((block) => ({ type: "text", text: block })) };
   } catch (error) {

@@ -1,4 +1,4 @@
-/** The tools that name the state of a tree, and return to it. */
+/** The MCP tools that create, list and restore snapshots. */
 import { randomUUID } from "node:crypto";
 import { isReason, type Snapshot } from "@safefile/client";
 import { eachParallel } from "@safefile/client/internal/sync/pool";
@@ -14,14 +14,19 @@ import { type AgentContext, defaulted, OFFSET, optional, TEXT, tool } from "./to
 const HOUR_MS = 3_600_000;
 const HOURS = 24;
 const HOURS_MAX = 30 * 24;
-/** A volume holds at most 1,000 snapshots, and a looping agent must not use them all. */
+/**
+ * The maximum number of snapshots per agent. A volume holds at most 1,000, and a looping agent must not use them all.
+ */
 const OWN_SNAPSHOTS_MAX = 50;
 const LISTED_MAX = 25;
 /** How many paths or authors a message names. */
 const NAMED_MAX = 10;
 const LOOKUPS_PARALLEL = 8;
 
-/** Marks the changes of one restore, so that undo finds its job. */
+/**
+ * A label with a random value, set on a restore job and on its changes. The undo tool uses it to find the job that made
+ * a change.
+ */
 export const RESTORE_LABEL = "agent-restore";
 
 export const snapshot = tool({
@@ -110,13 +115,13 @@ export const restore = tool({
     const labels = { ...context.labels, [RESTORE_LABEL]: randomUUID() };
     const options = { asOf: { snapshot: name }, tree: true, deleteExtra: true, exclude, labels, signal };
     const plan = await Job.plan(context, await client.startRestore(path, { ...options, dryRun: true }));
-    // The authors of every change must be looked up before the MCP host times out.
+    // Limit the size of the plan, because the authors of every change must be looked up before the MCP host times out.
     if (plan.changeCount > ITEMS_MAX)
       throw new CliError(
         `The restore has ${plan.changeCount} changes, and this tool takes ${ITEMS_MAX}. Nothing was changed; give a narrower path, or exclude.`,
       );
-    // Authors are read after planning. So a concurrent change is either seen here, or is newer than the plan, and then
-    // the job skips its path.
+    // Look up the authors after planning, so that no concurrent change is reverted unnoticed. A change from before the
+    // plan is seen here. A later change makes the job skip that path.
     const others = await othersIn(context, plan, name);
     const remarks = new Map([...others].map(([path, authors]) => [path, `changed by ${authors.join(", ")}`]));
     const unnamed = [...new Set([...others.values()].flat())].filter((each) => !alsoChangesOf.includes(each)).sort();

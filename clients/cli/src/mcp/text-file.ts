@@ -16,11 +16,11 @@ export interface TextFile {
   readonly text: string;
   /** 0 for a live file that another program wrote. */
   readonly revision: number;
-  /** Only the live file has one. */
+  /** Set only for the live file, not for a past revision. */
   readonly etag?: string;
 }
 
-/** Refuses a file that the tools do not take as text. */
+/** Thrown for a file that the text tools cannot handle, because it is not UTF-8 text or is too large. */
 export class NoTextError extends CliError {
   constructor(
     message: string,
@@ -74,7 +74,10 @@ function decoded(path: string, content: Uint8Array): string {
 /** The size of a text in bytes when it is JSON-encoded. */
 export const jsonBytes = (text: string): number => Buffer.byteLength(JSON.stringify(text)) - '""'.length;
 
-/** The range of a text that begins at `offset` and fits into `limitBytes` as JSON. It ends with a line where it can. */
+/**
+ * The range of a text that begins at `offset` and fits into `limitBytes` when JSON-encoded. If the text must be cut,
+ * the cut is at the end of a line where possible.
+ */
 export function rangeOf(whole: string, offset: number, limitBytes: number): { start: number; end: number } {
   if (offset > whole.length) throw new CliError(`The offset lies behind the end, which is at ${whole.length}.`);
   const start = /[\udc00-\udfff]/.test(whole.charAt(offset)) ? offset - 1 : offset;

@@ -15,7 +15,9 @@ export type Answer = Readonly<Record<string, unknown>> & { readonly text?: strin
 
 export interface Tool<Input extends z.ZodObject = z.ZodObject> {
   readonly description: string;
-  /** Strict, so that a misspelt precondition is refused and not ignored. */
+  /**
+   * The schema of the arguments. It must reject unknown keys, so that a misspelt precondition is not silently ignored.
+   */
   readonly input: Input;
   run(context: AgentContext, input: z.output<Input>): Promise<Answer>;
 }
@@ -30,10 +32,13 @@ export const PATH = TEXT.describe("Relative to the root of the volume, such as t
 export const ETAG = z.string().min(1);
 export const REVISION = z.int().min(1);
 
-/** An argument that may be left out. Many hosts send null for what the model has left out. */
+/** An optional argument. It also accepts null, which many MCP hosts send for an argument that the model omitted. */
 export const optional = <T extends z.ZodType>(schema: T) => schema.nullish().transform((value) => value ?? undefined);
 
-/** `optional` with a default. `default` precedes the transform, or zod would omit it from the input's JSON Schema. */
+/**
+ * An optional argument with a default. `.default` must precede `.transform`, or zod would omit the default from the
+ * generated JSON Schema.
+ */
 export const defaulted = <T extends string | number | boolean>(schema: z.ZodType<T, T>, fallback: T) =>
   schema
     .nullish()
@@ -41,7 +46,9 @@ export const defaulted = <T extends string | number | boolean>(schema: z.ZodType
     .transform((value) => value ?? fallback);
 
 export const OFFSET = defaulted(z.int().min(0), 0).describe("The nextOffset of the answer before");
-/** Any character fits into the minimum limit, so paging always makes progress. */
+/**
+ * The argument that limits an answer's text, in bytes. Any character fits into the minimum, so paging always advances.
+ */
 export const LIMIT = defaulted(z.int().min(16).max(PART_BYTES_MAX), PART_BYTES).describe(
   "The most bytes of text in the answer. Raise it only if long answers reach you uncut",
 );

@@ -13,7 +13,7 @@ import { DIFF_MS_MAX, unifiedDiff } from "./unified-diff.js";
 const CHANGES_MAX = 100;
 /** The service's limit on new content in one transaction. */
 const DATA_BYTES_MAX = 1024 * 1024;
-/** A dry run holds its diffs in memory. */
+/** The total length of a dry run's diffs after which no more are computed, because they are held in memory. */
 const DIFFS_LENGTH_MAX = 8 * 1024 * 1024;
 
 const several = <T extends z.ZodType>(schema: T) => optional(z.array(schema).max(CHANGES_MAX));
@@ -31,7 +31,7 @@ type Input = z.output<typeof INPUT>;
 
 interface Planned {
   readonly step: TransactionStep;
-  /** The etag that the agent gets for the result, if it knows the content. */
+  /** Returns the etag to give the agent for the written file, or undefined if the agent does not know its content. */
   readonly etagOf?: (file: FileInfo) => string | undefined;
 }
 
@@ -44,7 +44,8 @@ export const transaction = tool({
     const { patch = [], write = [], move = [], delete: deletes = [] } = input;
     if (patch.length + write.length + move.length + deletes.length === 0)
       throw new CliError("Give at least one change in patch, write, move or delete.");
-    // An agent that pages through a diff and forgets dryRun must not commit by that.
+    // `offset` pages through the diff of a dry run. If the agent forgets `dryRun` on a later page, the call must fail
+    // and not commit.
     if (input.offset > 0 && !input.dryRun) throw new CliError("offset goes only with dryRun. Nothing was changed.");
     const unguarded = new Set(patch.flatMap(({ path, etag }) => (etag === undefined ? filePath(path) : [])));
     try {
@@ -75,7 +76,8 @@ async function attempt(context: AgentContext, input: Input): Promise<Answer> {
     const { text } = preview;
     return { dryRun: true, changes: steps.length, ...partOf(text, rangeOf(text, input.offset, input.limit)) };
   }
-  // Paths and etags of hundreds of files would not fit into an answer. All files of a transaction have one etag.
+  // Return a single etag: all files of a transaction share it, and a list of hundreds would not fit into an answer. If
+  // the agent has read any of the files only in part, prefer the etag that is marked "part:".
   const etags = items.flatMap(({ file }, at) => (file && planned[at]?.etagOf?.(file)) ?? []);
   return { committed: true, changes: steps.length, etag: etags.find((each) => each.startsWith("part:")) ?? etags[0] };
 }
@@ -117,7 +119,10 @@ async function plan(context: AgentContext, input: Input, preview: Preview | unde
   return planned;
 }
 
-/** Repeats checks of the service, to report them in the terms of this tool instead of the API's. */
+/**
+ * Checks for duplicate paths and for too much content. The service checks both, too, but its messages name API fields
+ * that the agent does not know.
+ */
 function checkSteps(steps: readonly TransactionStep[]): void {
   const paths = steps.flatMap((step) => (step.action === "move" ? [step.path, step.target] : step.path));
   const twice = paths.find((path, at) => paths.indexOf(path) < at);

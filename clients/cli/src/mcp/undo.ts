@@ -9,7 +9,7 @@ import { Job } from "./job.js";
 import { RESTORE_LABEL } from "./snapshot-tools.js";
 import { type AgentContext, type Answer, defaulted, PATH, tool } from "./tool.js";
 
-/** How many of the caller's newest jobs are searched for a restore. */
+/** How many of the caller's newest jobs are searched to find the restore that made a change. */
 const JOBS_MAX = 2_000;
 const NAMED_MAX = 10;
 
@@ -39,8 +39,8 @@ export const undo = tool({
 });
 
 /**
- * Reverts the call that made `change`, in all its paths. If that was a restore and `whole` is false, only the directory
- * `change.path` is reverted.
+ * Reverts the whole operation or restore job that made `change`. The exception is a restore with `whole` false, which
+ * is reverted only within the directory `change.path`.
  */
 async function undoCall(
   context: AgentContext,

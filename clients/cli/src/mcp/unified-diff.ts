@@ -1,6 +1,8 @@
 import { createTwoFilesPatch, FILE_HEADERS_ONLY } from "diff";
 
-/** The time of a comparison grows with the square of the differences, and other calls wait meanwhile. */
+/**
+ * The time limit of a diff. Its cost grows with the square of the number of differences, and it blocks all other calls.
+ */
 export const DIFF_MS_MAX = 5_000;
 
 type Sides = readonly [older: string, newer: string];

@@ -5,7 +5,7 @@ import { CliError } from "../failure.js";
 import { leftOutOf, relativeOfLeftOut } from "../left-out.js";
 
 const PAGE_SIZE = 500;
-/** MCP hosts time out a call after about a minute. A search that takes longer answers with a cursor. */
+/** How long one tool call walks the tree before it returns a cursor. MCP hosts time out a call after about a minute. */
 const WALK_MS_MAX = 10_000;
 /** The size budget for the names of skipped entries in an answer. Further ones are only counted. */
 const NAMES_BYTES_MAX = 600;
@@ -13,16 +13,19 @@ const NAMES_BYTES_MAX = 600;
 /** Where a walk resumes: at an entry, or inside a file. */
 export interface Position {
   readonly pageToken: string;
-  /** The bytes of the path, one character for each. */
+  /** The entry's path as a latin1 string, with one character per byte, so that strings compare in byte order. */
   readonly key: string;
-  /** The index of the next line, which holds only for the content with this digest. */
+  /** Set to resume within a file: the index of the next line, and a digest that identifies the version it refers to. */
   readonly inside?: readonly [line: number, digest: string];
 }
 
-/** One step of a walk. A step with neither `file` nor `leftOut` marks the beginning of a page. */
+/**
+ * One step of a walk: a listed entry (`file`), or an entry that the service omitted from the listing (`leftOut`). A
+ * step with neither marks the start of the next page.
+ */
 export interface Stop {
   readonly position: Position;
-  /** The path below the top. */
+  /** The path relative to the directory that is searched. */
   readonly relative: string;
   readonly file?: FileInfo;
   readonly leftOut?: LeftOutEntry;
@@ -42,7 +45,7 @@ export class Walk {
   private readonly passed = new Map<string, { reason: string; count: number; first: string[] }>();
   private namesBytes = 0;
 
-  /** A cursor holds only for the same `question`: all arguments that decide what is found. */
+  /** `question` holds all tool arguments that affect the results. A cursor is valid only with the same `question`. */
   constructor(
     private readonly context: CommandContext,
     private readonly top: string,
@@ -57,7 +60,7 @@ export class Walk {
     this.from = { pageToken, key, ...(inside && { inside }) };
   }
 
-  /** The stops at and below `path`, a page at a time. */
+  /** Yields the steps of the walk at and below `path`, one page of the listing at a time. */
   async *pages(path: string, recursive: boolean): AsyncGenerator<Stop[]> {
     const { client, volume, signal } = this.context;
     let { pageToken } = this.from;
@@ -95,7 +98,7 @@ export class Walk {
     this.pass(leftOutOf(entry).path, entry.unreadable ? entry.reason : "has no valid path");
   }
 
-  /** The closing fields of an answer. Omit `next` if the walk is complete. */
+  /** The fields of the answer that report skipped entries and the next cursor. Omit `next` if the walk is complete. */
   facts(next?: Position) {
     const position = next && Buffer.from(JSON.stringify([next.pageToken, next.key, next.inside])).toString("base64url");
     return {

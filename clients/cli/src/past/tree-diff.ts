@@ -29,7 +29,7 @@ const LETTERS: Readonly<Partial<Record<DiffKind, string>>> = {
 };
 const MARKS: Readonly<Partial<Record<FileType, string>>> = { [FileType.DIRECTORY]: "/", [FileType.SYMLINK]: "@" };
 
-/** Parses one side of a comparison, if it is a time. */
+/** Parses the value of --from or --to. Returns a Date if it is clearly a time, and otherwise the text itself. */
 export const parseSide = (text: string, now: Date): Date | string => (TIME.test(text) ? parseWhen(text, now) : text);
 
 /** Resolves one side of the diff. Undefined means the live tree. `snapshot:NAME` forces a snapshot name. */
@@ -91,7 +91,7 @@ export async function diffTree(context: CommandContext, typed: string, flags: Tr
   throw new CliError(`${lack} ${count(counts.problems, "path")}, named above with the reason.`, EXIT.partial);
 }
 
-/** Whether the attributes differ in more than the right to execute. */
+/** Whether the attributes differ in a way that a git patch cannot express. Git records only the executable bit. */
 function isBeyondPatch({ kind, base, target }: DiffEntry): boolean {
   if (!base || !target || base.type !== target.type) return false;
   const modes = base.mode ^ target.mode;

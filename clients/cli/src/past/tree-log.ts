@@ -22,7 +22,7 @@ export async function logAny(
     return;
   }
   const type = options.revisions || options.follow !== undefined ? "file" : await typeOf(context, path);
-  // Compatibility: scripts written for 0.2.0 expect the directory's own revisions, if it has any.
+  // With --json, print the directory's own revisions if it has any, because scripts written for 0.2.0 expect them.
   const isAsReleased = type === "directory" && context.output.json && (await hasRevisions(context, path));
   if (type === "file" || isAsReleased) return await log(context, typed, options);
   const shown = await logTree(context, path, options).catch((error: unknown) => {
@@ -37,7 +37,10 @@ export async function logAny(
   }
 }
 
-/** The current or last type of the path. Most errors give "file", so that the file log then reports them. */
+/**
+ * The type of the path, or its last type if it is deleted. Most errors give "file", because the log of a file will then
+ * hit the same error and report it.
+ */
 async function typeOf({ client, signal }: CommandContext, path: string): Promise<"file" | "directory" | "unknown"> {
   if (path === "") return "directory";
   try {

@@ -7,7 +7,7 @@ export interface View {
   readonly isPast: boolean;
   stat(path: string): Promise<FileInfo>;
   list(path: string, recursive: boolean, onLeftOut: (entry: LeftOutEntry) => void): AsyncIterable<FileInfo>;
-  /** `listed` is the revision that a listing of this view has named. */
+  /** `listed` is the file's revision, if the caller already knows it from `list`. */
   download(path: string, listed?: bigint): Promise<Download>;
 }
 

@@ -33,7 +33,9 @@ const counts = (of: Readonly<Record<string, bigint>> = {}): string =>
     .map(([name, number]) => `${number} ${shownName(name)}`)
     .join(", ") || "none";
 
-/** A replica before 0.5.0 sends no addresses. */
+/**
+ * Names a replica by its address. Before 0.5.0 there is none, so use the host and the end of the process's unique id.
+ */
 const replicaName = ({ address, host, incarnation }: ReplicaReport): string =>
   address || `${host}/${incarnation.slice(-4)}`;
 const replicaState = ({ state, silent }: ReplicaReport): string => (silent ? "silent" : nameOf(ReplicaState, state));
@@ -83,7 +85,9 @@ export function stateLines(report: GetReportResponse): string[] {
   );
 }
 
-/** What the cluster did within the window, besides its results. */
+/**
+ * The cluster's activity in the report's time window: bytes written, lock contention, recoveries, errors and CPU time.
+ */
 export function activityLines(report: GetReportResponse): string[] {
   const { activity, windowStartTime, snapshotTime } = report;
   if (!activity) return [];
@@ -115,7 +119,7 @@ export function activityLines(report: GetReportResponse): string[] {
   return table([...rows, ...chartRows(report)], 2);
 }
 
-/** The calls of the window as bars, from left to right; a dot where there were none. */
+/** A bar chart of the number of calls over the time window. A dot marks an interval without calls. */
 function chartRows({ series }: GetReportResponse): Row[] {
   if (series.length === 0) return [];
   const stepsPerBar = Math.ceil(series.length / CHART_COLUMNS);

@@ -6,13 +6,16 @@ import { fetchReport, reportDocument } from "./report.js";
 import { activityLines, loadLines, resultLines, stateLines } from "./sections.js";
 
 export interface TopFlags {
-  /** Both in milliseconds. */
+  /** `window` and `interval` are in milliseconds. */
   readonly window: number;
   readonly interval: number;
   readonly count?: number;
 }
 
-/** `top`: redraws a terminal, and appends to any other output. Runs until Ctrl-C, which counts as success. */
+/**
+ * `top`: shows the report repeatedly. On a terminal it redraws the screen; otherwise it prints one report after
+ * another. Runs until Ctrl-C, which counts as success.
+ */
 export async function top(context: CommandContext, flags: TopFlags): Promise<void> {
   const { output, signal } = context;
   const isScreen = output.streams.stdout.isTTY && !output.json;

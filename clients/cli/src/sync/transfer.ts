@@ -12,7 +12,7 @@ import { TransferGarbage } from "../transfer-garbage.js";
 
 export interface TransferFlags extends Pick<ChangeFlags, "requestId" | "label" | "lockId"> {
   readonly dryRun?: boolean | undefined;
-  /** Fail with UNIMPLEMENTED where the volume would have to be upgraded. */
+  /** Fail with UNIMPLEMENTED instead of upgrading the volume's storage format. */
   readonly keepFormat?: boolean;
 }
 
@@ -63,7 +63,8 @@ export const isUnimplemented = (error: unknown): boolean =>
   error instanceof SafefileError && error.status === "UNIMPLEMENTED";
 
 /**
- * Converts a failed transaction into the command's error, with advice. A rerun of the command compares the trees again.
+ * Converts the error of a failed transaction into the command's error, with advice. The advice is mostly to run the
+ * command again, because a rerun compares the trees afresh and does only what is left.
  */
 export function explained(thrown: unknown, { address, signal }: CommandContext): unknown {
   const own = thrown instanceof SyncError ? thrown : undefined;

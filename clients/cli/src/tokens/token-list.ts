@@ -24,7 +24,7 @@ interface NewToken {
 
 /** The tokens of an identity file. A change keeps the rest of the file, with its comments. */
 export class TokenList {
-  /** What a replica reads from the file. */
+  /** The file's content, parsed in the same way as by a replica. */
   content: IdentityFile;
   readonly #document: Document;
 
@@ -84,7 +84,7 @@ export class TokenList {
     } finally {
       await next.close();
     }
-    // A revoked token must not come back after a power cut.
+    // Sync the directory, so that a power cut cannot undo the rename and bring a revoked token back.
     const directory = await open(path.dirname(target));
     await directory.sync().finally(() => directory.close());
     return list;
@@ -126,7 +126,10 @@ export class TokenList {
     }
   }
 
-  /** Reads the changed text as a replica would. Through an alias of YAML, an edit could change more than was meant. */
+  /**
+   * Parses the edited text as a replica would, and checks that it has exactly the `wanted` tokens and no other change.
+   * Through a YAML alias, an edit could otherwise affect further entries.
+   */
   #expect(wanted: (tokens: readonly TokenEntry[]) => readonly (TokenEntry | undefined)[]): void {
     const after = parsed(this.file, this.#text, "Replicas would refuse the changed file");
     if (!isDeepStrictEqual(after, { ...this.content, tokens: wanted(after.tokens) })) throw this.#tangled();

@@ -8,8 +8,9 @@ import { textOf } from "../text.js";
 const GROUP = /Safefile\s*::\s*Group\s*::\s*"([^"]*)"/g;
 
 /**
- * A warning for each of `groups` that no rule names. The rules come from SAFEFILE_POLICY_FILE, or from the `policyFile`
- * in the safefile.yaml next to the identity file. If they cannot be read, only `others` are known groups.
+ * Returns a warning for each of `groups` that no policy rule names. The rules come from SAFEFILE_POLICY_FILE, or from
+ * the `policyFile` in the safefile.yaml next to the identity file. If the rules cannot be read, `groups` are instead
+ * compared with `others`, the groups that the identity file already uses.
  */
 export async function groupWarnings(
   groups: readonly string[],

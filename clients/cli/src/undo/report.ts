@@ -10,7 +10,7 @@ import { caveatsDocument } from "../shown.js";
 /** Prints what becomes of each path of an undo, and counts it. */
 export class Report {
   readonly #counts = { restored: 0, deleted: 0, left: 0, failed: 0 };
-  /** What is not taken back is printed last, where people see it. */
+  /** The paths that were not reverted. They are printed at the end, so that they do not scroll out of view. */
   readonly #open: { path: string; action: "left" | "failed"; reason: string }[] = [];
   readonly #notes = new Reasons();
 

@@ -64,7 +64,7 @@ export async function undoLast(
   const { restoreId } = await client.call(RecoveryService.method.startRestore, request, { signal }).catch(asTooOld);
   let found: RestoreItem | undefined;
   const last = await followJob({ ...context, progress: false }, restoreId, { label: "undo" }, async (item) => {
-    // The undo of a move also has an item for its other end.
+    // The undo of a move reports both the source and the target, so pick the item for `path`.
     if (item.path === path) found = item;
   });
   await checkFinished(context, restoreId, last);

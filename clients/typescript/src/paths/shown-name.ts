@@ -4,9 +4,12 @@ import { bytesOfRawText } from "./spelling.js";
  * What a terminal would act on or a person could not see: controls, invisible characters, line ends, lone surrogates.
  */
 const UNSEEN = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/u;
-/** A combining mark on its own, as macOS writes it. It is made visible where the whole name is not in NFC. */
+/**
+ * A combining mark, as in the NFD names that macOS writes. It is escaped if the name is not in NFC, so that the name
+ * can be told from its NFC form.
+ */
 const MARK = /\p{Mn}/u;
-/** zsh expands a word that begins with "=". */
+/** A word that needs no shell quoting. It must not begin with "=", because zsh would expand it. */
 const PLAIN_WORD = /^(?!=)[\p{L}\p{N}\p{M}_./:=@%+,-]+$/u;
 
 /** Converts a local path for node:fs. Lone surrogates in the string stand for bytes that are not UTF-8. */
@@ -19,8 +22,8 @@ export function textOfName(name: Uint8Array): string | undefined {
 }
 
 /**
- * Shows a name of any bytes to people: as it is, or as `$'caf\xe9'`, which has no effect on a terminal and which bash,
- * zsh and ksh read as exactly that name.
+ * Formats a file name for display. An ordinary name is unchanged. A name with invisible characters or invalid UTF-8 is
+ * shown as `$'caf\xe9'`. That form is safe for a terminal, and bash, zsh and ksh read it as the exact name.
  */
 export function shownName(name: Uint8Array | string): string {
   const bytes = typeof name === "string" ? bytesOfRawText(name) : Buffer.from(name);

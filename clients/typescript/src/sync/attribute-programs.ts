@@ -30,8 +30,9 @@ const perlScript = (calls: string, pattern: string, withValues: boolean): string
   }`;
 
 /**
- * By path: a line for each extended attribute whose name matches `pattern`, with "=0x" and its value if that is asked
- * for. Symbolic links are not followed. Undefined if neither getfattr nor Perl is usable.
+ * Lists, for each path, the extended attributes whose names match `pattern`. Each attribute is one line: `NAME`, or
+ * `NAME=0xVALUE` if `withValues` is set. Symbolic links are not followed. Returns undefined if neither getfattr nor
+ * Perl is usable.
  */
 export async function xattrLinesOf(
   paths: readonly string[],
@@ -47,7 +48,10 @@ export async function xattrLinesOf(
   return output === undefined ? undefined : blocksIn(output);
 }
 
-/** The paths that have a POSIX ACL, with its text. Without getfacl, `ls` shows only that there is one. */
+/**
+ * Maps each path that has a POSIX ACL to the ACL's text. If getfacl is missing, `ls` is used instead. That shows only
+ * which paths have an ACL, so the text is then undefined.
+ */
 export async function aclsOf(paths: readonly string[], signal: AbortSignal): Promise<Map<string, string | undefined>> {
   const output = await outputOf(["getfacl", "-spnE"], paths, signal);
   if (output !== undefined) return blocksIn(output);
@@ -55,9 +59,13 @@ export async function aclsOf(paths: readonly string[], signal: AbortSignal): Pro
   return new Map([...listing.matchAll(/^\S{10}\+[^"\n]*"(.*)"$/gm)].map(([, name]) => [unescaped(name), undefined]));
 }
 
-/** Undefined if the program is missing. A path that has vanished is skipped. */
+/**
+ * Runs `command` on `paths` through xargs, and returns its output. Returns undefined if the program is missing. Errors
+ * for single paths, such as a deleted file, are ignored.
+ */
 function outputOf(command: string[], paths: readonly string[], signal: AbortSignal): Promise<string | undefined> {
-  // Only on Linux is the mask of an ACL part of the mode.
+  // Other systems are skipped. Only on Linux do the group bits of the mode hold the ACL's mask, so that copying the
+  // mode without the ACL could grant too much.
   if (paths.length === 0 || process.platform !== "linux") return Promise.resolve("");
   return new Promise((resolve) => {
     const env = { PATH: process.env.PATH, LC_ALL: "C" };

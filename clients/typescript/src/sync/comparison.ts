@@ -21,8 +21,8 @@ export async function readBoth(
       readSource({ ...context, signal }, local, isExcluded, root),
       root === undefined ? new TargetTree("") : TargetTree.list(context, root, signal),
     ]);
-    // An entry that vanished during the read may have been moved or be about to return. Read the tree again rather than
-    // delete it on the volume.
+    // A local entry that vanished during the read may only have been moved, or be in the middle of being replaced. It
+    // must not be deleted on the volume for that, so throw the error that makes the caller read the tree again.
     const missed = vanished.find(({ relative }) => target.entries.has(relative));
     if (missed) throw new LocalChangeError(missed.local);
     await target.learnDigests(context, filesOf(source));

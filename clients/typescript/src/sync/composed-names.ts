@@ -1,7 +1,7 @@
 /**
- * Decides when a local name that is not in NFC is normalized before it is sent. Normally its bytes are kept. NFC is
- * used on macOS, which treats all normal forms as one name, and for compatibility with versions up to 0.3.0, which
- * wrote and accepted only NFC.
+ * Decides whether a local name that is not in NFC is normalized before it is sent. Normally its bytes are kept. There
+ * are two exceptions. macOS treats all normal forms as one name, so NFC is used there. And versions up to 0.3.0 knew
+ * only NFC, so it is used if the service is that old or the volume already has the name in NFC.
  */
 import type { SafefileClient } from "../client.js";
 import { problemOfPath } from "../paths/path-problem.js";
@@ -11,7 +11,10 @@ import { isReason } from "../safefile-error.js";
 /** Whether the local `name` is sent in NFC. `directory` is its parent, relative to the target. */
 export type IsComposed = (directory: string, name: string) => Promise<boolean>;
 
-/** `root` is the volume's tree that the local one updates or succeeds. Undefined if there is none. */
+/**
+ * `root` is the tree on the volume in which to look for existing names: the target of a sync, or the previous release
+ * of a deploy. Undefined if there is none.
+ */
 export const composedIn =
   (client: SafefileClient, root: string | undefined, signal: AbortSignal): IsComposed =>
   async (directory, name) => {
@@ -20,10 +23,11 @@ export const composedIn =
       client.stat(pathOf(last), { signal }).then(
         () => "found",
         (error: unknown) => {
-          // Only a service that predates path escapes rejects a valid escaped path.
+          // A name that is not in NFC is sent with escapes. If the service rejects that valid path, it predates those
+          // escapes.
           if (isReason(error, "PATH_INVALID") && error.metadata.field && !problemOfPath(pathOf(last)))
             return "older service";
-          // The transfer reports what is wrong with the path or the rights.
+          // Treat a bad path or a denied permission as "missing". The transfer will hit the same error and report it.
           if (REFUSALS.some((reason) => isReason(error, reason))) return "missing";
           throw error;
         },

@@ -15,11 +15,17 @@ export interface SyncProgress {
 }
 
 export type SyncNotice =
-  /** "skipped": a local entry that holds no data or has vanished. "unsendable": one that makes the call fail. */
+  /**
+   * "skipped": a local entry that is ignored, such as a socket or a file that has vanished. "unsendable": a local entry
+   * that cannot be sent, which makes the whole call fail.
+   */
   | { readonly kind: "skipped" | "unsendable"; readonly entry: LeftOut }
   /** Only the first bytes of a local file were sent, because it has grown since it was read. */
   | { readonly kind: "grown"; readonly path: string; readonly sentBytes: number }
-  /** A `warning` says that the result lacks something at `path`. A note on attributes has `uncopied`. */
+  /**
+   * A "warning" says that the result lacks something at `path`; a "note" is informational. `uncopied` is set on the
+   * notes about attributes that were not copied.
+   */
   | {
       readonly kind: "note" | "warning";
       readonly path: string;
@@ -36,13 +42,18 @@ export interface SyncObserver {
 
 export interface SyncCallOptions extends SyncObserver {
   readonly signal?: AbortSignal | undefined;
-  /** How long the service may read files for one page of the comparison. Default: an hour. */
+  /**
+   * The deadline for each page of the volume's listing, for which the service may have to read files. Default: an hour.
+   */
   readonly timeoutMs?: number | undefined;
 }
 
 /** The options that `sync` and `deploy` share. */
 export interface LocalTreeOptions extends SyncCallOptions {
-  /** Gets paths relative to the tree. An excluded directory is excluded with all below it. */
+  /**
+   * Decides which paths to exclude. It receives paths relative to the tree. Excluding a directory excludes all below
+   * it.
+   */
   readonly isExcluded?: IsExcluded | undefined;
   /** Compare and send modification times. Default: true. */
   readonly times?: boolean | undefined;

@@ -45,8 +45,9 @@ export interface Deployed extends SyncSummary {
 type DeploySettings = DeployOptions & { readonly keep: number; readonly times: boolean };
 
 /**
- * Builds a release in `PATH.releases`, and points the link `path` to it, so that readers switch at once. That takes two
- * transactions: in a single one the link could be published before the files.
+ * Copies the local tree to a new release, the directory `PATH.releases/N`. Then points the symbolic link `path` to it,
+ * so that readers switch atomically. These are separate transactions, because within a single transaction the link
+ * could become visible before the files.
  */
 export async function deploy(
   client: SafefileClient,
@@ -96,7 +97,7 @@ async function deployOnce(
   for (const [relative, entry] of source)
     if (entry.type === "symlink" && leadsOut(relative, entry.target))
       await note(`the link ${relative} leads out of the release, which lies in ${releases.directory}`);
-  // How the new release differs from what readers see now, by the paths that they use.
+  // Compare the local tree with the served release. The changes are named by paths below the link, as readers see them.
   const plan = planOf(source, target.renamed(path), { delete: true, times: options.times, isExcluded: NONE_EXCLUDED });
   if (current && plan.changes.length === 0) {
     const pruned = options.dryRun
@@ -112,7 +113,7 @@ async function deployOnce(
     switching.push(...adoptionSteps(target, releases.pathOf(previous!)), releases.noteStep(previous!, undefined));
   const results: MutationResult[] = [];
   try {
-    // A switch that the caller may not make is refused before anything is sent.
+    // Dry-run the steps of the switch first, so that a missing permission fails the deploy before any content is sent.
     await transfer(context, "", switching, { ...options, dryRun: true });
     const { lockId } = options;
     const checking = { validateOnly: true, signal: context.signal, ...(lockId && { lockId }) };
@@ -192,7 +193,10 @@ function checkAdoption({ entries }: TargetTree, isExcluded: IsExcluded): void {
   }
 }
 
-/** Moves what a plain directory holds into a release of its own, so that there is a way back to it. */
+/**
+ * The steps that move the contents of a plain directory into their own release, so that the user can switch back to
+ * them.
+ */
 function adoptionSteps({ entries }: TargetTree, root: string): TreeStep[] {
   return [...entries].flatMap(([relative, { path, mode }]): TreeStep[] => {
     if (relative === "") return [{ action: "directory", path: root, mode, ifRevision: 0 }];
@@ -200,7 +204,7 @@ function adoptionSteps({ entries }: TargetTree, root: string): TreeStep[] {
   });
 }
 
-/** No reader sees the release yet, so it may be built in batches. */
+/** Builds the release. No reader sees it yet, so it may be written in several transactions. */
 async function build(
   context: SyncContext,
   releases: Releases,
@@ -221,7 +225,8 @@ async function build(
     const { result } = await send();
     results.push(result);
     if (!result.replayed) continue;
-    // The answer was replayed from an identical earlier run, whose release may have been deleted since.
+    // The service replayed the result of an identical earlier run, whose release may have been deleted since. So check
+    // that the batch's last entry exists. If it does not, send the batch again under a new request id.
     const last = steps.at(-1)!;
     if (await client.stat(last.action === "copy" ? last.target : last.path, { signal }).catch(unlessNotFound)) continue;
     salt = randomUUID();
@@ -241,14 +246,14 @@ async function switchTo(
   try {
     return (await transfer(quiet, "", [...steps, releases.unmarkStep(release)], options)).result;
   } catch (error) {
-    // If this fails, too, the next deploy removes the release.
+    // Another deploy came first, so remove the unused release. If that fails, too, the next deploy removes it.
     if (error instanceof SafefileError && isOvertaken(error))
       await transfer(quiet, "", releases.removalSteps(release), options).catch(() => undefined);
     throw error;
   }
 }
 
-/** Deletes the releases before `release` that are not among the `keep` that stay. */
+/** Deletes old releases so that `keep` remain. Only releases with a lower number than `release` are deleted. */
 async function prune(
   context: SyncContext,
   path: string,

@@ -9,19 +9,25 @@ import { fileOf, type LocalFile } from "./local-tree.js";
 
 const PIECE_BYTES = 256 * 1024;
 /**
- * Reads are synchronous, because a round trip to the thread pool costs more than reading a small file. After this many
- * bytes, the loop yields to the event loop.
+ * How many bytes are read before yielding to the event loop. Reads are synchronous, because a round trip to the thread
+ * pool costs more than reading a small file.
  */
 const TURN_BYTES = 4 * 1024 * 1024;
 /** The fixed cost of each file, counted towards `TURN_BYTES`. */
 const OPEN_BYTES = 16 * 1024;
-/** Another program may have put a link or a pipe in the place of the file since the walk. */
+/**
+ * The flags for opening a file. Another program may have replaced the file since it was listed, so the open must
+ * neither follow a symbolic link nor block on a pipe.
+ */
 const FLAGS = constants.O_RDONLY | (constants.O_NOFOLLOW ?? 0) | (constants.O_NONBLOCK ?? 0);
 /** Retry limits for opening a file under a kernel lease (F_SETLEASE). By default the kernel breaks one after 45 s. */
 const LEASE = { attemptsMax: 1_000, pauseMs: 50 };
-/** A file that was written so recently may be written again before it is sent. */
+/** A file modified within this time counts as "young": it is likely to be written again before it is sent. */
 const YOUNG_MS = 600_000;
-/** Limits for keeping the most recently modified files in memory, so that a later write cannot fail their transfer. */
+/**
+ * Files are read twice: for their digest, and again to send them. A write in between would fail the transfer. So the
+ * youngest files are kept in memory after the first read, within these limits.
+ */
 const HELD = { filesMax: 1_000, fileBytesMax: 4 * 1024 * 1024, bytesMax: 16 * 1024 * 1024 };
 const READS_MAX = 5;
 
@@ -34,7 +40,10 @@ function openUnlessLeased(local: string): number | undefined {
   }
 }
 
-/** Waits until a file server has given up its kernel lease. A blocking open could not be cancelled. */
+/**
+ * Retries the open until another process, such as a file server, has given up its kernel lease on the file. It polls
+ * because a blocking open could not be cancelled.
+ */
 async function openAfterLease(local: string, signal: AbortSignal): Promise<number> {
   for (let attempt = 0; attempt < LEASE.attemptsMax; attempt++) {
     await sleep(LEASE.pauseMs);
@@ -61,7 +70,10 @@ export type LocalContent = (() => Iterable<Buffer> | AsyncIterable<Buffer>) & { 
 
 export const isYoung = ({ mtimeNs }: LocalFile): boolean => Number(mtimeNs / 1_000_000n) > Date.now() - YOUNG_MS;
 
-/** The bytes that `file` had when it was digested, without what was appended since. The service compares the digest. */
+/**
+ * The content to send for `file`: the bytes kept in memory, or else a new read of its first `sizeBytes`. Data appended
+ * since the digest is thus not sent. Any other change is caught by the service, which verifies the digest.
+ */
 export const contentOf = (file: DigestedFile): LocalContent =>
   Object.assign(() => (file.held ? [file.held] : readAgain(file)), { file });
 
@@ -126,7 +138,7 @@ export async function digestAll(
       const before = fstatSync(descriptor, { bigint: true });
       if (!before.isFile()) throw new LocalChangeError(local);
       const opened = fileOf(local, relative, before);
-      // The walk may have narrowed the mode for an ACL.
+      // If the file has an ACL that is not copied, `found.mode` may have been narrowed to make up for that. Keep it so.
       const file = found.isStripped ? { ...opened, mode: opened.mode & found.mode } : opened;
       const pieces: Buffer[] | undefined = held.has(found) && file.sizeBytes <= HELD.fileBytesMax ? [] : undefined;
       const digestOf = async (into?: Buffer[]): Promise<Buffer> => {
@@ -143,8 +155,8 @@ export async function digestAll(
       };
       const sha256 = await digestOf(pieces);
       if (!pieces) return { ...file, sha256, signal };
-      // Two equal reads show that the bytes do not mix two states. A file that is not kept in memory gets its second
-      // read when it is sent.
+      // Read the file again: two equal reads show that the kept bytes do not mix two states. A file that is not kept in
+      // memory needs no such check here, because sending it is the second read.
       if (!sha256.equals(await digestOf())) throw new LocalChangeError(local);
       return { ...file, sha256, signal, held: Buffer.concat(pieces) };
     } finally {

@@ -5,7 +5,10 @@ export type IsExcluded = (relative: string, isDirectory: boolean) => boolean;
 
 export const NONE_EXCLUDED: IsExcluded = () => false;
 
-/** Extends a caller's function to all below an excluded directory. Otherwise `delete` would empty that directory. */
+/**
+ * Wraps the caller's predicate so that everything below an excluded directory is excluded, too. Otherwise a sync with
+ * `delete` would empty that directory on the volume.
+ */
 export function withDescendants(isExcluded: IsExcluded | undefined): IsExcluded {
   if (!isExcluded) return NONE_EXCLUDED;
   const directories = new Map([[".", false]]);

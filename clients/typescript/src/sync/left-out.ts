@@ -19,7 +19,7 @@ export function leftOutOf({ directory, name, type, reason }: LeftOutEntry, from 
   return { path: shownName(path), type: typeOf(type), reason };
 }
 
-/** The path of an entry below the tree `from`, as patterns see it. */
+/** The entry's path relative to the tree `from`, in the form that exclude patterns are matched against. */
 export function relativeOfLeftOut({ directory, name }: LeftOutEntry, from: string): string {
   const above = from === "" ? directory : directory.slice(from.length + 1);
   return `${above}${above && "/"}${spelled(name)}`;

@@ -1,4 +1,4 @@
-/** Finds the attributes of local entries that no request can carry. */
+/** Finds the attributes of local files that the API cannot transfer, such as ACLs and extended attributes. */
 
 import { dirname } from "node:path";
 import { modeWithoutAcl, modeWithoutGroup } from "../paths/acl-text.js";
@@ -8,7 +8,10 @@ import { aclsOf, xattrLinesOf } from "./attribute-programs.js";
 import { type Uncopied, withoutZeros } from "./uncopied.js";
 
 const NAMES = "^(user\\.|trusted\\.|security\\.(NTACL|capability|selinux)$|system\\.nfs4_acl$)";
-/** With SELinux every file has a label, and on NFS 4 an ACL. So their values matter, not their presence. */
+/**
+ * Attributes that count as lost only if their value is unusual. Their presence means nothing: with SELinux every file
+ * has a label, and on NFS 4 every file has an ACL.
+ */
 const JUDGED_BY_VALUE = [SELINUX, NFS4_ACL];
 
 interface Entry {
@@ -20,12 +23,12 @@ interface Entry {
 }
 
 const keyOf = (local: string): string => Buffer.from(onDisk(local === "-" ? "./-" : local)).toString("latin1");
-/** With the dot, a symbolic link to the directory is followed. */
+/** The parent directory of a path. It ends in "/." so that a parent which is a symbolic link is followed. */
 const parentOf = (key: string): string => (/(^|\/)\.$/.test(key) ? `${key}.` : `${dirname(key)}/.`);
 
 /**
- * Finds the entries that lose an attribute when sent. `plainModes` maps their local paths to a mode that grants no more
- * access than the original. `top` is the one entry that may be a symbolic link to a directory.
+ * Finds the entries that lose an attribute when they are sent. For each, `plainModes` has a mode that grants no more
+ * access than the original did with its ACL. `top` is the root of the tree, which is followed if it is a symbolic link.
  */
 export async function localAttributesOf(entries: readonly Entry[], signal: AbortSignal, top?: string) {
   const keys = entries.map(({ local }) => keyOf(local === top ? `${local}/.` : local));

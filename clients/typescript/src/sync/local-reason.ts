@@ -22,9 +22,7 @@ const LOCAL_REASONS: Readonly<Record<string, string>> = {
   ESTALE: "it went away meanwhile",
 };
 
-/**
- * Whether nothing has this name any more. A mount that has gone stale does not count: it may still have all its files.
- */
+/** Whether the path no longer exists. ESTALE does not count, because a stale mount may still have all its files. */
 export function hasVanished(local: string | Buffer): boolean {
   try {
     lstatSync(local);

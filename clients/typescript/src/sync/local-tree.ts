@@ -130,7 +130,8 @@ class Walk {
       if (type === "other") return note(tree.skipped, "neither a file nor a directory");
       if (isOfFileSystem(relative, type, raw)) return note(tree.skipped, "it belongs to the file system");
       if (type === "symlink" && !links) return note(tree.skipped, "a symbolic link");
-      // Names reserved in a volume's root are rejected only at the top of the tree. Deeper names get a dummy parent.
+      // Some names are reserved only in a volume's root. A name below the top of the tree is validated under the dummy
+      // parent `-`, so that this rule does not apply to it.
       const problem = problemOfPath(at.relative === "" ? sent : `-/${sent}`);
       if (problem !== undefined) return note(tree.leftOut, `a volume takes no path that ${problem}`);
       this.taken += 1;
@@ -186,8 +187,9 @@ const typeOf = (stat: BigIntStats): string =>
   stat.isFile() ? "file" : stat.isDirectory() ? "directory" : stat.isSymbolicLink() ? "symlink" : "other";
 
 /**
- * Whether an entry is the name under which NFS keeps a deleted file, or a `lost+found` that has nothing to send: one
- * that may not be listed, or an empty one at the top.
+ * Whether an entry belongs to the file system and should be skipped. One kind is the `.nfs…` name under which NFS keeps
+ * a deleted file that is still open. The other is a `lost+found` directory that is unreadable, or that is empty and at
+ * the top of the tree.
  */
 function isOfFileSystem(relative: string, type: string, local: string | Buffer): boolean {
   if (type !== "directory") return /(^|\/)\.nfs[0-9a-f]{24}$/.test(relative);

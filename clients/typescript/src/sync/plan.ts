@@ -33,11 +33,15 @@ export interface Change {
 
 export interface Plan {
   /**
-   * Ordered so that they also work in batches. Preconditions make a step fail if its file changed since the listing.
+   * The changes, in an order that stays valid if they are split into several transactions. Preconditions make a step
+   * fail if its file has changed since the listing.
    */
   readonly changes: readonly Change[];
   readonly unchanged: number;
-  /** Entries that `delete` should remove and the service cannot, and directories that it may not list. */
+  /**
+   * The entries of the volume that the plan cannot handle: extra entries that the service cannot delete, and
+   * directories that the service cannot list.
+   */
   readonly leftOut: readonly LeftOut[];
   /** Whether one of `leftOut` has an invalid name. */
   readonly hasInvalidName: boolean;
@@ -57,7 +61,7 @@ export function planOf(source: SourceTree, target: TargetTree, options: PlanOpti
       checkReplaceable(there, relative, occupied.has(relative), options);
       replaced.add(relative);
     }
-    // The root of the volume has no mode that a caller could set.
+    // Skip the root of the volume, because its mode cannot be changed.
     const change = path === "" ? undefined : changeOf(path, entry, there, options.times);
     if (change) changes.push(change);
     else if (relative !== "") unchanged += 1;
@@ -69,7 +73,10 @@ export function planOf(source: SourceTree, target: TargetTree, options: PlanOpti
   return { changes: [...first, ...changes, ...last], unchanged, leftOut, hasInvalidName };
 }
 
-/** Plans the entries that exist only in the target. `occupied` has the directories in which such entries remain. */
+/**
+ * Plans what happens to the entries that exist only in the target. In the result, `occupied` holds the directories in
+ * which such an entry will remain, so that they cannot be removed or replaced.
+ */
 function extrasOf(source: SourceTree, target: TargetTree, { delete: deletes, isExcluded }: PlanOptions) {
   const occupied = new Set<string>();
   const unreadable = new Set<string>();
@@ -112,7 +119,10 @@ function extrasOf(source: SourceTree, target: TargetTree, { delete: deletes, isE
   return { removals, occupied, leftOut, hasInvalidName, unreadable };
 }
 
-/** Whether a path is in a `lost+found` that the source may have, too: the walk passes over one that it cannot list. */
+/**
+ * Whether a path lies in a `lost+found` that may exist locally, too. The local walk skips a `lost+found` that it cannot
+ * read, so its absence from `source` is no reason to delete it on the volume.
+ */
 function isLostAndFound(relative: string, source: SourceTree): boolean {
   const [, path, parent = ""] = /^((?:(.*?)\/)??lost\+found)(?:\/|$)/s.exec(relative) ?? [];
   return path !== undefined && !source.has(path) && source.get(parent)?.type === "directory";
@@ -163,10 +173,13 @@ export function stepOf(path: string, entry: SourceEntry, times: boolean) {
   return { action: "write" as const, path, data: contentOf(entry), sizeBytes, sha256, mode, ...time };
 }
 
-/** A directory has no etag. The steps for its entries guard it. */
+/**
+ * The precondition that an entry is unchanged since the listing. A directory has no etag and gets none; the steps for
+ * its entries have their own preconditions.
+ */
 const conditionOf = ({ etag }: FileInfo) => (etag ? { etag } : {});
 
-/** Whether the volume has the local time, as exactly as it can store it. */
+/** Whether the volume's modification time equals the local one, within the precision that the volume can store. */
 export function isSameTime(mtimeNs: bigint, { updateTime }: FileInfo): boolean {
   const thereNs = (updateTime?.seconds ?? 0n) * 1_000_000_000n + BigInt(updateTime?.nanos ?? 0);
   const lagNs = mtimeNs - thereNs;

@@ -13,11 +13,12 @@ const NUMBERED = /^([1-9]\d{0,14})(\.json|\.new)?$/;
 const REVISIONS_MAX = 100;
 
 /**
- * The releases of a deployed path, which is a symbolic link to `PATH.releases/N`.
+ * The releases of a deployed path. Release N is the directory `PATH.releases/N`, and PATH is a symbolic link to the
+ * release that is served. Changing that link is called a switch.
  *
- * A release is built together with a marker file, `N.new` (its "mark"). The switch that first serves it replaces the
- * mark by `N.json` (its "note"), which names the previous release. A directory with neither file is not treated as a
- * release, and is never deleted.
+ * A release is built together with an empty file `N.new`, its "mark". The first switch to the release replaces the mark
+ * by `N.json`, its "note", which names the previous release. A directory with neither file is not treated as a release,
+ * and is never deleted.
  */
 export class Releases {
   readonly directory: string;
@@ -70,7 +71,8 @@ export class Releases {
   }
 
   /**
-   * The current release. If the link points elsewhere, such as to a maintenance page, the last served one that is kept.
+   * The current release. If the link points elsewhere, such as to a maintenance page, returns the most recently served
+   * release that still exists.
    */
   async lastServed(): Promise<number | undefined> {
     const { client, signal } = this.context;
@@ -89,7 +91,8 @@ export class Releases {
   }
 
   /**
-   * The revision by which a release was first served, or else built. It records who deployed, and with which labels.
+   * The newest revision of a release's note, or of its mark if it was never served. That revision records who deployed
+   * the release, and with which labels.
    */
   async deployOf(number: number): Promise<Revision | undefined> {
     const { client, signal } = this.context;
@@ -115,8 +118,9 @@ export class Releases {
   }
 
   /**
-   * The releases to delete so that `keep` remain, oldest first. `last` and its chain of predecessors are kept first,
-   * then the newest others that were ever served.
+   * Returns the releases to delete so that `keep` remain, oldest first. The release `last` and its chain of
+   * predecessors are kept first. If those are fewer than `keep`, the newest other releases that were ever served are
+   * kept, too.
    */
   async beside(last: number | undefined, keep: number): Promise<number[]> {
     const kept = new Set<number>();
@@ -148,7 +152,8 @@ export class Releases {
   }
 
   /**
-   * Removes the mark. Both switching to a new release and deleting it include this step, so only one of them succeeds.
+   * The step that removes the mark. The first switch to a release and the deletion of an unserved release both include
+   * this step. So if the two race, only one succeeds.
    */
   unmarkStep(number: number): TreeStep {
     return { action: "remove", path: this.markOf(number) };

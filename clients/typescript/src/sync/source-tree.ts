@@ -19,8 +19,8 @@ export type SourceEntry =
 export type SourceTree = ReadonlyMap<string, SourceEntry>;
 
 /**
- * Reads the whole tree, without what vanishes meanwhile. Throws unless all of it can be sent: a part would look like
- * the whole on the volume.
+ * Reads and digests the local tree. Entries that vanish meanwhile are skipped. Throws if any entry cannot be sent,
+ * because a partial copy on the volume would be mistaken for the whole tree.
  */
 export async function readSource(
   context: SyncContext,

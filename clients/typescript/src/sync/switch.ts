@@ -32,13 +32,17 @@ async function releasesOf(context: SyncContext, path: string): Promise<Releases>
   throw new SyncError("no-releases", `${path} has no releases.`, "A deploy makes them.");
 }
 
-/** A step that makes the switch fail if `release` is deleted concurrently. Undefined if it was never served. */
+/**
+ * Returns a transaction step that makes the switch fail if `release` is deleted concurrently. Returns undefined if the
+ * release does not exist or was never served.
+ */
 async function keepingStep(context: SyncContext, all: Releases, release: number): Promise<TreeStep | undefined> {
   const note = all.trees.has(release) && all.notes.get(release);
-  // A deploy deletes a release together with its `N.json` note, so checking the note suffices.
+  // Each served release N has a file `N.json`, its note. Both are deleted together, so checking the note suffices.
   if (note) return { action: "check", path: note.path, etag: note.etag };
   const step = all.noteStep(release, undefined);
-  // If a restore brought the directory back without its note, the note's history shows that it was served.
+  // A restore may have brought the directory back without its note. If the note has a history, the release was served
+  // once, and the returned step writes the note again.
   if (!all.unmarked.has(release)) return undefined;
   const revisions = context.client.revisions(step.path, { pageSize: 1, signal: context.signal });
   return (await revisions.next().catch(unlessNotFound)) && step;

@@ -1,4 +1,7 @@
-/** Why a sync, a deploy or a switch has failed. Nothing was changed, unless the comment or `batch` says otherwise. */
+/**
+ * Why a sync, a deploy or a switch of releases has failed. Nothing was changed on the volume, unless a comment below
+ * says otherwise or the error has `facts.batch`.
+ */
 export type SyncProblem =
   | "source-not-directory"
   | "source-empty"
@@ -11,7 +14,7 @@ export type SyncProblem =
   | "target-not-nfc"
   | "target-is-directory"
   | "request-id-reused"
-  /** A later batch has failed with `cause`. */
+  /** The earlier batches are committed, and a later one failed with `facts.cause`. */
   | "batch-failed"
   /** The changes are made, and some entries were left out. */
   | "incomplete"
@@ -25,12 +28,12 @@ export type SyncProblem =
 
 interface Facts {
   readonly cause?: unknown;
-  /** Set if the batches before this one are done. They count from 1. */
+  /** The batch that failed, counted from 1. Set only if earlier batches were committed. */
   readonly batch?: { readonly number: number; readonly count: number } | undefined;
   readonly release?: number;
 }
 
-/** A failure that the library has found. A refusal of the service is a SafefileError. */
+/** A failure that the client library detected itself. An error of the service is a SafefileError instead. */
 export class SyncError extends Error {
   constructor(
     readonly problem: SyncProblem,

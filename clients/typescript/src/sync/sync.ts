@@ -95,7 +95,7 @@ async function carryOut(
       "Nothing was changed; set `inBatches`. Each batch is atomic by itself.",
     );
   const results: MutationResult[] = [];
-  // A later batch builds on those before it, so a dry run can have only the first one checked.
+  // A dry run validates only the first batch, because later batches depend on the changes of earlier ones.
   for (const steps of options.dryRun ? batches.slice(0, 1) : batches) {
     const given =
       options.requestId && (options.inBatches ? `${options.requestId}.${digestOfSteps(steps)}` : options.requestId);
@@ -122,8 +122,8 @@ async function carryOut(
 }
 
 /**
- * The service rejects a path through a file or link as invalid. That is really a conflict if the entry's type has
- * changed since the listing.
+ * Whether a path error is really a conflict with a concurrent change. If a directory has become a file or link since
+ * the listing, the service rejects the paths below it as invalid.
  */
 async function isTypeConflict(error: unknown, context: SyncContext, target: TargetTree): Promise<boolean> {
   if (!isReason(error, "PATH_INVALID") && !isReason(error, "PATH_NOT_FOUND")) return false;

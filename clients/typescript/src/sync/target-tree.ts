@@ -8,10 +8,13 @@ import { eachParallel } from "./pool.js";
 import { SyncError } from "./sync-error.js";
 
 const DOWNLOADS_PARALLEL = 16;
-/** The service may have to read large files before it answers. */
+/** The default deadline of a call with `verify`. It is long, because the service may have to read large files. */
 const VERIFY_MS = 3_600_000;
 
-/** The options of a call whose digests decide that a file need not be sent. */
+/**
+ * Call options that make the service verify its digests against the live files. They are needed wherever an equal
+ * digest means that a file is not sent.
+ */
 export const verifying = ({ timeoutMs = VERIFY_MS }: SyncContext) => ({ verify: true, deadlineMs: timeoutMs });
 
 /** A tree of the volume as it was listed. */
@@ -22,7 +25,10 @@ export class TargetTree {
 
   constructor(readonly root: string) {}
 
-  /** A root that is no directory is its only entry. Without `isCompared`, a digest may be out of date. */
+  /**
+   * Lists the tree at `root`. If `root` is not a directory, it is the only entry. If `isCompared` is false, the digests
+   * are not verified and may be out of date.
+   */
   static async list(context: SyncContext, root: string, signal: AbortSignal, isCompared = true): Promise<TargetTree> {
     const { client } = context;
     const tree = new TargetTree(root);
@@ -56,7 +62,10 @@ export class TargetTree {
     return this.root ? path.slice(this.root.length + 1) : path;
   }
 
-  /** The service knows no digest of a file that another program wrote. This reads those that may equal a local one. */
+  /**
+   * Fills in missing digests; the service has none for a file that another program wrote. Such a file is downloaded and
+   * hashed if it has the same size as the local file, since only then can the two be equal.
+   */
   async learnDigests({ client, signal }: SyncContext, files: Iterable<DigestedFile>): Promise<void> {
     const unknown: FileInfo[] = [];
     for (const { relative, sizeBytes } of files) {

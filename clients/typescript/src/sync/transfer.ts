@@ -11,7 +11,7 @@ import { LocalChangeError } from "./local-change.js";
 
 export interface TransferOptions extends Pick<LocalTreeOptions, "labels" | "lockId" | "dryRun"> {
   readonly requestId?: string | undefined;
-  /** Fail with UNIMPLEMENTED where the volume would have to be upgraded. */
+  /** Fail with UNIMPLEMENTED instead of upgrading the volume's storage format. */
   readonly keepFormat?: boolean;
 }
 
@@ -94,8 +94,9 @@ export function digestOfSteps(steps: readonly TreeStep[], ...more: unknown[]): s
 }
 
 /**
- * A deterministic request id, so that the same user's rerun of the same call resumes its upload. A completed earlier
- * run may have used the id, too, so the caller must verify a `replayed` answer.
+ * Derives a request id from the steps, the host and the user, so that a rerun resumes an interrupted upload. An earlier
+ * run that completed may have used the same id. So if the answer is `replayed`, the caller must check that the volume
+ * still has the changes.
  */
 export const resumableId = (
   steps: readonly TreeStep[],

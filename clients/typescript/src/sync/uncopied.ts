@@ -20,8 +20,9 @@ interface Owner {
 }
 
 /**
- * Whether an entry is owned by someone other than the caller, root or the service. Those are the default owners of new
- * files, so reporting them would flag nearly every copy. A group matters only if it has more access than others.
+ * Whether an entry's owner or group seems to have been set on purpose, so that losing it deserves a warning. The
+ * caller, root and the service do not count: they own new files by default, so nearly every copy would warn. A group
+ * counts only if the mode gives it more access than others.
  */
 export function hasChosenOwner({ uid = 0, gid = 0 }: Owner, mode: number, service?: Owner): boolean {
   if (![0, process.geteuid?.(), service?.uid].includes(uid)) return true;
