@@ -16,7 +16,7 @@ export interface AccessSettings extends PolicySettings {
   readonly front: Front;
 }
 
-/** The server's certificate, and the authorities whose client certificates name callers. */
+/** The server's certificate and key. `ca` has the CAs that are trusted to sign client certificates. */
 export interface TlsFiles extends KeyPair {
   readonly ca: Buffer | undefined;
 }

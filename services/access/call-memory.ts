@@ -10,8 +10,9 @@ const WAIT = { msMax: 30_000, pauseMs: 100 };
 let quota: Shares<"memory"> | undefined;
 
 /**
- * Reserves `units` of the consumer `name`. Throws LIMIT_EXCEEDED, as does `resize`. The error's gRPC status
- * distinguishes a call that can never fit from one that would fit on an idle replica.
+ * Reserves memory for `units` items of the kind `name`; `CALLS` has the size of one item. This function and `resize`
+ * throw LIMIT_EXCEEDED. The gRPC status is INVALID_ARGUMENT if the amount can never fit, and RESOURCE_EXHAUSTED if it
+ * would fit on an idle replica.
  */
 export function drawFor(permit: Permit, name: keyof typeof CALLS, units = 0): QuotaGrant {
   const callKibMax = Math.floor(memory.callBytesMax / 1024);
@@ -35,8 +36,8 @@ export function drawFor(permit: Permit, name: keyof typeof CALLS, units = 0): Qu
 }
 
 /**
- * Like `drawFor`, but waits for memory. A transfer can wait safely: it holds no memory yet, and other transfers end
- * soon.
+ * Like `drawFor`, but waits for memory. Meant for file transfers. Waiting cannot deadlock them, because a waiting
+ * transfer holds no memory, and running transfers end soon.
  */
 export const awaitMemory = (
   permit: Permit,

@@ -6,7 +6,7 @@ import type { Permit } from "./shares.js";
  * a queue that all callers share. The quota of concurrent calls bounds the waiters. Anonymous callers are not limited.
  */
 export class CallerQueues {
-  /** By identity, in the order of arrival. The first `width` are running. */
+  /** The tasks of each identity, in order of arrival. The first `width` tasks of a queue are running. */
   private readonly queues = new Map<string, (() => void)[]>();
 
   constructor(private readonly width: number) {}

@@ -1,11 +1,16 @@
-/** The program or person behind a call. An anonymous caller is `NO_NAME`; without authentication, every caller is. */
+/**
+ * The program or person behind a call. An anonymous caller is `NO_NAME`; without authentication, every caller is
+ * anonymous.
+ */
 export interface Caller {
   /**
    * The canonical name, such as "spiffe://acme.example/ns/ci/sa/build", "dns:web.example", "cn:alice", "jwt:corp/42" or
    * "token:backup". Empty for an anonymous caller. Journals, locks and restores store it.
    */
   readonly identity: string;
-  /** Without repetition, such as "corp/web", "ops" or "spiffe://acme.example/ns/ci". Some may be `doubtful`. */
+  /**
+   * The caller's distinct groups, such as "corp/web", "ops" or "spiffe://acme.example/ns/ci". Some may be `doubtful`.
+   */
   readonly groups: readonly string[];
 }
 

@@ -10,7 +10,7 @@ export interface Connection {
   readonly isTls: boolean;
   /** The client certificate, if there is one and TLS has verified it. */
   readonly certificate: (Certificate & { readonly raw: Buffer }) | undefined;
-  /** Why TLS does not trust the certificate, as OpenSSL names it; undefined when there is none. */
+  /** OpenSSL's error code if the client certificate failed verification; undefined if it passed or none was sent. */
   readonly distrust: string | undefined;
   /** When the connection was accepted, by `performance.now()`. */
   readonly acceptedMs: number;
@@ -26,7 +26,10 @@ export interface Credentials {
   readonly connection: Connection;
 }
 
-/** What stands in front of the server: `trusted` authenticates callers, `xfcc` also names them in a header. */
+/**
+ * The kind of proxy in front of the server. A `trusted` proxy authenticates callers. An `xfcc` proxy also passes their
+ * identity in the header `x-forwarded-client-cert`.
+ */
 export type Front = "none" | "trusted" | "xfcc";
 
 const BEARER = /^bearer +(\S+)$/i;
@@ -45,8 +48,8 @@ export class Callers {
   ) {}
 
   /**
-   * Revalidates the caller of a job, which outlives its call: returns it with the groups that it still has, or
-   * undefined if it was revoked.
+   * Revalidates the caller that started a background job, since the job outlives the call. Returns the caller with its
+   * remaining groups, or undefined if its identity was revoked.
    */
   remainsOf(caller: Caller): Caller | undefined {
     const identities = this.identities();
@@ -80,7 +83,10 @@ export class Callers {
     return this.certified(certificate, identities);
   }
 
-  /** Returns the same object for all calls of a connection, because `Policies` uses it as a cache key. */
+  /**
+   * The caller that a certificate identifies. All calls of a connection get the same object, because `Policies` uses
+   * that object as a cache key.
+   */
   private certified(certificate: Certificate, identities: Identities | undefined): Caller {
     const known = this.named.get(certificate);
     if (known && known.identities === identities) return known.caller;

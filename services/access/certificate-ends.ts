@@ -5,7 +5,7 @@ import type { DependencyReport } from "../model/dependency-report.js";
 /** Warn this long before a certificate expires, but not before the last tenth of its lifetime. */
 const WARNING_MS = 14 * 24 * 3_600_000;
 
-/** The contents of the files with certificates, by their settings; undefined where a setting is not set. */
+/** The PEM content of each certificate file, keyed by its setting; undefined if the setting is not set. */
 export type CertificateFiles = Readonly<
   Record<"tlsCertFile" | "tlsClientCaFile" | "redisCertFile" | "redisCaFile", Buffer | undefined>
 >;
@@ -18,7 +18,8 @@ export class CertificateEnds {
   ) {}
 
   /**
-   * For each file, the certificate whose expiry makes it unusable: the leaf, or the CA certificate that expires last.
+   * The certificate that decides when each file expires. In a certificate chain, that is the leaf. In a CA file, it is
+   * the certificate that expires last.
    */
   get all(): { readonly setting: string; readonly certificate: X509Certificate; readonly remainingMs: number }[] {
     return Object.entries(this.files()).flatMap(([setting, bytes]) => {

@@ -11,8 +11,8 @@ export interface Certificate {
 }
 
 /**
- * One subject alternative name. Node quotes a name with special characters as JSON, so that it cannot be parsed as
- * several.
+ * One subject alternative name. Node quotes a name with special characters as JSON, so that a comma in the name is not
+ * mistaken for a separator.
  */
 const ALT_NAME = /([A-Za-z ]+):("(?:[^"\\]|\\.)*"|[^",]*)(?:, |$)/y;
 const HOST = /^(?:[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?\.)*[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?$/;

@@ -5,7 +5,10 @@ import { callerOfSpiffeId } from "./spiffe.js";
 /** The header in which Envoy, and so Istio, says whose certificate it has verified. */
 export const FORWARDED_HEADER = "x-forwarded-client-cert";
 
-/** A field of an element, such as `URI=spiffe://acme.example/ns/ci` or `Subject="CN=alice,O=Acme"`. */
+/**
+ * Matches one field, such as `URI=spiffe://acme.example/ns/ci` or `Subject="CN=alice,O=Acme"`. The header has one
+ * comma-separated *element* per proxy, and an element consists of such fields.
+ */
 const FIELD = /([A-Za-z]+)=("(?:[^"\\]|\\.)*"|[^";]*)(?:;|$)/y;
 
 /** The caller that the proxy in front names. Throws UnauthenticatedError when the header names none, or several. */
@@ -29,8 +32,8 @@ export function callerOfForwarded(header: string | undefined): Caller {
 }
 
 /**
- * The nearest proxy adds its element at the end. What comes before may be from the caller, who could open a quotation
- * there that swallows a part of the last element. So this reads backwards.
+ * Returns the last element, which the nearest proxy has appended. The text before it may be forged by the caller. An
+ * unclosed quotation mark there would mislead a forward parser, so this function scans backwards.
  */
 function lastElementOf(header: string): string {
   let isQuoted = false;

@@ -11,25 +11,25 @@ import { type IdentityFile, type IssuerEntry, parseIdentityFile, type TokenEntry
 import { Issuer, type VerifiedToken } from "./jwt-issuer.js";
 import { type KeyServers, keysIn } from "./key-servers.js";
 
-/** How many verified tokens are remembered, and for how long: to verify one takes half a millisecond. */
+/** The size and the lifetime of the cache of verified JWTs. Each verification takes half a millisecond. */
 const KEPT_MAX = 10_000;
 const KEPT_MS = 300_000;
 
-/** The callers that `identityFile` describes: those with tokens, and the groups of all. */
+/** Authenticates tokens, and assigns groups to callers of any kind, as `identityFile` specifies. */
 export class Identities {
-  /** By the SHA-256 of the token. */
+  /** The static tokens that the file lists, keyed by their SHA-256. */
   private readonly tokens = new Map<string, { readonly entry: TokenEntry; readonly caller: Caller }>();
   private readonly tokensByIdentity: ReadonlyMap<string, readonly TokenEntry[]>;
   private readonly issuerNames: ReadonlySet<string>;
   private readonly groups = new Map<string, string[]>();
   private readonly verified = new LRUCache<string, VerifiedToken>({ ...entriesAtMost(KEPT_MAX), ttl: KEPT_MS });
 
-  /** The addresses from which keys are read. */
+  /** The URL or file of each JWT issuer's key set. */
   readonly keyUrls: readonly string[];
 
   private constructor(
     { tokens, groups, issuers: listed }: IdentityFile,
-    /** By the value of `iss` in their tokens. */
+    /** The JWT issuers, keyed by the `iss` claim of their tokens. */
     private readonly issuers: ReadonlyMap<string, Issuer>,
   ) {
     this.tokensByIdentity = Map.groupBy(tokens, ({ name }) => `token:${name}`);
@@ -70,9 +70,9 @@ export class Identities {
   }
 
   /**
-   * Returns the caller with only those groups that the file still grants. Undefined if the file no longer has its
-   * issuer, or a valid token of its name. Groups from a JWT or a certificate (those with a slash) cannot be rechecked,
-   * and are kept.
+   * Rechecks an earlier caller against the current file. Returns undefined if the caller's JWT issuer was removed, or
+   * if its static tokens were all removed or have expired. Otherwise it returns the caller with the groups that the
+   * file still grants. Groups with a slash come from a JWT or a certificate. They cannot be rechecked, and are kept.
    */
   remainsOf(caller: Caller): Caller | undefined {
     const { identity, groups } = caller;
@@ -104,7 +104,7 @@ export class Identities {
     try {
       issuer = this.issuers.get(decodeJwt(token).iss ?? "");
     } catch {
-      // It is no JSON Web Token, so it should have been in the list of tokens.
+      // The token is neither a JWT nor a listed static token, so it is refused below.
     }
     if (issuer) return issuer;
     throw new UnauthenticatedError({

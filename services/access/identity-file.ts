@@ -6,7 +6,7 @@ import { isIdentity, OWN_NAME } from "./names.js";
 
 const name = z.string("must be a text").regex(OWN_NAME, "must be 1 to 63 of A-Z, a-z, 0-9, '.', '_' and '-'");
 
-/** Algorithms with a public key. With a shared secret, whoever checks tokens could make them. */
+/** The accepted JWT algorithms. All use public keys: with a shared secret, any verifier could also forge tokens. */
 const ALGORITHMS = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"] as const;
 
 const text = z.string("must be a text").min(1, "must not be empty");
@@ -17,7 +17,7 @@ const text = z.string("must be a text").min(1, "must not be empty");
  */
 const listOf = <Item extends z.ZodType>(item: Item) => z.preprocess((value) => value ?? [], z.array(item));
 
-/** Date.parse takes the 31st of a shorter month for a day of the next one. */
+/** Whether `time` is a valid ISO date or time. The day is checked separately, as Date.parse reads 31 April as 1 May. */
 function isTime(time: string): boolean {
   const [, day] = /^(\d{4}-\d\d-\d\d)(T.+(Z|[+-]\d\d:\d\d))?$/.exec(time) ?? [];
   return day !== undefined && !Number.isNaN(Date.parse(time)) && new Date(day).toISOString().startsWith(day);
@@ -99,7 +99,7 @@ export function parseIdentityFile(file: string, bytes: Buffer): IdentityFile {
     content = parse(String(bytes)) ?? {};
   } catch (error) {
     if (!(error instanceof YAMLParseError)) return refuse(String(error), error);
-    // Keep only the first line of the message. The others quote the file.
+    // Keep only the first line of the message. The other lines only quote the file's content.
     return refuse((error.message.split("\n")[0] ?? "").replace(/:$/, ""), error);
   }
   const parsed = schema.safeParse(content);

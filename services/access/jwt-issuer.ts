@@ -7,7 +7,10 @@ import { groupsOf } from "./token-groups.js";
 
 /** How long a token is still accepted after it expires, to allow for clock skew. */
 const LATE_S = 5;
-/** How far the issuer's clock may be ahead. This is generous, because a new token would not help the caller. */
+/**
+ * How far the issuer's clock may be ahead, in seconds. This is generous: a caller can replace an expired token, but a
+ * replacement for a token that is "not valid yet" would be refused too.
+ */
 const EARLY_S = 60;
 
 /** The caller that a token identifies, and when the token expires. */
@@ -23,7 +26,10 @@ export class Issuer {
     private readonly keys: JWTVerifyGetKey,
   ) {}
 
-  /** Throws UnauthenticatedError for a token that names no caller, and CredentialsUncheckedError without the keys. */
+  /**
+   * Verifies a token. Throws UnauthenticatedError if it is invalid, and CredentialsUncheckedError if the issuer's keys
+   * cannot be fetched.
+   */
   async callerOf(token: string): Promise<VerifiedToken> {
     const { name } = this.entry;
     const payload = await this.verify(token).catch((error: unknown) => {

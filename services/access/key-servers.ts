@@ -1,3 +1,4 @@
+/** Downloads and caches the public keys (JWKS) with which JWT issuers sign their tokens. */
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } from "jose";
 import { trusting } from "../config/pem.js";
 import { exchange } from "../config/proxy.js";
@@ -7,7 +8,7 @@ import { SingleFlight } from "../model/serial.js";
 
 /** Cached keys expire after this time, so that a key which the issuer has withdrawn is no longer accepted. */
 const FRESH_MS = 600_000;
-/** An unknown key makes the server read the issuer's keys again, but not sooner than this. */
+/** A token with an unknown key triggers a new download, but only if the last download is at least this old. */
 const COOLDOWN_MS = 30_000;
 /** The pause after a failure. It doubles up to `COOLDOWN_MS`. */
 const RETRY_MS = 1_000;
@@ -18,12 +19,12 @@ const BYTES_MAX = 1024 * 1024;
 export interface KeySource {
   readonly issuer: string;
   readonly url: string;
-  /** Undefined for the authorities that Node trusts. */
+  /** The CAs to trust for `url`; undefined for Node's default CAs. */
   readonly ca: Buffer | undefined;
   readonly token: string | undefined;
 }
 
-/** The keys in the text of a JSON Web Key Set. Throws an error whose message says what the text is instead. */
+/** Parses a JSON Web Key Set. Callers show an error as `<source> <message>`. */
 export function keysIn(text: string): JWTVerifyGetKey {
   let set: Partial<JSONWebKeySet> & { jwks_uri?: unknown } = {};
   try {
@@ -87,7 +88,8 @@ class KeyServer {
         return await keys.find(...token);
       } catch (error) {
         if (!(error instanceof errors.JWKSNoMatchingKey)) throw error;
-        // The issuer may have added the key since the last download.
+        // The issuer may have added the key since the last download, so download again. During the cooldown, ask the
+        // client to retry later instead.
         if (Date.now() - keys.readMs < COOLDOWN_MS) throw this.unchecked(COOLDOWN_MS, error);
       }
     }

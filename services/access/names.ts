@@ -1,7 +1,8 @@
 import { isInOneSpelling } from "./spelling.js";
 import { callerOfSpiffeId } from "./spiffe.js";
 
-// A misspelled identity or group would match nobody, which makes a rule about it void.
+// Validates the identities and groups that policies and `identityFile` mention. A malformed name would match no caller,
+// so a rule about it would silently have no effect.
 
 /**
  * A name defined in `identityFile`. It has no `/` or `:`, so it cannot collide with a name from a JWT or a certificate.

@@ -8,13 +8,13 @@ export interface PolicySettings {
 }
 
 /**
- * Reads the policies of a replica; undefined when it has none. When the file changes, the same object decides by the
- * new rules. Throws NamedFileError.
+ * Reads the policies of a replica; undefined when it has none. The returned object is updated in place when the file
+ * changes. Throws NamedFileError.
  */
 export async function openPolicies(settings: PolicySettings, files: NamedFiles): Promise<Policies | undefined> {
   const { policyFile, volumeName } = settings;
   if (policyFile === undefined) return undefined;
-  // Loaded here, so that a replica without policies starts without Cedar.
+  // Import lazily, so that a replica without policies does not load the Cedar policy engine.
   const { Policies } = await import("./policy-set.js");
   const rules = await files.open("policyFile", async (read) =>
     rulesOf(policyFile, await read("policyFile", policyFile), volumeName),

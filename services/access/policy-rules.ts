@@ -10,12 +10,14 @@ import { problemOfPath } from "../model/path-problem.js";
 import { isGroup, isIdentity } from "./names.js";
 import { ANONYMOUS, type Entity, SCHEMA, typeOf } from "./policy-schema.js";
 
-/** The rules of a policy file, checked. */
+/** The validated rules of a policy file, which is written in the Cedar policy language. */
 export interface Rules {
   readonly volume: string;
-  /** The text of each rule under its name: that of its `@id`, or else `line 12`. */
+  /**
+   * The text of each rule, keyed by the rule's name. The name is its `@id`, or else its position, such as `line 12`.
+   */
   readonly texts: Readonly<Record<string, string>>;
-  /** The names that occur in the rules. A decision depends on no others. */
+  /** The paths, identities and groups that the rules mention. No other name can affect a decision. */
   readonly paths: ReadonlySet<string>;
   readonly identities: ReadonlySet<string>;
   readonly groups: ReadonlySet<string>;
@@ -70,7 +72,7 @@ function textsOf(text: string): Record<string, string> {
   const [template] = parts.policy_templates;
   if (template !== undefined)
     throw new PolicyError([`line ${lineAt(text, text.indexOf(template))}: is a template, which nothing would fill in`]);
-  // An empty file is one that is just being written, or a mistake: it would shut out everybody.
+  // Refuse an empty file, which would deny every call. It is either still being written, or a mistake.
   if (parts.policies.length === 0) throw new PolicyError(["there is no rule, so nobody could do anything"]);
   const texts: Record<string, string> = {};
   const ends = new Map<string, number>();
@@ -94,7 +96,7 @@ function jsonOf(name: string, rule: string): PolicyJson {
   return answer.json;
 }
 
-/** What Cedar's validator finds. Its answer is `success` also when it found mistakes. */
+/** Returns the problems that Cedar's validator finds. Its result type `success` only means that the validator ran. */
 function problemsOf(texts: Readonly<Record<string, string>>): string[] {
   // Cedar warns about mixed scripts and Unicode dashes, which legitimate file names contain. So replace visible
   // non-ASCII characters by "x" for validation; `problemOfEntity` checks the real names. Invisible characters stay.
@@ -135,8 +137,8 @@ function mentions(node: unknown, variable: string): boolean {
 }
 
 /**
- * Whether a rule has a condition such as `Path::"a/b" in resource`. Its result would differ among paths that no rule
- * names, which must share one cached decision (see `Policies`).
+ * Whether a rule has a condition such as `Path::"a/b" in resource`, which is refused. The condition is true for `a` and
+ * false for `c`, although no rule names either path. But `Policies` caches a single decision for all such paths.
  */
 function asksForAncestors(node: unknown): boolean {
   if (typeof node !== "object" || node === null) return false;
@@ -144,11 +146,11 @@ function asksForAncestors(node: unknown): boolean {
   return Object.values(node).some(asksForAncestors);
 }
 
-/** Letters that look like Latin ones, in one word with Latin ones. */
+/** Matches a Cyrillic or Greek letter next to a Latin one, which suggests a homoglyph. */
 const LOOKALIKE =
   /\p{Script=Latin}[\p{Script=Cyrillic}\p{Script=Greek}]|[\p{Script=Cyrillic}\p{Script=Greek}]\p{Script=Latin}/u;
 
-/** Says why nothing can have this name; undefined when something can. */
+/** Says why no real volume, identity, group or path can have this name; undefined for a valid name. */
 function problemOfEntity({ type, id }: Entity, volume: string): string | undefined {
   if (type === typeOf("Volume") && id !== volume) return `is not served here; the volume is called ${volume}`;
   if (type === typeOf("Identity") && id !== ANONYMOUS && !isIdentity(id))

@@ -18,7 +18,7 @@ export type Action = (typeof ACTIONS)[number];
 export const ANONYMOUS = "anonymous";
 
 /**
- * Stands for every identity that no rule names. Rules cannot name it, because an identity needs a name after the colon.
+ * A placeholder for every identity that no rule mentions. It is not a valid identity, so no rule can match it by name.
  */
 export const ANYBODY = "any:";
 

@@ -9,7 +9,7 @@ import { type Action, ANONYMOUS, ANYBODY, typeOf } from "./policy-schema.js";
 
 export interface Decision {
   readonly isAllowed: boolean;
-  /** The names of the rules that decided. None when no rule permits it. */
+  /** The names of the rules that decided. Empty if the call is denied only because no rule permits it. */
   readonly rules: readonly string[];
 }
 
@@ -17,8 +17,9 @@ export interface Decision {
 export type Labels = Readonly<Record<string, string>>;
 
 /**
- * A class of paths that all get the same decision. `named` is the deepest path at or above them that a rule names, or
- * "" for the volume. With `isItself` the class is `named` alone, otherwise the paths below it.
+ * A class of paths that all get the same decision. `named` is a path that a rule mentions, or "" for the volume. With
+ * `isItself`, the class is that path alone. Otherwise it is the paths below `named`, except those at or below another
+ * path that a rule mentions.
  */
 interface Resource {
   readonly named: string;
@@ -41,7 +42,10 @@ const UNNAMED = "";
  */
 export class Policies {
   private static made = 0;
-  /** Cedar never frees a parsed policy set. Reusing one name makes each reload replace the previous set. */
+  /**
+   * The id under which Cedar keeps the parsed rules. Cedar never frees them, so each reload reuses the id to replace
+   * the previous rules.
+   */
   private readonly cedarName = `policies-${++Policies.made}`;
   private readonly kept = new Map<string, Decision>();
   private namedLengthMax = 0;
@@ -62,7 +66,7 @@ export class Policies {
     return new Policies(readPolicyRules(text, volume));
   }
 
-  /** Decides by other rules from here on. */
+  /** Replaces the rules, and clears the cached decisions. */
   replace(rules: Rules): void {
     const answer = preparsePolicySet(this.cedarName, { staticPolicies: rules.texts });
     if (answer.type === "failure") throw new Error(`Cedar refuses checked rules: ${answer.errors[0]?.message}`);
@@ -80,12 +84,17 @@ export class Policies {
     this.ask([UNNAMED], "read", { named: "", isItself: true }, {});
   }
 
-  /** The paths that rules name, sorted. Together with "" they are all places where rights can change. */
+  /**
+   * The paths that rules mention, sorted. Only at these paths can rights differ from those in the rest of the volume.
+   */
   get paths(): string[] {
     return [...this.rules.paths].sort();
   }
 
-  /** Representative callers: first one for everybody whom no rule names, then one per named identity and group. */
+  /**
+   * Sample callers that cover the rules. The first stands for everybody whom no rule mentions. Then comes one caller
+   * for each identity and each group that a rule mentions.
+   */
   get callers(): Caller[] {
     const identities = [ANYBODY, ...[...this.rules.identities].sort()];
     return [
@@ -108,7 +117,7 @@ export class Policies {
     return this.unlessExcepted(decision, caller, action, others, labels);
   }
 
-  /** Whether `caller` may do `action` to all that is at and below `path`, or ever will be. */
+  /** Whether `caller` may do `action` on `path` and on every possible path below it. */
   decideTree(caller: Caller, action: Action, path: string, labels: Labels = {}): Decision {
     let decision = this.decide(caller, action, path, labels);
     for (const resource of this.resourcesBelow(path)) {
@@ -119,7 +128,7 @@ export class Policies {
     return this.unlessExcepted(decision, caller, action, others, labels);
   }
 
-  /** Whether there can be anything at or below `path` to which `caller` may do `action`. */
+  /** Whether `caller` may do `action` on `path`, or on at least one possible path below it. */
   mayAnywhereIn(caller: Caller, action: Action, path: string): boolean {
     if (this.decide(caller, action, path).isAllowed) return true;
     for (const resource of this.resourcesBelow(path)) {
@@ -130,9 +139,13 @@ export class Policies {
   }
 
   /**
-   * Overrides an allow if one of the path's aliases (`others`) is specifically denied: by a `forbid`, or as an
-   * exception from what its siblings are permitted. Aliases are other Unicode normal forms, which look identical, and
-   * the deployed path of a file in a release. An alias never grants a right.
+   * Turns an allow into a deny if one of the path's aliases (`others`) is specifically denied. An alias never grants a
+   * right.
+   *
+   * There are two kinds of alias. One is the same path in another Unicode normal form, which looks identical. The other
+   * is the deployed path of a file in a release: `site/a` for `site.releases/3/a`.
+   *
+   * An alias is specifically denied if a `forbid` matches it, or if it is denied while its siblings are allowed.
    */
   private unlessExcepted(
     decision: Decision,
@@ -158,7 +171,7 @@ export class Policies {
   private deployed(path: string, extent: "path" | "below" | "tree"): Resource[] {
     const { path: shown, from } = shownOf(path) ?? {};
     if (shown === undefined) return [];
-    // A release's root directory is not an alias of the symlink itself.
+    // Only entries inside a release have an alias. The directory `site.releases/3` is no alias of the symlink `site`.
     const itself = from === "entry" ? [this.resourceOf(shown), ...this.formsAbove(shown, true)] : [];
     if (extent === "path") return itself;
     if (extent === "below") return from === "releases" ? [] : [this.below(shown), ...this.formsAbove(shown, false)];
@@ -191,7 +204,8 @@ export class Policies {
   }
 
   private below(path: string): Resource {
-    // Skip ancestors longer than any named path. Looking up all ancestors of the longest path would hash 64 KiB.
+    // An ancestor that is longer than every path in the rules cannot match, so truncate first. Otherwise the set
+    // lookups for a very deep path would hash up to 64 KiB.
     const start = path.slice(0, this.namedLengthMax + 1);
     const named = [start, ...ancestorsOf(start)].find((each) => this.rules.paths.has(each)) ?? "";
     return { named, isItself: false };
@@ -231,8 +245,8 @@ export class Policies {
   }
 
   /**
-   * Handles uncertain group memberships: allows only what is allowed with none of those groups, with each one, and with
-   * all.
+   * Evaluates the rules for a caller whose membership in some groups is uncertain. The action must be allowed in every
+   * one of these cases: without the uncertain groups, with each of them alone, and with all of them.
    */
   private askInDoubt(
     [identity, ...groups]: readonly [identity: string, ...groups: string[]],

@@ -9,16 +9,19 @@ export interface Quota {
   /** The setting that errors name, if it is not `limit`. */
   readonly setting?: string;
   /**
-   * An identity's share is half of the limit. `strict`: the share is its cap. `lent`: it may also use the unused shares
-   * of others. Identities within their share may then exceed the limit by a reserve, so that one identity cannot starve
-   * them.
+   * How the limit is divided. An identity's share is half of the limit. With `strict`, an identity is capped at its
+   * share. With `lent`, an identity may use the whole limit. So that it cannot starve others, identities within their
+   * share may then exceed the limit by a small reserve.
    */
   readonly share: "strict" | "lent";
   /** Each call of these RPCs automatically holds one slot, from its authorization to its end. */
   readonly rpcs?: readonly string[];
-  /** It is counted on the volume, for all replicas together. */
+  /** Set if usage is counted for the whole volume, and not per replica. */
   readonly isOnVolume?: true;
-  /** Set for stored objects, where a retry does not help: the request field that the error names, and its advice. */
+  /**
+   * Set for quotas of stored objects, such as snapshots, where a retry does not help. The error blames the request
+   * field `field`, and gives `advice`.
+   */
   readonly kept?: { readonly field: string; readonly advice: string };
   readonly retryAfterMs?: number;
 }
@@ -46,9 +49,9 @@ export const QUOTAS = {
   },
   // Each path of an operation takes one slot. This bounds memory and open files (I14).
   operations: { what: "operations under way", limit: "operationsMax", share: "strict" },
-  // Small transactions still fit beside one of the largest size.
+  // The limit is above TREE_PATHS_MAX, so that smaller transactions can run beside one of the largest size.
   treePaths: { what: "paths of large transactions", limit: TREE_PATHS_MAX + 30_000, share: "lent" },
-  // memory/consumers.ts says what draws on it.
+  // The memory budget of calls. memory/consumers.ts lists what uses it.
   memory: { what: "KiB of memory for calls", limit: "callKibMax", setting: "memoryBytesMax", share: "lent" },
   reads: {
     what: "reads under way",
@@ -56,10 +59,10 @@ export const QUOTAS = {
     share: "strict",
     rpcs: ["ReadFile", "ReadRevision", "ReadPast", "DiffRevisions", "ExportTree"],
   },
-  // An export keeps all its paths in memory.
+  // Exports have a low limit, because each keeps all its paths in memory.
   exports: { what: "exports under way", limit: 8, share: "strict", rpcs: ["ExportTree"] },
   imports: { what: "archives being received", limit: 8, share: "strict", rpcs: ["ImportTree"] },
-  // These read a whole tree.
+  // Scans have a low limit, because each reads a whole tree.
   scans: { what: "scans of trees under way", limit: 8, share: "strict", rpcs: ["DiffTree", "GetUsage"] },
   comparisons: {
     what: "comparisons of trees under way",

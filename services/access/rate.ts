@@ -3,12 +3,12 @@ import { CallerLimitError } from "../errors/index.js";
 import { entriesAtMost } from "../model/cache-limit.js";
 import { pause } from "../model/waiting.js";
 
-/** Capacity of the LRU cache of buckets. An evicted caller starts again with a full bucket. */
+/** How many callers' token buckets are kept, in an LRU cache. An evicted caller starts again with a full bucket. */
 const BUCKETS_MAX = 10_000;
 
 /**
- * A token bucket for each caller, which holds one second's worth. It may go into debt, so that an amount larger than
- * the bucket passes, too, and is paid for afterwards.
+ * A rate limiter with one token bucket per caller. A bucket holds the tokens of one second. Its balance may become
+ * negative, so a request larger than the bucket is admitted, and later requests wait for the refill.
  */
 export class Rate {
   /** When each bucket is full again. */
@@ -35,7 +35,7 @@ export class Rate {
     throw signal.reason;
   }
 
-  /** Takes `amount` whatever the bucket holds. */
+  /** Takes `amount` unconditionally, even if the balance becomes negative. */
   charge(key: string, amount: number): void {
     this.fullMs.set(key, Math.max(this.fullMs.get(key) ?? 0, this.nowMs()) + this.msFor(amount));
   }

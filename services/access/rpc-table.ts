@@ -9,7 +9,10 @@ export interface Need {
   readonly path: string;
   /** The field that holds the path, for errors. */
   readonly field: string;
-  /** `path` is the path itself; `tree` all that is at and below it; `unnamed` an entry in it that has no valid path. */
+  /**
+   * What the permission must cover. `path`: only the path. `tree`: the path and everything below it. `unnamed`: a child
+   * of the directory `path` whose name is not valid in a path.
+   */
   readonly extent: "path" | "tree" | "unnamed";
 }
 
@@ -22,21 +25,21 @@ export interface Need {
  */
 export type FieldUse = "own" | "place" | "filter";
 
-/** What one RPC needs, from a request, or from each message of a stream. */
+/** The authorization of one RPC. `needs` returns the permissions for a request, or for one message of a stream. */
 export interface RpcRow<Request = never> {
   readonly needs: (request: Request) => readonly Need[];
-  /** Fields by their names in the protos. */
+  /** The `FieldUse` of the request's ids, cursors and filters, keyed by their protobuf field names. */
   readonly uses: Readonly<Record<string, FieldUse>>;
   /**
-   * Set if the whole stream is one change, with its labels in the first message. Yields all needs of a message, whereas
-   * `needs` is truncated.
+   * Set if the whole stream is one change, with its labels in the first message. It yields all permissions that a
+   * message requires, whereas `needs` stops after NEEDS_MAX.
    */
   readonly series?: (request: Request) => Iterable<Need>;
 }
 
 /**
- * A request has at most 1,000 operations or targets, with up to three needs each. `needs` stops just past `NEEDS_MAX`,
- * which suffices to reject the request.
+ * The most operations or lock targets in a request. Each requires up to three permissions. A request with more than
+ * NEEDS_MAX permissions is rejected, so `needs` can stop collecting just past that number.
  */
 export const REQUEST_ENTRIES_MAX = 1_000;
 export const NEEDS_MAX = 3 * REQUEST_ENTRIES_MAX;
@@ -128,7 +131,10 @@ type Merged = Between & { readonly merge: boolean };
 const copyJob = (request: Merged): Need[] =>
   request.merge ? [...copy(request), need("read", request.targetPath, "target_path")] : copy(request);
 
-/** TREE_JOB_ACTION_DELETE and TREE_JOB_ACTION_COPY. The handler refuses what is neither these nor a move. */
+/**
+ * The permissions of a tree job, by its action: 2 is TREE_JOB_ACTION_DELETE, and 3 is TREE_JOB_ACTION_COPY. Any other
+ * value is authorized as a move, and the handler refuses unknown values.
+ */
 const TREE_JOB_NEEDS: Readonly<Record<number, (request: Merged) => Need[]>> = { 2: at("delete"), 3: copyJob };
 
 const treeJob = (request: Merged & { readonly action: number }): Need[] =>
@@ -143,7 +149,7 @@ interface Restored extends Between {
 
 function restore({ path, targetPath, tree, deleteExtra, makeRoom, point }: Restored): Need[] {
   const extent = tree ? "tree" : "path";
-  // Only the job finds the paths of a plan or an undo. It asks the policies before each change.
+  // The paths of a saved plan or an undo are not known yet. The restore job authorizes each change when it makes it.
   if (point?.case === "planId") return [];
   if (point?.case === "undo") {
     const { labels = {} } = point.value as { readonly labels?: object };
@@ -151,8 +157,8 @@ function restore({ path, targetPath, tree, deleteExtra, makeRoom, point }: Resto
   }
   const target =
     targetPath === "" ? need("restore", path, "path", extent) : need("write", targetPath, "target_path", extent);
-  // `delete` is required only on the root here, since the job authorizes each deletion. So a `forbid` on deleting one
-  // path does not block the whole restore.
+  // `delete` is required here only on `path` itself, not on its subtree, since the job authorizes each deletion. So a
+  // `forbid` on deleting one path does not block the whole restore.
   const needs = [need("read", path, "path", extent), target, ...(deleteExtra ? [need("delete", path, "path")] : [])];
   return makeRoom ? [need("administer", "", "make_room"), ...needs] : needs;
 }
@@ -175,8 +181,9 @@ interface Adopted {
 }
 
 /**
- * An entry without a valid path is authorized like any child of its directory that no rule names. The entry may be a
- * directory, hence the extent `tree`.
+ * AdoptFile renames an entry that is given by the raw bytes of its name. If the entry has no valid path, it is
+ * authorized like any child of its directory that no rule mentions. The entry may be a directory, so the other checks
+ * cover whole subtrees.
  */
 function adopt({ directory, name, targetName }: Adopted): Need[] {
   const target = targetName || Buffer.from(name).toString().normalize("NFC");
@@ -186,7 +193,7 @@ function adopt({ directory, name, targetName }: Adopted): Need[] {
     ...(["read", "delete"] as const).map((action) =>
       problemOfPath(own) ? need(action, directory, "directory", "unnamed") : need(action, own, "directory", "tree"),
     ),
-    // The handler refuses a target that is no path, and says what to give instead.
+    // An invalid target needs no permission: the handler refuses it, with a more helpful message.
     ...(problemOfPath(targetPath) ? [] : [need("write", targetPath, "target_name", "tree")]),
   ];
 }
@@ -296,7 +303,7 @@ export const RPC_TABLE = {
     ),
     getSnapshot: row(nothing),
     listSnapshots: row(nothing, { path: "filter" }),
-    // The handler asks for `delete` on the tree of the snapshot.
+    // The request does not name the snapshot's tree, so the handler checks `delete` on that tree.
     deleteSnapshot: row(nothing, { snapshot_id: "filter" }),
   },
   "safefile.v1.HistoryService": {
@@ -318,7 +325,7 @@ export const RPC_TABLE = {
           ),
       { request_id: "own" },
     ),
-    // The handler asks for `lock` on the paths of the lock. A caller may always release its own.
+    // For a renewal, the handler checks `lock` on the lock's paths. Releasing one's own lock needs no permission.
     renewLock: row(nothing, { lock_id: "own" }),
     releaseLock: row(nothing, { lock_id: "own" }),
     listLocks: row(nothing, { path: "filter", page_token: "place" }),

@@ -35,7 +35,9 @@ export interface QuotaUse {
   readonly own: number;
 }
 
-/** The fraction by which identities within their share may exceed the limit of a `lent` quota. */
+/**
+ * The fraction by which a `lent` quota may exceed its limit, to admit identities that use little of it. See `Shares`.
+ */
 const RESERVE = 1 / 8;
 
 /**
@@ -92,12 +94,12 @@ export class Shares<Name extends QuotaName = QuotaName> {
     throw new OverloadedError({ what, limit, whose, setting: this.setting, isOnVolume });
   }
 
-  /** Throws when `identity` has used up a strict share. It takes nothing, so it needs no permit. */
+  /** Throws if `identity` has used up its share of a `strict` quota. This only checks, so it needs no permit. */
   checkShare(identity: string, own = this.held.of(identity), amount = 1): void {
     const { share, setting } = this;
     const { what, share: kind, retryAfterMs } = this.quota;
-    // An identity that holds at most a quarter of its share may exceed it. Otherwise a busy caller could never start a
-    // request as large as the share.
+    // A request may exceed the share if the identity currently holds at most a quarter of its share. Otherwise, a
+    // caller that always has a few small calls running could never start a request as large as the share.
     if (identity && kind === "strict" && own + amount > share && own > share / 4)
       throw new CallerLimitError({ what, limit: share, setting, identity }, retryAfterMs);
   }

@@ -1,7 +1,10 @@
 import { chmod, lstat, rm } from "node:fs/promises";
 import { connect } from "node:net";
 
-/** Connecting needs write permission, so only owner and group can. The directory's mode can restrict that further. */
+/**
+ * The mode of the server's Unix socket. Connecting needs write permission, so only the owner and the group can connect.
+ * The directory's mode can restrict that further.
+ */
 const MODE = 0o660;
 
 export const protectSocket = (file: string): Promise<void> => chmod(file, MODE);

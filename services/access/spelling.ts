@@ -1,6 +1,6 @@
 /** Letters, marks, digits, punctuation and symbols, with single spaces between them. */
 const VISIBLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S}]+(?: [\p{L}\p{M}\p{N}\p{P}\p{S}]+)*$/u;
-/** Characters that most programs do not show, among them letters and marks. */
+/** Characters that most programs do not display. Some count as letters or marks, so VISIBLE alone would accept them. */
 const INVISIBLE = /\p{Default_Ignorable_Code_Point}/u;
 const CHARS_MAX = 255;
 

@@ -12,7 +12,8 @@ export function groupsOf(payload: JWTPayload, entry: IssuerEntry): { groups: str
   if (groupsClaim === undefined) return { groups: [] };
   const listed = claimAt(payload, groupsClaim);
   if (listed === undefined) {
-    // OpenID Connect names claims that lie elsewhere in `_claim_names`. Entra ID does that for over 200 groups.
+    // Refuse a token whose groups must be fetched separately. OpenID Connect lists such claims in `_claim_names`. Entra
+    // ID does that for a user with over 200 groups.
     if (claimAt(payload._claim_names, groupsClaim) !== undefined || (groupsClaim === "groups" && payload.hasgroups))
       return { problem: `leaves its groups (${groupsClaim}) out, as issuers do when they are too many` };
     return { groups: missingGroups === "none" ? [] : [doubtful(`${name}/`)] };
@@ -22,13 +23,17 @@ export function groupsOf(payload: JWTPayload, entry: IssuerEntry): { groups: str
     return { problem: `has groups (${groupsClaim}) that are no texts` };
   const groups = all.flatMap((group) => {
     if (isInOneSpelling(group)) return `${name}/${group}`;
-    // No policy can contain this non-canonical name, but a rule about its normalized form may be meant for it.
+    // The name is not canonical, so no policy can contain it. A `forbid` on its normalized form may still be meant for
+    // this group, so keep that form as an uncertain membership.
     return isInOneSpelling(tidied(group)) ? doubtful(`${name}/${tidied(group)}`) : [];
   });
   return { groups: [...new Set(groups)] };
 }
 
-/** The claim with this name. Without one, dots lead into nested claims, whose names may have dots, too. */
+/**
+ * Looks up a JWT claim. If no claim has exactly this name, the name is read as a dotted path into nested claims. Claim
+ * names may contain dots themselves, so each split is tried.
+ */
 function claimAt(claims: unknown, name: string): unknown {
   if (typeof claims !== "object" || claims === null) return undefined;
   const own = (key: string): unknown => (Object.hasOwn(claims, key) ? Reflect.get(claims, key) : undefined);

@@ -1,7 +1,7 @@
 import { LRUCache } from "lru-cache";
 import { entriesAtMost } from "../model/cache-limit.js";
 
-/** Capacity of the LRU cache of callers. An evicted caller starts again without a delay. */
+/** How many callers' pacing state is kept, in an LRU cache. An evicted caller starts again without a delay. */
 const CALLERS_MAX = 10_000;
 /** This many calls of one caller may start at once, so that modest parallelism is never delayed. */
 const TOGETHER = 4;
@@ -9,13 +9,13 @@ const TOGETHER = 4;
  * Calls are paced at this multiple of the rate limit. A burst of one second's calls then waits at most half a second.
  */
 const RATE_FACTOR = 2;
-/** A caller counts as present for this long after a call. */
+/** A caller counts as active for this long after a call. Calls are paced only while another caller is active. */
 const PRESENT_MS = 1_000;
 
 /**
- * Paces the burst that a caller's token bucket allows, so that other callers' calls interleave with it. A turn is the
- * start time assigned to a call. Turns do not depend on earlier calls finishing: a call that waits for a lock must not
- * block the call that would release it.
+ * Spreads out a burst of calls that the rate limit has admitted, so that other callers' calls can run in between. A
+ * *turn* is the start time assigned to a call. Turns do not wait for earlier calls to finish, because a call that waits
+ * for a lock must not block the call that would release the lock.
  */
 export class Turns {
   /** When each caller has its next turn. */

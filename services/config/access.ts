@@ -1,4 +1,4 @@
-/** The settings that say who can reach a replica, how it knows its callers, and how it records and limits them. */
+/** The settings for listen addresses, TLS, authentication, the audit trail and per-caller limits. */
 import { z } from "zod";
 import { addressProblem, isLocal } from "./address.js";
 import { DAY_MS, file, flag, list, number } from "./fields.js";
@@ -96,7 +96,8 @@ export const accessSettings = {
 type AccessSettings = z.infer<z.ZodObject<typeof accessSettings>>;
 
 /**
- * Finds settings that are each valid and do not go together. Returns a sentence for each, by the setting to correct.
+ * Finds settings that are valid alone but conflict with each other. Returns pairs of the setting to correct and a
+ * message.
  */
 export function accessProblems(settings: AccessSettings): [keyof AccessSettings, string][] {
   const { tlsCertFile, tlsKeyFile, tlsClientCaFile, front } = settings;
@@ -115,7 +116,7 @@ export function accessProblems(settings: AccessSettings): [keyof AccessSettings,
   return problems;
 }
 
-/** What is missing before other hosts may reach these addresses. */
+/** Returns a message if other hosts can reach one of `addresses` without TLS, authentication and policies in place. */
 function exposureProblem(addresses: readonly string[], settings: AccessSettings): string | undefined {
   const { tlsCertFile, tlsClientCaFile, identityFile, policyFile, front } = settings;
   const open = addresses.filter((each) => !isLocal(each));

@@ -58,7 +58,7 @@ export function loadConfig(environment: NodeJS.ProcessEnv): Config {
   }
   for (const [variable, text = ""] of Object.entries(environment)) {
     const key = byVariable.get(variable);
-    // An empty variable counts as not set: Docker Compose passes one for each value that is missing on its side.
+    // An empty variable counts as not set: Docker Compose turns an undefined variable into an empty one.
     const value = text.trim();
     if (key && value !== "") written.set(key, { value, where: variable });
     if (!key && (isMeantForUs(variable, text) || byVariable.has(variable.toUpperCase())))
@@ -76,7 +76,10 @@ export function loadConfig(environment: NodeJS.ProcessEnv): Config {
   return parsed.data;
 }
 
-/** Settings that do not go together. They are found also when an unrelated one is wrong, so that all are reported. */
+/**
+ * Finds conflicts between settings. Each group of settings is parsed separately, so that an invalid setting elsewhere
+ * does not hide a conflict.
+ */
 function problemsBetween(values: Readonly<Record<string, unknown>>): (readonly [key: string, message: string])[] {
   const access = z.object(accessSettings).safeParse(values);
   const redis = z.object(redisSettings).safeParse(values);

@@ -1,4 +1,4 @@
-/** The kinds of settings that appear more than once. */
+/** Units and schema builders that the files of settings share. */
 import { z } from "zod";
 import { toWholeNumber } from "./value.js";
 

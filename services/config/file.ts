@@ -53,7 +53,10 @@ function read(file: string, isNamed: boolean): Uint8Array | undefined {
   }
 }
 
-/** Refuses to start when the settings are in a file of a similar name: ignoring them would start with the defaults. */
+/**
+ * Throws if the directory has a file with a similar name, such as `safefile.yml`. The replica would otherwise ignore
+ * the user's settings, and silently start with the defaults.
+ */
 function assertNoneLike(file: string): undefined {
   let names: string[] = [];
   try {

@@ -24,9 +24,13 @@ const PARAMETERS = ["endpoint", "region", "path-style"];
 const NO_SECRETS =
   "must hold no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use a profile or role";
 
-/** Throws RangeError, whose message follows the name of the setting or flag, and never quotes `text`. */
+/**
+ * Parses the URL of a mirror. Throws RangeError, which callers show as `<setting> <message>`. The message never quotes
+ * `text`, which may hold a secret.
+ */
 export function parseMirrorUrl(text: string): DirectoryLocation | S3Location {
-  // A secret key may hold slashes, so a parser would take parts of it for the host and the path.
+  // Look for credentials before parsing. A secret key may contain slashes, so the URL parser would mistake parts of the
+  // key for the host and the path.
   if (/^s3:\/\/[^/?]*:.*@/i.test(text)) throw new RangeError(NO_SECRETS);
   const url = /^(file|s3):\/\//i.test(text) ? URL.parse(text) : null;
   if (!url) throw new RangeError(FORMS);

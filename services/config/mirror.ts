@@ -4,7 +4,8 @@ import { DAY_MS, number, text } from "./fields.js";
 import { parseMirrorUrl } from "./mirror-url.js";
 
 export const mirrorSettings = {
-  // Checked when the mirror is opened: a problem found here would be printed with the value, which may hold a secret.
+  // The schema does not validate this URL, because schema errors print the value, which may hold a secret. The URL is
+  // validated when the mirror is opened.
   mirrorUrl: text(
     "Where the replicas keep a [second copy of the history](backup-and-upgrade.md#set-up-a-mirror): `file:///DIRECTORY`, or `s3://BUCKET/PREFIX` with the optional parameters `endpoint`, `region` and `path-style`.",
   ),

@@ -32,7 +32,8 @@ export const monitoringSettings = {
     60_000,
     "Interval at which a replica writes its figures for [the report](monitoring.md) to the volume. A replica that is killed loses those of one interval.",
   ),
-  // Checked when the webhook is opened: a problem found here would be printed with the value, which may hold a token.
+  // The schema does not validate this URL, because schema errors print the value, which may hold a token. The URL is
+  // validated when the webhook is opened.
   webhookUrl: text(
     "An http or https URL that receives incidents as a [webhook](monitoring.md#the-webhook). Needs `webhookSecretFile`.",
   ),

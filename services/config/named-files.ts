@@ -1,3 +1,4 @@
+/** Loads the files that settings refer to, such as certificates and policies, and reloads them when they change. */
 import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Emitter } from "../model/emitter.js";
@@ -83,9 +84,9 @@ export class Reloaded<T> {
   }
 
   /**
-   * Reloads the value if a file has changed. Throws NamedFileError, and keeps the old value, while the files are
-   * invalid. It compares contents: a file watch misses Kubernetes secrets, which are updated by swapping a symlink
-   * above them.
+   * Reloads the value if a file has changed. While the files are invalid, it throws NamedFileError and keeps the old
+   * value. Changes are detected by comparing contents. A file watch would miss Kubernetes secrets, which are updated by
+   * swapping the symlink of a parent directory.
    */
   async poll(): Promise<boolean> {
     if (await isSame(this.seen)) return false;
@@ -116,9 +117,11 @@ async function isSame(seen: ReadonlyMap<string, Seen>): Promise<boolean> {
 
 /** Receives the results of reloads. */
 export interface NamedFilesListener {
-  /** Changed files are in use. */
+  /** Changed files were loaded, and are now in effect. */
   renewed(what: string): void;
-  /** Files cannot be used, so the replica keeps what it has. Called once for each message. */
+  /**
+   * Changed files are invalid, so the previous value stays in effect. Not called again while the message is the same.
+   */
   refused(what: string, message: string): void;
   /** Files that were refused can be used again. */
   accepted(what: string): void;

@@ -14,8 +14,8 @@ export interface KeyPair {
 export type SettingFile = readonly [setting: string, file: string];
 
 /**
- * Reads a certificate and its key, and checks that they match. On a reload, a certificate outside its validity period
- * never replaces `inUse`, since every new connection would fail.
+ * Reads a certificate and its key, and checks that they match. On a reload, `inUse` is the current pair. A new
+ * certificate outside its validity period is then refused, because every new connection would fail with it.
  */
 export async function readPair(
   read: ReadNamed,
@@ -61,12 +61,13 @@ export function problemOfTime({ validFromDate, validToDate }: X509Certificate): 
   return validFromDate.getTime() > Date.now() ? `is not valid before ${validFromDate.toISOString()}` : undefined;
 }
 
-/** OpenSSL's trust settings behind a certificate, in DER: it is trusted for serverAuth and for clientAuth. */
+/** The DER suffix by which OpenSSL marks a certificate as trusted for serverAuth and clientAuth. */
 const TRUSTED = Buffer.from("3016301406082b0601050507030106082b06010505070302", "hex");
 
 /**
- * Marks each CA certificate as a trust anchor, for the option `ca`. Otherwise an intermediate CA would need its root,
- * and so every CA under that root would be trusted. Node's servers ignore the equivalent `allowPartialTrustChain`.
+ * Marks each CA certificate as a trust anchor, for the TLS option `ca`. Without the mark, an intermediate CA works only
+ * if its root is listed too, which would trust every CA under that root. The option `allowPartialTrustChain` would have
+ * the same effect, but Node's servers ignore it.
  */
 export const trusting = (authorities: Buffer): string[] =>
   certificatesOf(authorities).map(({ raw }) => {

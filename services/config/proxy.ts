@@ -41,30 +41,31 @@ function covers(entry: string, host: string, port: string): boolean {
     if (sign === "/") addresses.addSubnet(first, Number.parseInt(second, 10), family);
     else addresses.addRange(first, second || first, family);
   } catch {
-    // The entry is a name, or of the other family.
+    // The entry is a host name or an address of the other IP version, so it cannot match this address.
     return false;
   }
   return addresses.check(host, family);
 }
 
-/** An agent for the server of `url` alone. Throws as `proxyFor` does. */
+/** An HTTP agent with the proxy that applies to `url`. Use it only for that server. Throws as `proxyFor` does. */
 export function agentFor(url: URL, options: AgentOptions): http.Agent {
   const proxy = proxyFor(url)?.href;
   const proxyEnv = proxy ? { http_proxy: proxy, https_proxy: proxy } : {};
   return new (url.protocol === "https:" ? https : http).Agent({ ...options, proxyEnv });
 }
 
-/** Makes one request, and follows no redirect. `msMax` includes `read`; after it the error has the code ABORT_ERR. */
+/** Makes one request, and follows no redirect. The timeout `msMax` also covers `read`, and gives the code ABORT_ERR. */
 export async function exchange<T>(
   url: URL,
   { body, msMax, ...options }: RequestOptions & { readonly body?: string; readonly msMax: number },
   read: (response: IncomingMessage) => T | Promise<T>,
 ): Promise<T> {
   const signal = AbortSignal.timeout(msMax);
-  // The signal does not close a tunnel that the proxy has not confirmed yet. The agent's timeout does.
+  // The agent needs its own timeout, because the signal does not close a CONNECT that the proxy has not answered.
   const agent = agentFor(url, { timeout: 2 * msMax });
   const request = (url.protocol === "https:" ? https : http).request(url, { ...options, agent, signal });
-  // This listener can ignore errors: `once` sees early ones, and later ones also end the response stream.
+  // This listener only prevents an uncaught exception. `once` below reports errors before the response, and the
+  // response stream reports later ones.
   request.on("error", () => undefined).end(body);
   try {
     return await read((await once(request, "response", { signal }))[0]);

@@ -6,12 +6,15 @@ import { mirrorProblem } from "./mirror.js";
 /** The command that rebuilds a lost store from the mirror, in backticks. Undefined without a valid `mirrorUrl`. */
 export function rebuildCommand(config: Config, asOf?: string): string | undefined {
   const { mirrorUrl } = config;
-  // A URL with a problem may hold a secret.
+  // Never print an invalid URL, because it may contain credentials.
   if (mirrorUrl === undefined || mirrorProblem(config)) return undefined;
   return commandWith(config, ["--from", shellWord(mirrorUrl), ...(asOf ? ["--as-of", asOf] : [])]);
 }
 
-/** Like `rebuildCommand`, if only the live tree is lost. It prefers `historyRoot`, because the mirror lags. */
+/**
+ * The rebuild command for the case that only the served tree is lost. It uses the separate history directory
+ * (`historyRoot`) if there is one, because the mirror lags behind.
+ */
 export const treeRebuildCommand = (config: Config): string | undefined =>
   config.historyRoot === undefined ? rebuildCommand(config) : commandWith(config, []);
 

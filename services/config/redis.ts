@@ -33,7 +33,8 @@ export const redisSettings = {
 export type RedisSettings = z.infer<z.ZodObject<typeof redisSettings>>;
 
 /**
- * Finds settings that are each valid and do not go together. Returns a sentence for each, by the setting to correct.
+ * Finds settings that are valid alone but conflict with each other. Returns pairs of the setting to correct and a
+ * message.
  */
 export function redisProblems(settings: RedisSettings): [keyof RedisSettings, string][] {
   const { redisUrls, indexUrl, redisUser, redisPasswordFile, redisCaFile, redisCertFile, redisKeyFile } = settings;

@@ -9,7 +9,9 @@ export interface RawSetting {
   readonly where: string;
 }
 
-/** Refused, because 10.000 is ten thousand in some countries and ten in others. */
+/**
+ * Matches numbers such as 10.000. They are refused, because that is ten thousand in some countries and ten in others.
+ */
 const AMBIGUOUS = /^[+-]?\d{1,3}([.,]\d{3})+$/;
 const GROUPED = /^\d{1,3}(_\d{3})+$/;
 const MEASURED = /^(\d+(?:\.\d+)?)\s*([a-z]+)$/i;

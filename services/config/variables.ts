@@ -1,6 +1,6 @@
-/** Tells environment variables that are settings from misspelled ones and from those of other programs. */
+/** Classifies environment variables: settings, misspelled settings, and variables meant for other programs. */
 
-/** Variables with the prefix SAFEFILE_ that the clients, the tests or the start of a replica read. */
+/** SAFEFILE_ variables that are valid but are not settings. Clients, tests and the startup code read them. */
 const NOT_SETTINGS =
   /^SAFEFILE_(CONFIG|ADDRESS|PROFILE|TOKEN_FILE|VOLUME|LOCK_ID|FENCING_TOKEN|TRACE_CONSOLE|TEST_.*|DEMO_.*)$/;
 /** Kubernetes sets these in every pod of a namespace with a service called safefile or safefile-something. */

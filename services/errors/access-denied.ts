@@ -1,17 +1,17 @@
 import { type Facts, SafeOperationError } from "./safe-operation-error.js";
 
 /**
- * The policies do not let the caller do what it asks for. Says nothing but what the caller has sent, and is the same
- * whether something is at the path or not.
+ * The access policies deny the call. To leak nothing, the message repeats only what the caller has sent, and does not
+ * depend on whether the path exists.
  */
 export class AccessDeniedError extends SafeOperationError {
-  /** The rules that forbid it. They stay on the server. */
+  /** The names of the rules that deny the call. They are not sent to the caller. */
   readonly rules: readonly string[];
 
   constructor(details: {
     /** Empty for a caller without a name. */
     identity: string;
-    /** What it may not do, such as "read". */
+    /** The denied action, such as "read". */
     action: string;
     /** "" for the volume. */
     path: string;
@@ -31,8 +31,8 @@ export class AccessDeniedError extends SafeOperationError {
 }
 
 /**
- * Replaces an error about a path that the caller has not named and may not read, such as one inside a tree to be
- * deleted, so that the path does not leak.
+ * Replaces an error that would reveal a path that the caller may not read. For example, a recursive delete may fail at
+ * a file inside the tree.
  */
 export class HiddenPathError extends SafeOperationError {
   constructor(details: Pick<SafeOperationError, "reason" | "status" | "outcome"> & Pick<Facts, "retryAfterMs">) {

@@ -1,6 +1,6 @@
 import { SafeOperationError } from "./safe-operation-error.js";
 
-/** The replica cannot write its audit trail, so it does nothing that must be recorded. */
+/** The replica cannot write its audit trail, so it refuses every call that needs an audit entry. */
 export class AuditUnavailableError extends SafeOperationError {
   constructor(cause?: unknown) {
     super(

@@ -20,7 +20,7 @@ export class BackupVersionError extends BackupError {
     super(
       "BACKUP_VERSION",
       "NOT_FOUND",
-      // A caller that asks for 0 means the newest one.
+      // Revision 0 means "the newest", so the message names no number in that case.
       Number(details.revision) === 0 || !hasHistory
         ? `${details.path} has no revision with content. Nothing was changed; check the path. If it is right, the service has never had the file, or has forgotten it. ${CAPTURE_ADVICE}`
         : `${details.path} has no revision ${details.revision} with content. Nothing was changed; list the file's revisions and choose one of those.`,

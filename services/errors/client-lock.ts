@@ -13,7 +13,7 @@ export class LockEndedError extends LockError {
   }
 }
 
-/** A client lock ended while a change under it was under way. Another client may hold the path by now. */
+/** A client lock ended during a change that relied on it. Another client may have locked the path by now. */
 export class LockSupersededError extends LockError {
   constructor(details: { lockId: string; path: string }) {
     super(

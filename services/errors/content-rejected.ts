@@ -5,9 +5,9 @@ export interface Violation {
   /** The field of the rule, or the setting, that the content does not meet. */
   readonly check: string;
   readonly problem: string;
-  /** From 1. */
+  /** The line of the problem, counted from 1. */
   readonly line?: number;
-  /** From 1, in UTF-16 code units. */
+  /** The column, counted from 1 in UTF-16 code units. */
   readonly column?: number;
   /** The JSON Pointer of the value that does not fit the schema. */
   readonly pointer?: string;

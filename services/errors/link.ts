@@ -1,7 +1,10 @@
 import { SafeOperationError } from "./safe-operation-error.js";
 import { ValidationError } from "./validation.js";
 
-/** A caller that is no administrator asks for a link that could lead other programs to what it may not read. */
+/**
+ * Refuses a symlink whose target the caller may not be allowed to read. Another program, such as a web server, could
+ * follow the link and expose the target. Only administrators may create such links.
+ */
 export class LinkDeniedError extends SafeOperationError {
   constructor(details: { path: string; problem: string }) {
     const { path, problem } = details;
@@ -14,7 +17,7 @@ export class LinkDeniedError extends SafeOperationError {
   }
 }
 
-/** A read of a revision that is a link. Its target must never pass for the bytes of a file. */
+/** The caller tried to read a revision that is a symlink. Returning the link's target could be mistaken for content. */
 export class LinkRevisionError extends ValidationError {
   constructor(details: { path: string; revision: number; target: string }) {
     const { path, revision, target } = details;

@@ -68,7 +68,7 @@ export class LockUnavailableError extends LockError {
   }
 }
 
-/** How many steps of a deadlock cycle an error names. The answer has to stay small. */
+/** The most steps of a deadlock cycle that an error lists, to keep the gRPC response small. */
 const STEPS_MAX = 8;
 
 /** One wait in a deadlock cycle. */
@@ -116,7 +116,7 @@ export class LockDeadlockError extends LockError {
 
   /**
    * Returns a redacted copy for a caller that may not read every path. The caller's own step is kept. The names of the
-   * other parties are removed, because they may come from locks on other paths.
+   * other parties are removed, because they could reveal locks on paths that the caller may not read.
    */
   without(isHidden: (path: string) => boolean): LockDeadlockError {
     const [own, ...others] = this.circle;

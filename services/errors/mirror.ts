@@ -1,6 +1,9 @@
 import { RecoveryError } from "./recovery.js";
 
-/** `none`, `refused` and `damaged` last until an operator acts. `failing` may be transient. */
+/**
+ * Why the mirror (the second copy of the history) is unavailable. `none` means that no mirror is configured. `failing`
+ * may be transient, and the other causes last until an operator acts.
+ */
 export type MirrorCause = "none" | "refused" | "damaged" | "failing";
 
 /** A call about the mirror cannot be carried out. No file is affected. */

@@ -16,7 +16,7 @@ export class IndexUnavailableError extends RecoveryError {
   }
 }
 
-/** This replica has lost Redis, and others have not. */
+/** This replica cannot reach Redis, but another replica can. */
 export class CutOffError extends RecoveryError {
   constructor() {
     super(
@@ -62,7 +62,7 @@ export class DrainingError extends RecoveryError {
   }
 }
 
-/** The change may have committed: the volume did not answer, or another replica declared this incarnation dead (I5). */
+/** The change may have committed: the volume did not answer, or another replica declared this one dead (I5). */
 export class OutcomeUnknownError extends RecoveryError {
   /**
    * `isRepeatable` says that each change of the call has its own request_id, so that the call is idempotent. The status
@@ -110,7 +110,10 @@ export class InternalError extends RecoveryError {
   }
 }
 
-/** The caller cancelled the call or its deadline passed. It ends the work under way; the caller rarely sees it. */
+/**
+ * The caller cancelled the call or its deadline passed. This error aborts the work in progress. The caller has usually
+ * gone, and rarely sees it.
+ */
 export class CallEndedError extends RecoveryError {
   /** Cancellation is the normal end of a watch, so it gets CANCELLED, which a trace does not show as an error. */
   constructor(isWatch = false) {

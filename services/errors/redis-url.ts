@@ -4,7 +4,7 @@
  *     redis[s]+sentinel://[USER:PASSWORD@]HOST[:PORT][,HOST[:PORT]…]/NAME[/DB][?sentinelUser=…&sentinelPassword=…]
  *     redis[s]+cluster://[USER:PASSWORD@]HOST[:PORT][,HOST[:PORT]…]
  *
- * They are read here because errors name a server by its URL, and may show no password (I15).
+ * The parser is in this folder because error messages name a server by its URL, and must omit the password (I15).
  */
 export interface RedisAddress {
   /** A name or an IP address, without brackets. */
@@ -17,11 +17,11 @@ export interface RedisCredentials {
   readonly password?: string | undefined;
 }
 
-/** Servers of which one at a time is the primary for the keys of a volume. */
+/** A Sentinel or Cluster deployment. At any time, one of its servers is the primary for the volume's keys. */
 export interface RedisGroup extends RedisCredentials {
   readonly kind: "sentinel" | "cluster";
   readonly isTls: boolean;
-  /** The sentinels or nodes that are asked first. They name the others. */
+  /** The sentinels or nodes to contact first. The client discovers the other servers through them. */
   readonly seeds: readonly RedisAddress[];
   /** What the sentinels call the primary; empty for a cluster. */
   readonly name: string;
@@ -34,7 +34,7 @@ const HOST = /^(?:\[([0-9a-f:.]+)\]|([\w.-]+))(?::([0-9]{1,5}))?$/i;
 const PORTS = { sentinel: 26379, cluster: 6379 };
 const PORT_MAX = 65_535;
 
-/** Whether `url` is meant to name a group: it has a scheme, and not that of a single server. */
+/** Whether `url` should be parsed as a `RedisGroup`: it has a scheme other than `redis` or `rediss`. */
 export const isGroupUrl = (url: string): boolean => /^[\w+.-]+:\/\//.test(url) && !/^rediss?:/i.test(url);
 
 export const isTlsUrl = (url: string): boolean => /^rediss[:+]/.test(url);
@@ -50,7 +50,7 @@ export function groupOf(url: string): RedisGroup | undefined {
   return found;
 }
 
-/** Says what is wrong with a URL, and quotes nothing of it. */
+/** Says what is wrong with a URL. The message never quotes the URL, which may hold a password. */
 export function problemOfRedisUrl(url: string): string | undefined {
   const found = isGroupUrl(url) ? parse(url) : undefined;
   return typeof found === "string" ? found : undefined;

@@ -43,8 +43,8 @@ const REPLIES: Readonly<Record<string, string>> = {
 export type RedisServer = string & { readonly hostAndPort: true };
 
 /**
- * Hosts and ports of a Redis URL and the name of the primary, or the path of a socket. The rest may hold a password,
- * and is not shown (I15). Like ioredis, it also takes a port alone, and a URL without its scheme.
+ * The part of a Redis URL that is safe to show: its hosts, ports and primary's name, or its socket path. The rest may
+ * hold a password (I15). Like ioredis, this accepts a bare port, and a URL without a scheme.
  */
 export function redisServer(url: string): RedisServer {
   try {

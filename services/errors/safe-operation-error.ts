@@ -20,9 +20,9 @@ export type StatusName =
   | "CANCELLED"
   | "UNKNOWN";
 
-/** What an error carries besides its sentence; `api/` turns it into the details of google.rpc.Status. */
+/** What an error carries besides its message; `api/` turns it into the details of google.rpc.Status. */
 export interface Facts {
-  /** Every value that the sentence names, so that programs need not parse it. */
+  /** Every value that the message mentions, so that programs need not parse the message. */
   readonly metadata?: Readonly<Record<string, string | number | bigint>>;
   readonly outcome?: Outcome;
   /** The request's fields at fault, for BadRequest. */
@@ -33,11 +33,11 @@ export interface Facts {
   readonly retryAfterMs?: number;
   /** What is missing or exists already, for ResourceInfo. */
   readonly resource?: { readonly type: string; readonly name: string };
-  /** Stays on the server: it may hold what callers must not see (I15). */
+  /** The underlying error. It is never sent to callers, because it may hold secrets (I15). */
   readonly cause?: unknown;
 }
 
-/** The base class of all errors that callers see. Its sentence says what happened to the file and what to do next. */
+/** The base class of all errors that callers see. Its message says what happened to the file and what to do next. */
 export class SafeOperationError extends Error {
   readonly metadata: Readonly<Record<string, string>>;
   readonly outcome: Outcome;

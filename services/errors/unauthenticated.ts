@@ -3,7 +3,7 @@ import { SafeOperationError } from "./safe-operation-error.js";
 /** What is wrong with the credentials of a call. Programs read it in the metadata. */
 export type CredentialProblem = "missing" | "expired" | "unknown" | "malformed";
 
-/** The credentials of a call name no caller, although the server must know its callers. */
+/** The server requires authentication, and the call's credentials are missing or invalid. */
 export class UnauthenticatedError extends SafeOperationError {
   /** `what` is a sentence without its full stop, and `advice` says what the caller can do. Neither holds a secret. */
   constructor(details: { problem: CredentialProblem; what: string; advice: string }) {
@@ -12,7 +12,7 @@ export class UnauthenticatedError extends SafeOperationError {
   }
 }
 
-/** The credentials may be good, but the server cannot tell at the moment. Clients repeat the call by themselves. */
+/** The token may be valid, but its issuer's keys cannot be fetched at the moment. Clients retry automatically. */
 export class CredentialsUncheckedError extends SafeOperationError {
   constructor(details: { issuer: string; retryAfterMs: number }, cause?: unknown) {
     const { issuer, retryAfterMs } = details;
@@ -38,8 +38,8 @@ export class WatchRenewedError extends SafeOperationError {
 }
 
 /**
- * The credentials of a call expired or were revoked while it lasted. The status lets clients go on by themselves with
- * renewed ones. Without those, the repeated call is refused for good.
+ * The credentials of a running call have expired or were revoked. The status is UNAVAILABLE, so that clients retry
+ * automatically with renewed credentials. A retry with the old credentials gets UNAUTHENTICATED.
  */
 export class CredentialsEndedError extends SafeOperationError {
   constructor(problem = "unknown") {

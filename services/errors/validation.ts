@@ -8,7 +8,7 @@ export class ValidationError extends SafeOperationError {}
 export class PathInvalidError extends ValidationError {
   constructor(details: { field: string; problem: string; spelling?: string | undefined }) {
     const { field, problem, spelling } = details;
-    // A long spelling (the escaped form of the path) would not fit into the gRPC trailers.
+    // Suggest the escaped form of the path (`spelling`) only if it is short enough for the gRPC trailers.
     const isShown = spelling !== undefined && spelling.length <= SPELLING_SHOWN_MAX;
     super(
       "PATH_INVALID",
@@ -22,7 +22,7 @@ export class PathInvalidError extends ValidationError {
   }
 }
 
-/** Obstacles whose name in `what` needs an explanation. */
+/** Descriptions for those values of `what` in `PathNotPlainError` that are not self-explanatory. */
 const OBSTACLES: Readonly<Record<string, string>> = {
   symlink: "a symbolic link",
   other: "a special file, such as a device or a socket",
@@ -30,7 +30,7 @@ const OBSTACLES: Readonly<Record<string, string>> = {
   "not-a-directory": "something that is not a directory",
 };
 
-/** The volume holds something else at this path, or above it, than the call can work on. */
+/** The path or one of its ancestors has a type that the call cannot use, such as a symlink or a mount point. */
 export class PathNotPlainError extends ValidationError {
   constructor(details: { path: string; what: string }, remedy?: string) {
     const { path, what } = details;
@@ -49,7 +49,7 @@ export class PathNotPlainError extends ValidationError {
   }
 }
 
-/** A tree to be moved or deleted holds an entry whose name no request can carry. */
+/** A tree to be moved or deleted has an entry whose name is not a valid path in the API. */
 export class EntryNotNamedError extends ValidationError {
   constructor(details: { path: string; name: string; problem: string }) {
     const { path, name, problem } = details;
@@ -62,7 +62,9 @@ export class EntryNotNamedError extends ValidationError {
   }
 }
 
-/** AdoptFile has made the new name, but could not remove the old one. */
+/**
+ * AdoptFile, which renames an entry with an invalid name, has created the new name but could not remove the old one.
+ */
 export class EntryStaysError extends ValidationError {
   constructor(details: { path: string; entry: string; problem: string }, cause?: unknown) {
     const { path, entry, problem } = details;
@@ -86,7 +88,7 @@ export class PathNotFoundError extends ValidationError {
   }
 }
 
-/** Nothing is at a path that has no revisions, for a caller that has asked for its history. */
+/** The caller asked for the history of a path that has neither a file nor revisions. */
 export class NoHistoryError extends PathNotFoundError {
   constructor(details: { path: string }) {
     super(details, `check the path. It has no history either. ${CAPTURE_ADVICE}`);
@@ -94,7 +96,7 @@ export class NoHistoryError extends PathNotFoundError {
 }
 
 export class ArgumentInvalidError extends ValidationError {
-  /** `lacks` tells programs that the field is well-formed, and names something without content or revisions. */
+  /** `lacks` is set if the field is well-formed, but refers to something that has no content or no revisions. */
   constructor(details: { field: string; problem: string; lacks?: "content" | "revisions" | undefined }) {
     const { field, problem, lacks } = details;
     super("ARGUMENT_INVALID", "INVALID_ARGUMENT", `${field} ${problem}. Nothing was changed; correct the request.`, {
@@ -115,7 +117,7 @@ export class ChecksumMismatchError extends ValidationError {
   }
 }
 
-/** A resumed upload begins behind the last byte that the server holds, which would leave a gap. */
+/** A resumed upload begins beyond the last byte that the server holds, which would leave a gap. */
 export class UploadOffsetError extends ValidationError {
   constructor(details: { path: string; offset: number; uploadOffset: number }) {
     const { path, offset, uploadOffset } = details;
@@ -245,7 +247,7 @@ export class VolumeUnknownError extends ValidationError {
 }
 
 export class LimitExceededError extends ValidationError {
-  /** `whose` is a sentence about who holds what the limit counts. */
+  /** `whose` is an optional sentence for the message, which says who is using the limited resource. */
   constructor(about: { field: string; limit: string; found?: string; whose?: string; advice?: string }) {
     const { whose, advice = "stay below the limit", ...details } = about;
     super(

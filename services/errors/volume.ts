@@ -61,7 +61,7 @@ export class VolumeRefusalError extends RecoveryError {
   }
 }
 
-/** How to finish a large transaction whose plan is lost. */
+/** The advice for a committed large transaction that cannot be applied, because its stored list of steps is lost. */
 export const restoreAdvice = (operationId: string): string =>
   `Finish it with \`safefile restore DIRECTORY --delete-extra --as-of-operation ${operationId}\`, after you have checked what \`--dry-run\` lists.`;
 
@@ -94,7 +94,7 @@ interface Explanation {
   readonly what: string;
   /** What the caller or an administrator can do. */
   readonly advice: string;
-  /** Given where repeating the same call cannot help. Without it the client may retry. */
+  /** The error's reason and gRPC status, if a retry cannot help. If this is undefined, the client may retry. */
   readonly refusal?: readonly [reason: "PERMISSION_DENIED" | "PATH_INVALID" | "LIMIT_EXCEEDED", StatusName];
 }
 
@@ -156,7 +156,10 @@ const EXPLANATIONS: { readonly [M in Exclude<Meaning, "readOnly">]: Explanation 
   },
 };
 
-/** Names the history root in place of the volume, if `error` or one of its causes has come from there. */
+/**
+ * Replaces "volume" by "history root" in a message, if `error` or one of its causes came from the separate disk that
+ * holds the history.
+ */
 export function namingFailedRoot(sentence: string, error: unknown): string {
   if (!(error instanceof Error)) return sentence;
   return "isOfHistoryRoot" in error

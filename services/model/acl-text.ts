@@ -1,8 +1,10 @@
 const ENTRY = /(?:^|[,\n])\s*(user|group|mask):([^:,\n]*):([r-][w-][x-])/g;
 
 /**
- * The mode for a copy that lacks the access ACL `acl`, given as getfacl(1) and tar write it. Nobody gains a right: the
- * group bits were the ACL's mask, and a named user or group may have had fewer rights than all others.
+ * Computes a safe mode for a copy of a file that loses its access ACL. `acl` is in the text form of getfacl(1).
+ *
+ * The original mode could grant too much, for two reasons. Its group bits are the ACL's mask, not the group's rights.
+ * And the ACL may give a named user or group fewer rights than everybody else.
  */
 export function modeWithoutAcl(mode: number, acl: string): number {
   const entries = [...acl.matchAll(ENTRY)].map(([, tag, id, letters = ""]) => ({

@@ -1,7 +1,8 @@
 /**
  * POSIX ACLs in the kernel's binary form, as in the extended attributes `system.posix_acl_access` and
  * `system.posix_acl_default`: a version, then entries of tag, permissions and id, all little endian
- * (linux/posix_acl_xattr.h). With them a new file gets the rights that it would get if a person had made it there.
+ * (linux/posix_acl_xattr.h). The service stages new files elsewhere, so it must compute which rights they would inherit
+ * in their final directory.
  */
 import type { Xattrs } from "./xattrs.js";
 
@@ -24,7 +25,10 @@ const ASKED = { file: 0o666, directory: 0o777 };
 /** The mode in a directory without a default ACL, when the request gives none. */
 const PLAIN = { file: 0o644, directory: 0o755 };
 
-/** The ACL entries of owner and others, with the position of their bits in the mode. `changed` adds the group's. */
+/**
+ * Maps the ACL tags of owner and others to the position of their bits in the mode. The group's tag depends on the ACL,
+ * so `changed` handles it.
+ */
 const SHIFTS = new Map([
   [USER_OBJ, 6],
   [OTHER, 0],
@@ -54,7 +58,7 @@ const entriesOf = (bytes: Buffer): number[] =>
 export const withMode = (acl: Uint8Array, mode: number): Uint8Array =>
   changed(acl, (_, shift) => (mode >> shift) & 0o7);
 
-/** The access ACL in which the owning group has no right that others, or a named group, lack. */
+/** Returns `acl` with the owning group limited to the rights that "other" and every named group also have. */
 export function withNarrowGroup(acl: Uint8Array): Uint8Array {
   const bytes = Buffer.from(acl);
   const tagged = (...tags: number[]) => entriesOf(bytes).filter((at) => tags.includes(bytes.readUInt16LE(at)));

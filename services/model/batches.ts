@@ -5,8 +5,8 @@ import type { Items } from "./sequences.js";
 export const BATCH = 64;
 
 /**
- * Maps batches, and yields the results that are defined, in order. The next batch has begun while one is awaited, so
- * that the event loop and the volume work at the same time.
+ * Applies `map` to each batch, and yields the results in order, without undefined values. Two batches are in flight at
+ * a time, so that computation and I/O overlap.
  */
 export async function* mapBatches<Item, Result>(
   batches: Items<readonly Item[]>,

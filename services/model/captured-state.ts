@@ -1,11 +1,14 @@
-/** What the manifest knows of complete captures (docs/internals/captured-states.md). All of it is stored as JSON. */
+/**
+ * A *capture* scans a tree, and records the changes that other programs have made. These types describe completed
+ * captures, and are stored as JSON in the manifest (docs/internals/captured-states.md).
+ */
 import type { OperationId } from "./operation.js";
 
-/** What a capture has left out. */
+/** The parts of its tree that a capture has not recorded. */
 export interface Lacking {
   /**
-   * The files and trees whose live state may have differed from their recorded revisions. Outside them, a path without
-   * a revision did not exist.
+   * The files and subtrees that were not captured, so their state on disk may have differed from their revisions. Any
+   * other path that has no revision is known not to have existed.
    */
   readonly uncaptured: readonly string[];
   /** The number of entries that were left out. */
@@ -13,12 +16,14 @@ export interface Lacking {
 }
 
 /**
- * The state of a tree as seen by one complete capture, or by a run of consecutive captures. Its times, in order:
+ * The state of a tree as one complete capture saw it. Later captures that find no change extend the same state, and
+ * form a *run* with the first capture. The four times, in order:
  *
- *     beginMs   the capture's first record
- *     timeMs    its last entry in the log. The state is valid from this time on
- *     endMs     its end. Changes found until then belong to the state, even if another capture recorded them
- *     lastMs    the end of the run's last capture. A change found after `endMs` is dated by when it was found
+ * - `beginMs`: when the first capture wrote its first record.
+ * - `timeMs`: when it wrote its last entry in the operation log. The state is valid from this time on.
+ * - `endMs`: when it ended. Changes found until then belong to the state, even if another capture recorded them. A
+ *   change found later is dated by when it was found.
+ * - `lastMs`: when the last capture of the run ended.
  */
 export interface CapturedState extends Lacking {
   readonly beginMs: number;
@@ -27,7 +32,7 @@ export interface CapturedState extends Lacking {
   readonly lastMs: number;
   /** The capture's last entry in the log; undefined if it found no change. */
   readonly operation?: OperationId | undefined;
-  /** The changes that the run's first capture found; the later ones found none. Undefined for merged old states. */
+  /** The changes that the run's first capture found. Undefined if several old states were merged into this one. */
   readonly counts?: { readonly added: number; readonly changed: number; readonly deleted: number } | undefined;
 }
 
@@ -39,7 +44,10 @@ export interface CapturedTree {
   readonly states: readonly CapturedState[];
 }
 
-/** Without the states that ended after `timeMs`. Their revisions may still be in a journal only. */
+/**
+ * Returns `trees` without the states that ended after `timeMs`. The revisions of those states may exist only in a
+ * journal, and not yet in packs.
+ */
 export const capturedUntil = (trees: readonly CapturedTree[] | undefined, timeMs: number): CapturedTree[] | undefined =>
   trees
     ?.map((tree) => ({ ...tree, states: tree.states.filter(({ endMs }) => endMs <= timeMs) }))

@@ -5,7 +5,7 @@ const LINE_BYTES = 65;
 
 export const withChecksum = (text: string): string => `${hash("sha256", text)}\n${text}`;
 
-/** Undefined when the line does not fit the text. */
+/** Returns the text after the checksum line; undefined if the checksum does not match. */
 export function checkedText(bytes: Buffer): string | undefined {
   const text = bytes.subarray(LINE_BYTES);
   return bytes.toString("latin1", 0, LINE_BYTES) === `${hash("sha256", text)}\n` ? text.toString() : undefined;

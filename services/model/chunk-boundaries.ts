@@ -3,12 +3,18 @@ import { hash } from "node:crypto";
 
 const LARGE_BYTES = 64 * 1024 * 1024;
 
-/** Readers do not need this table. Changing it would only end deduplication against older packs. */
+/**
+ * The table of the Gear rolling hash. Reading packs does not depend on it. A change would move the chunk boundaries, so
+ * new contents would no longer deduplicate against older packs.
+ */
 export const GEAR = Int32Array.from({ length: 256 }, (_, byte) =>
   hash("sha256", Uint8Array.of(byte), "buffer").readInt32LE(),
 );
 
-/** Chunks have 2 ** bits bytes on average: 8 KiB, or 64 KiB where their number would cost too much memory. */
+/**
+ * The log2 of the average chunk size: 8 KiB, or 64 KiB for a large content, whose many small chunks would take too much
+ * memory.
+ */
 export const chunkBitsOf = (sizeBytes: number): number => (sizeBytes > LARGE_BYTES ? 16 : 13);
 
 /** Yields the chunks of `bytes`. Unless `isEnd`, it leaves a tail whose boundaries depend on later bytes. */

@@ -4,7 +4,7 @@ import { chunkBitsOf, chunksIn } from "./chunk-boundaries.js";
 
 const DIGEST_BYTES = 32;
 
-/** The chunks of a content. The thread that computes its SHA-256 lists them, from the very same bytes. */
+/** The content-defined chunks of a file. The list and the file's SHA-256 come from the same read, so they agree. */
 export interface ChunkList {
   readonly lengths: Uint32Array;
   /** The SHA-256 digests of the chunks, concatenated. */
@@ -13,7 +13,7 @@ export interface ChunkList {
   readonly crc: number;
 }
 
-/** Makes the list of one content. */
+/** Builds the `ChunkList` of one file, from its bytes in order. */
 export class ChunkLister {
   private readonly lengths: number[] = [];
   private readonly digests: string[] = [];
@@ -41,7 +41,7 @@ export class ChunkLister {
   }
 }
 
-/** Cuts a content by its list, as its parts arrive. Only a chunk that spans two parts is copied. */
+/** Splits a stream of buffers into the chunks of a known `ChunkList`. Only a chunk that spans buffers is copied. */
 export class ChunkCutter {
   private readonly digests: Buffer;
   private index = 0;

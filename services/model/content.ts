@@ -2,7 +2,7 @@ import type { Delta, RevisionId } from "./delta.js";
 import type { FileMetadata } from "./file-metadata.js";
 import type { FilePath } from "./path.js";
 
-/** The CRC-32C of each block of an object, 4 bytes each. */
+/** The CRC-32C of each block of an object, 4 bytes each. An *object* is a file in the store that holds one content. */
 export interface BlockSums {
   readonly blockBytes: number;
   readonly crcs: Uint8Array;
@@ -10,10 +10,10 @@ export interface BlockSums {
 
 export interface ObjectBody {
   readonly object: string;
-  /** Set when a pack has the bytes instead. */
+  /** Set if the bytes are in a pack and not in an object file. It names the revision to read from the pack. */
   readonly packed?: { readonly path: FilePath; readonly revision: number };
   readonly sums?: BlockSums;
-  /** Tells compaction which of the bytes it need not store again. */
+  /** The ranges that this content shares with an earlier revision. Compaction need not store those again. */
   readonly delta?: Delta;
 }
 
@@ -21,15 +21,15 @@ export interface ObjectBody {
 export interface Content extends FileMetadata {
   readonly sha256: Uint8Array;
   readonly sizeBytes: number;
-  /** The target, if this is a symbolic link (`link.ts`). Records without bytes have it, too. */
+  /** The target, if this is a symbolic link (`link.ts`). It is kept even when `body` is stripped from a record. */
   readonly link?: Uint8Array | undefined;
   /** The file changed while these bytes were read, so it may never have held them. */
   readonly isUnsteady?: true | undefined;
   /** The inode number, if the file had more than one hard link. */
   readonly hardLink?: bigint | undefined;
   /**
-   * The bytes inline; or the object that holds them; or a delta, where `own` has the literal bytes and `of` names this
-   * content's revision.
+   * Where the bytes are: inline, in an object file, or in a delta against an earlier revision. In a delta, `own` has
+   * the literal bytes, and `of` names the revision that this content belongs to.
    */
   readonly body:
     | { readonly inline: Uint8Array }
@@ -57,10 +57,13 @@ export function apart(content: Content): Content {
 export const sameBytes = (left: Uint8Array, right: Uint8Array): boolean =>
   left.length === right.length && Buffer.compare(left, right) === 0;
 
-/** The text that follows the path in a message about a fuzzy read (the file changed while it was read). */
+/** The warning about a fuzzy read (the file changed while it was read). The full message is `<path> <UNSTEADY>`. */
 export const UNSTEADY = "kept changing while it was read, so its content may mix several states";
 
-/** Returns `isUnsteady` for spreading into a new content, if that has the same bytes as the fuzzy-read `source`. */
+/**
+ * Carries the `isUnsteady` flag over to a new content with the digest `sha256`. Returns the field, for spreading, if
+ * `source` has the flag and the same digest.
+ */
 export const unsteadyIn = (
   source: Partial<Content> | undefined,
   sha256: Uint8Array,

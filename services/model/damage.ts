@@ -21,11 +21,11 @@ export const SAMPLE_BYTES = 4096;
 export const LOSS_KINDS = ["edited", "deleted", "replaced", "emptied", "ruined"] as const;
 export type LossKind = (typeof LOSS_KINDS)[number];
 
-/** The array indexes are stored on disk: do not reorder. */
+/** The signs that a change has destroyed a file. The array indexes are stored on disk: do not reorder. */
 export const EVIDENCE_KINDS = ["TYPE_LOST", "INCOMPRESSIBLE", "NEW_SUFFIX", "EMPTIED"] as const;
 export type EvidenceKind = (typeof EVIDENCE_KINDS)[number];
 
-/** What an alarm has found besides its counts. It is stored as JSON. */
+/** One sign of damage that an alarm reports, with the number of files that show it. It is stored as JSON. */
 export interface Evidence {
   readonly kind: EvidenceKind | "DIRECTORY_LOST";
   readonly files: number;
@@ -40,7 +40,10 @@ export interface Damage {
   readonly evidence: readonly EvidenceKind[];
 }
 
-/** The magic numbers of common formats, in hex. Encrypted formats are left out on purpose. */
+/**
+ * The magic numbers of common formats, in hex. A new content in one of these formats counts as an ordinary edit, so
+ * encrypted formats must not be listed.
+ */
 const MAGIC = new RegExp(
   `^(${[
     "ffd8ff|89504e47|47494638|49492a00|4d4d002a|38425053", // JPEG, PNG, GIF, TIFF and raw photos, Photoshop
@@ -51,14 +54,14 @@ const MAGIC = new RegExp(
     "53514c69|50415231|89484446|934e554d|5041434b|514649fb", // SQLite, Parquet, HDF5, NumPy, Git packs, qcow
   ].join("|")})`,
 );
-/** Programs empty these files in their ordinary work. */
+/** Matches logs, lock files and the like. Programs routinely truncate them, so an empty one is no sign of damage. */
 const TRANSIENT = /[._-](log|out|err|lock|pid|tmp|wal|shm|journal)$/;
-/** A shorter sample does not compress, whatever it holds. */
+/** The shortest sample whose compression ratio is meaningful. Shorter ones hardly compress, whatever they hold. */
 const COMPRESSED_BYTES_MIN = 256;
 
 export const hasMagic = (sample: Buffer): boolean => MAGIC.test(sample.toString("hex", 0, 8));
 
-/** Accepts UTF-8, UTF-16 with its byte order mark, and encodings of one byte. */
+/** Whether a sample looks like text: UTF-8, UTF-16 with a byte order mark, or a single-byte encoding. */
 function isText(sample: Buffer): boolean {
   if (/^(fffe|feff)/.test(sample.toString("hex", 0, 2))) return true;
   let controls = 0;
@@ -68,7 +71,7 @@ function isText(sample: Buffer): boolean {
     if (byte > 127) high += 1;
   }
   if (controls > sample.length / 100) return false;
-  // A few random bytes may have no control character by chance.
+  // A short random sample may lack control characters by chance. So it must also be mostly ASCII, or valid UTF-8.
   return sample.length >= COMPRESSED_BYTES_MIN || high < sample.length / 4 || isUtf8(sample);
 }
 

@@ -12,12 +12,13 @@ export interface RevisionId {
 
 export const keyOf = ({ path, revision }: Omit<RevisionId, "operation">): string => `${revision} ${path}`;
 
-/** No file has such a path. */
+/** The path prefix of the placeholder bases below. It cannot collide with a user's path, as `.safefile` is reserved. */
 const LOST = ".safefile/lost";
 
 /**
- * A placeholder delta base for the lost ranges of a partial content (history/deltas/partial-content.ts). It is unique
- * per revision, because equal ranges of the same base are assumed to hold equal bytes.
+ * A content of which some ranges are lost is represented as a delta against a placeholder base, which this returns
+ * (history/deltas/partial-content.ts). Each revision gets its own placeholder, because equal ranges of one base are
+ * assumed to hold equal bytes.
  */
 export const lostPartOf = ({ operation, path, revision }: RevisionId): RevisionId => ({
   operation,
@@ -34,19 +35,23 @@ export interface Run<Source> {
   readonly length: number;
 }
 
-/** A delta in the journal. An "own" run holds literal bytes, and its offset is into their concatenation. */
+/**
+ * A delta as the journal stores it. A run with the source "own" stands for literal bytes. All literal bytes are
+ * concatenated, and the run's offset points into that buffer.
+ */
 export interface Delta {
   readonly deltaBase: RevisionId;
   readonly baseSha256: Uint8Array;
   readonly runs: readonly Run<"own">[];
 }
 
-/** A delta's metadata takes about this much space, so smaller contents are stored whole. */
+/** The smallest content that is stored as a delta. A delta's metadata alone takes about this much space. */
 export const DELTA_CONTENT_BYTES_MIN = 256;
 
 /**
- * Whether a content may be a delta base even below DELTA_CONTENT_BYTES_MIN. True for records of versions up to 0.4.0:
- * the first capture after an upgrade adds their system attributes, and must not store their bytes again.
+ * Whether a content may be a delta base even below DELTA_CONTENT_BYTES_MIN. That holds for contents recorded by
+ * versions up to 0.4.0, which lack `systemXattrs`. The first capture after an upgrade makes new revisions only to add
+ * those attributes, and must not store the same bytes again.
  */
 export const isBaseAtAnySize = (content: { readonly sizeBytes: number; readonly systemXattrs: unknown } | undefined) =>
   content !== undefined && content.sizeBytes > 0 && content.systemXattrs === undefined;
@@ -96,7 +101,10 @@ export function composeAll<Source>(chain: readonly (readonly Run<Source>[])[]): 
 export const baseRange = (from: number, to: number): Run<never>[] =>
   from < to ? [{ source: undefined, offset: from, length: to - from }] : [];
 
-/** Points each literal run at `source`, which holds the full content: its offset becomes its position there. */
+/**
+ * Rewrites the literal runs to read from `source`, which holds the full new content. The offset of each such run
+ * becomes its position in that content. Runs from the base stay unchanged.
+ */
 export function inPlace<Source>(runs: readonly Run<unknown>[], source: Source): Run<Source>[] {
   let position = 0;
   return runs.map((run) => {

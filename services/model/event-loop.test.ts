@@ -5,7 +5,8 @@ import { sortedInSlices, yieldIfDue } from "./event-loop.js";
 let nowMs = 0;
 
 /**
- * Runs `count` loops of steps of 1 ms beside calls that take `callsMs` of each turn. Returns the steps of each turn.
+ * Runs `count` loops whose steps take 1 ms each. Simulated RPC calls take `callsMs` of every event-loop turn. Returns
+ * one array per turn, with the loop number of each step that ran in that turn.
  */
 async function turnsBeside(t: TestContext, callsMs: number, count = 1): Promise<number[][]> {
   t.mock.method(performance, "now", () => nowMs);

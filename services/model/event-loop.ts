@@ -9,11 +9,11 @@
  */
 import { performance } from "node:perf_hooks";
 
-/** How long all such work together keeps the event loop before calls get a turn. */
+/** The length of a time slice: how long all such loops together may run before they yield to other calls. */
 const SLICE_MS = 2;
 /**
- * When calls keep the loop busy, a slice is this share of their turn instead, up to a limit. With short slices only, a
- * compaction would fall behind the more callers there are, and never catch up.
+ * Under load, the slice grows to this fraction of the time that other calls took in the last turn, up to SLICE_MS_MAX.
+ * With a fixed slice, compaction would get less time the more callers there are, and never catch up.
  */
 const SLICE_SHARE = 1 / 2;
 const SLICE_MS_MAX = 20;
@@ -80,7 +80,7 @@ export async function filterInSlices<T>(items: Iterable<T>, keeps: (item: T) => 
   return kept;
 }
 
-/** The set of all that `pick` returns. */
+/** Calls `pick` for each item, and collects all returned values in one set. */
 export async function setInSlices<T, U>(items: Iterable<T>, pick: (item: T) => readonly U[]): Promise<Set<U>> {
   const set = new Set<U>();
   await forEachInSlices(items, (item) => pick(item).map((each) => set.add(each)));
@@ -97,7 +97,7 @@ export async function groupInSlices<T, Key>(items: Iterable<T>, keyOf: (item: T)
   return groups;
 }
 
-/** Yields the items, for a loop that awaits something itself. */
+/** Iterates over the items with time slicing. Use it instead of `forEachInSlices` if the loop's body is async. */
 export async function* inSlices<T>(items: Iterable<T>): AsyncGenerator<T> {
   for (const item of items) {
     yield item;
@@ -105,7 +105,7 @@ export async function* inSlices<T>(items: Iterable<T>): AsyncGenerator<T> {
   }
 }
 
-/** As `toSorted`, and as stable: a merge sort. */
+/** Like `toSorted`, with time slicing. It is a stable merge sort. */
 export async function sortedInSlices<T>(items: readonly T[], compare: (left: T, right: T) => number): Promise<T[]> {
   await yieldIfDue();
   if (items.length <= RUN_ITEMS) return items.toSorted(compare);

@@ -1,12 +1,13 @@
 /**
- * The entries of a list of excludes. Besides globs there are three forms. All have `//`, which no glob may have, so an
- * older version refuses them and cannot take them for globs that match nothing.
+ * Parses the entries of an exclude list. An entry is a glob, or has one of three other forms:
  *
- *     gitignore://LINES    the lines of a .gitignore
- *     deflated://BASE64    the same, as the service stores a long one: each snapshot has its excludes in the manifest
- *     in:/TREE//ENTRY      a glob or such lines relative to TREE, and not to the path of the request
+ * - `gitignore://LINES`: the lines of a .gitignore.
+ * - `deflated://BASE64`: the same lines, compressed. The service stores a long .gitignore in this form, because the
+ *   manifest holds the excludes of every snapshot.
+ * - `in:/TREE//ENTRY`: an entry that is relative to TREE, and not to the path of the request.
  *
- * Answers name a long .gitignore as `sha256://HEX`, which no request may have.
+ * Each form contains `//`, which is invalid in a glob. So an older version rejects it, and does not mistake it for a
+ * glob that matches nothing. Responses abbreviate a long .gitignore as `sha256://HEX`, which is invalid in a request.
  */
 
 import { createHash } from "node:crypto";
@@ -16,7 +17,10 @@ export const GITIGNORE = "gitignore://";
 const DEFLATED = "deflated://";
 const IN = "in:/";
 const DIGEST = "sha256://";
-/** The limit for all .gitignore lines of a request: half a message, since the response may repeat them. */
+/**
+ * The size limit for all .gitignore lines of a request. It is half of gRPC's message limit, because the response may
+ * repeat the lines.
+ */
 export const LINES_BYTES_MAX = 2 * 1024 * 1024;
 
 export interface ExcludeEntry {
@@ -44,7 +48,7 @@ export function isPlainGlob(entry: string): boolean {
   return tree === undefined && !isGitignore;
 }
 
-/** The excludes of the tree `from`, so that they leave out the same paths in a request for the tree `to`. */
+/** Converts excludes that are relative to the tree `from`, so that they match the same paths in a request for `to`. */
 export const excludesFor = (to: string, from: string, exclude: readonly string[]): readonly string[] =>
   exclude.map((entry) => (to === from || splitExclude(entry).tree !== undefined ? entry : `${IN}${from}//${entry}`));
 
@@ -57,7 +61,7 @@ export function deflatedExclude(entry: string): string {
   return isGitignore ? within(tree, DEFLATED + deflateRawSync(text).toString("base64url")) : entry;
 }
 
-/** An entry as its caller has sent it. */
+/** Undoes `deflatedExclude`, which gives the entry as the client sent it. */
 export function plainExclude(entry: string): string {
   const { tree, isGitignore, text } = parseExclude(entry);
   return isGitignore ? within(tree, GITIGNORE + text) : entry;
@@ -78,7 +82,9 @@ export function abridgedExclude(entry: string): string {
   return list ? withBody(entry, DIGEST + createHash("sha256").update(list).digest("hex")) : entry;
 }
 
-/** A damaged entry stays as it is, and is then refused as a glob. */
+/**
+ * Decompresses a `deflated://` entry. A corrupt entry is returned unchanged, and is later rejected as an invalid glob.
+ */
 function inflated(entry: string): string {
   if (!entry.startsWith(DEFLATED)) return entry;
   try {

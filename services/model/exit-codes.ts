@@ -1,7 +1,10 @@
 export const EXIT_FAILED = 1;
 /** EX_SOFTWARE of sysexits(3): the replica stopped because it could not uphold a guarantee; start it again. */
 export const EXIT_LEFT = 70;
-/** EX_TEMPFAIL: a second signal came, or something did not end in time; another replica resolves what is left. */
+/**
+ * EX_TEMPFAIL: the shutdown was cut short by a second signal or a timeout. Another replica resolves the unfinished
+ * operations.
+ */
 export const EXIT_CUT_OFF = 75;
 /** EX_CONFIG: the operator has to change something; another start would fail in the same way. */
 export const EXIT_CONFIG = 78;

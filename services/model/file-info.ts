@@ -12,7 +12,7 @@ export interface FileInfo {
   readonly sizeBytes: number;
   readonly mode: number;
   readonly mtimeNs: bigint;
-  /** Undefined for the root, and for a directory whose record is of a version that did not store it. */
+  /** Undefined for the root, and for a directory recorded by an old version that did not store owners. */
   readonly owner?: Content["owner"] | undefined;
   /** In quotation marks, as HTTP has it; "" for anything but a regular file or a link. */
   readonly etag: string;
@@ -29,15 +29,15 @@ export interface FileInfo {
   readonly link?: Uint8Array | undefined;
   /** The revision came from a fuzzy read: the file changed while it was read. */
   readonly isUnsteady?: true | undefined;
-  /** The same for all names of one file (hard-link.ts). */
+  /** An id that all hard links of one file share (hard-link.ts). */
   readonly hardLinkId?: string | undefined;
-  /** By name, without the prefix "user."; undefined when the request did not ask for them. */
+  /** The extended attributes, by name without the prefix "user.". Undefined if the request did not ask for them. */
   readonly xattrs?: Content["xattrs"] | undefined;
   /** A safe mode for a copy without the ACLs and extended attributes (`plainModeOf`). Set only with `xattrs`. */
   readonly plainMode?: number | undefined;
-  /** See `selinuxTypeOf`. Given only with `xattrs`. */
+  /** The type in the file's SELinux label, such as "httpd_sys_content_t". Set only together with `xattrs`. */
   readonly selinuxType?: string | undefined;
-  /** Set with `xattrs`, if the file matches no revision. */
+  /** All attributes of the file on disk. Set only together with `xattrs`, and only if the file matches no revision. */
   readonly metadata?: FileMetadata;
 }
 
@@ -46,7 +46,9 @@ export interface RevisionInfo {
   readonly path: FilePath;
   readonly revision: number;
   readonly kind: ChangeKind | "EXTERNAL" | "EXTERNAL_DELETE" | "LOST";
-  /** The operation that made the revision, or that found this change of another program. */
+  /**
+   * The operation that made the revision. For another program's change, it is the operation that detected the change.
+   */
   readonly operation: OperationId;
   readonly timeMs: number;
   readonly sizeBytes: number;
@@ -55,7 +57,10 @@ export interface RevisionInfo {
   readonly mtimeNs: bigint | undefined;
   /** undefined for a delete. */
   readonly sha256: Uint8Array | undefined;
-  /** Whether a capture found it. Then another program made it, also if its kind is that of a directory. */
+  /**
+   * Whether a capture (a scan of the tree) found this change, which another program then made. For a directory, `kind`
+   * alone does not show that.
+   */
   readonly isCaptured?: boolean;
   /** Only the modification time or the hard links changed. */
   readonly isMinor?: true | undefined;

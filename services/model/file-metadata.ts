@@ -25,18 +25,21 @@ import {
 
 /** What stat(2) does not show. */
 export interface ExtendedAttributes {
-  /** Those of the namespace `user`, without the prefix "user.". */
+  /** The extended attributes of the `user` namespace, without the prefix "user.". */
   readonly xattrs: Xattrs;
   /** The access ACL in the kernel's form (`acl.ts`); undefined in records of versions that did not store it. */
   readonly acl: Uint8Array | undefined;
-  /** The others, by their whole names (`isSystemXattr`); undefined in records of versions up to 0.4.0. */
+  /**
+   * The `security.` and `trusted.` attributes and NFSv4 ACLs, by their full names (`isSystemXattr`); undefined in
+   * records of versions up to 0.4.0.
+   */
   readonly systemXattrs: Xattrs | undefined;
 }
 
-/** As read from a file, so that nothing is unknown. */
+/** The attributes as read from a file on disk. Unlike in an old record, no field is undefined. */
 export type LiveAttributes = { readonly [Key in keyof ExtendedAttributes]: NonNullable<ExtendedAttributes[Key]> };
 
-/** No field is optional, so code that forgets one does not compile. */
+/** All attributes of a file except its times. No field is optional, so code that forgets one does not compile. */
 export interface FileMetadata extends ExtendedAttributes {
   /** Permission bits, 0 to 0o777. */
   readonly mode: number;
@@ -90,11 +93,14 @@ export const sameDirectoryRights = (left: DirectoryRights, right: DirectoryRight
   sameMetadata(directoryMetadataOf(0, left), directoryMetadataOf(0, right)) &&
   Buffer.compare(left.defaultAcl, right.defaultAcl) === 0;
 
-/** Whether a record has all system attributes of `live`, also those that `sameMetadata` ignores. */
+/**
+ * Whether the recorded system attributes equal the live ones exactly. `sameMetadata` is more lenient: it ignores
+ * unrecorded attributes and some differences in security labels.
+ */
 export const recordsAllOf = (recorded: PartialMetadata | undefined, live: PartialMetadata): boolean =>
   sameXattrs(recorded?.systemXattrs ?? NO_XATTRS, live.systemXattrs ?? NO_XATTRS);
 
-/** Of a file or a directory. */
+/** The attributes of a file or a directory. Only a directory has a default ACL. */
 type Extras = PartialMetadata & { readonly defaultAcl?: Uint8Array | undefined };
 
 const isAcl = (acl: Uint8Array | undefined): acl is Uint8Array => acl !== undefined && hasEntries(acl);
@@ -109,10 +115,10 @@ export const hasOnlyModeAndOwner = (metadata: Extras): boolean =>
 export const extendedBytesOf = ({ xattrs, acl, systemXattrs }: PartialMetadata = {}): number =>
   (acl?.length ?? 0) + xattrBytes(xattrs) + xattrBytes(systemXattrs);
 
-/** Whether an entry that was to get `wanted` lacks one of those attributes. Mode and owner do not count. */
+/** Whether an attribute in `wanted` is missing from `found`. Permission bits and owner are not compared. */
 export function lacksAttributes(found: Extras, wanted: Extras): boolean {
   const { xattrs = NO_XATTRS, systemXattrs = NO_XATTRS } = found;
-  // A server rewrites an NFSv4 ACL for a new mode.
+  // An NFSv4 ACL only has to be present. Its bytes may differ, because the server rewrites it at each chmod.
   const isKept = ([name, value]: [string, Uint8Array]): boolean =>
     name === NFS4_ACL ? name in systemXattrs : hasSystemXattr(systemXattrs, name, value);
   return (
@@ -138,8 +144,8 @@ export const withoutPrivileges = <Of extends PartialMetadata>(metadata: Of): Of 
 export const isWhollyRecorded = ({ acl, systemXattrs }: ExtendedAttributes): boolean => !!acl && !!systemXattrs;
 
 /**
- * Fills in the attributes that an older record lacks from the live file. The live file's privileges, such as
- * capabilities, are not taken: they were granted for other bytes.
+ * Completes a record of an older version, by taking the missing attributes from the live file. Privileges such as file
+ * capabilities are not taken: they were granted to the live content, not to the recorded one.
  */
 export const completedBy = (recorded: FileMetadata, live: LiveAttributes | undefined): FileMetadata =>
   metadataOf(recorded, {
@@ -149,8 +155,8 @@ export const completedBy = (recorded: FileMetadata, live: LiveAttributes | undef
   });
 
 /**
- * Drops the privileges in `wanted` if the file's actual `owner` is not the intended one. A replica that may not chown
- * must not create a program that is setuid or setgid to itself, or give it capabilities.
+ * Drops the privileges in `wanted` if the file's actual `owner` is not the intended one. That happens if the replica
+ * may not chown. A setuid program would otherwise run as the replica's own user.
  */
 export function allowedForOwner<Of extends PartialMetadata>(wanted: Of, owner: FileMetadata["owner"]): Of {
   const foreign = (wanted.owner?.uid === owner.uid ? 0 : 0o4000) | (wanted.owner?.gid === owner.gid ? 0 : 0o2000);
@@ -162,8 +168,9 @@ export const modeUnder = (mode: number, wanted: Uint8Array | undefined, given: U
   isAcl(wanted) && !isAcl(given) ? modeWithoutAcl(mode, textOfAcl(wanted)) : mode;
 
 /**
- * `FileInfo.plain_mode` of the API: a safe mode for a copy without the other attributes; undefined if there are none.
- * Security labels are ignored, since a copy is labelled at its destination.
+ * A safe mode for a copy that loses the file's ACLs and extended attributes (`FileInfo.plain_mode` in the API).
+ * Undefined if the file has nothing beyond mode and owner. Security labels do not count, because a copy gets a new
+ * label at its destination.
  */
 export function plainModeOf(metadata: (Extras & { readonly mode: number }) | undefined): number | undefined {
   if (!metadata || hasOnlyModeAndOwner(metadata)) return undefined;
@@ -173,7 +180,7 @@ export function plainModeOf(metadata: (Extras & { readonly mode: number }) | und
   return Object.keys(systemXattrs).some(isForeignAcl) ? mode & 0o700 : modeUnder(mode, acl, undefined);
 }
 
-/** The fields of a `FileInfo` that a listing lacks. */
+/** The fields of a `FileInfo` that derive from extended attributes. Directory listings omit them. */
 export function shownAttributesOf(metadata: Parameters<typeof plainModeOf>[0]) {
   const plainMode = plainModeOf(metadata);
   const selinuxType = selinuxTypeOf(metadata?.systemXattrs?.[SELINUX]);

@@ -1,12 +1,16 @@
+/** A compact hash table for large sets of strings. It stores only a *fingerprint* of each string: a 52-bit hash. */
 import { hash } from "node:crypto";
 
-/** A table has 2^21 slots at most, and takes 16 bytes for each. */
+/** The most keys in a table. They fit in 2^21 slots of 16 bytes each. */
 export const FINGERPRINTS_MAX = 1_500_000;
-/** One large table would block the event loop while it is rehashed. */
+/** A table is split into this many shards, because rehashing one large array would block the event loop. */
 const SHARDS = 16;
 const LOAD_MAX = 0.75;
 
-/** The first 52 bits of a SHA-256, which a double holds exactly. It is never 0. Fingerprints are stored on disk. */
+/**
+ * The first 52 bits of a SHA-256, which a double holds exactly. It is never 0, which marks an empty slot. Fingerprints
+ * are stored on disk, so this function must not change.
+ */
 export const fingerprintOf = (text: string): number => Number.parseInt(hash("sha256", text).slice(0, 13), 16) || 1;
 
 /** Maps fingerprints to numbers by open addressing, outside of the heap. A full table ignores new keys. */

@@ -1,11 +1,11 @@
 /**
- * Detects excludes that use another tool's syntax, or a host path. They are read as literal names, so they match
- * nothing. The service warns, and does not delete the files that they were probably meant to protect. It cannot reject
- * them, because earlier versions accepted them.
+ * Detects *foreign* excludes: patterns in another tool's syntax, or with a path of the host. Safefile reads them as
+ * literal names, so they match nothing. It cannot reject them, because earlier versions accepted them. Instead it
+ * warns, and does not delete the files that the patterns were probably meant to protect.
  */
 import { parseExclude } from "./exclude.js";
 
-/** Longer lines are not written by people, and some forms take quadratic time. */
+/** The longest pattern that is checked. People do not write longer ones, and some checks take quadratic time. */
 const LENGTH_MAX = 1_024;
 const CHOICES_MAX = 32;
 const SHOWN_LENGTH_MAX = 200;
@@ -16,7 +16,7 @@ export interface Pattern {
   readonly isLine: boolean;
 }
 
-/** The tree that patterns are relative to, and the directory of its volume on the replica's host. */
+/** `path` is the directory in the volume that patterns are relative to. `hostRoot` is the volume's path on the host. */
 interface Root {
   readonly path: string;
   readonly hostRoot?: string;
@@ -27,7 +27,10 @@ interface Form {
   readonly why: string;
   /** The form is valid glob syntax, so it is foreign only in a .gitignore line. */
   readonly suitsGlobs?: true;
-  /** The lines of a .gitignore that were probably meant. Without this function: the text without `shape`. */
+  /**
+   * Translates the pattern into the .gitignore lines that were probably meant. The default removes what `shape`
+   * matches.
+   */
   readonly meant?: (text: string) => string | string[];
 }
 
@@ -100,7 +103,7 @@ const formOf = ({ text, isLine }: Pattern, forms = ALL_FORMS): Form | undefined 
     ? undefined
     : forms.find(({ shape, suitsGlobs }) => (isLine || !suitsGlobs) && shape.test(text));
 
-/** For the command: why a line does not match what it seems to; undefined for an ordinary one. */
+/** Explains, for the CLI, why a line is foreign; undefined for an ordinary line. */
 export const whyForeign = (text: string): string | undefined => formOf({ text, isLine: true }, FORMS)?.why;
 
 /** The distinct patterns of a request, except those that are relative to another tree. */
@@ -127,8 +130,12 @@ export const hostWarningOf = ({ text }: Pattern, meant: string): string =>
 export const isExcludeWarning = (sentence: string): boolean => sentence.startsWith('The exclude "');
 
 /**
- * What a pattern leaves out as other tools read it: its foreign syntax, a glob without a slash at any depth, `DIR/*`
- * with all below, and a path that is relative to the root of the volume or of a host.
+ * Returns patterns for what other tools would exclude with `pattern`. There are four such readings:
+ *
+ * - Foreign syntax is translated.
+ * - A glob without a slash matches at any depth.
+ * - `DIR/*` matches everything below DIR.
+ * - A path is relative to the root of the volume or of the host.
  */
 export function otherReadingsOf(pattern: Pattern, root: Root): Pattern[] {
   const { text, isLine } = pattern;
@@ -145,14 +152,18 @@ export function otherReadingsOf(pattern: Pattern, root: Root): Pattern[] {
   ];
 }
 
-/** `/uploads` for `site/uploads` or `/srv/data/site/uploads`, if the tree is `site`. */
+/**
+ * Strips the tree's own path from the start of a pattern. If the tree is `site`, both `site/uploads` and
+ * `/srv/data/site/uploads` give `/uploads`. Undefined if the pattern has no such prefix.
+ */
 export function behindTree({ path: inVolume, hostRoot = "" }: Root, pattern: string): string | undefined {
   const isAbsolute = pattern.startsWith("/");
   const tree = inVolume || (isAbsolute ? hostRoot.slice(1) : "");
   const path = isAbsolute ? pattern : `/${pattern}`;
   const at = tree === "" ? -1 : path.indexOf(`/${tree}/`);
   const rest = path.slice(at + tree.length + 1);
-  // `site/*` is taken to mean a subdirectory `site`: nobody intends to exclude the whole tree.
+  // Do not strip the prefix if only wildcards would remain, as in `site/*`. Nobody intends to exclude the whole tree,
+  // so that pattern must mean a subdirectory `site`.
   const isPath = at === 0 || (at > 0 && inVolume !== "" && isAbsolute && !/[*?[{(]/.test(path.slice(0, at)));
   return isPath && /[^/*]/.test(rest) ? rest : undefined;
 }

@@ -1,16 +1,22 @@
 /**
- * Parses a pattern of a .gitignore. A pattern may have any length, so the parser takes linear time, and yields
- * periodically.
+ * Parses a pattern of a .gitignore into *terms*, the syntax nodes of a glob (glob-syntax.ts). A pattern may have any
+ * length, so the parser takes linear time, and yields periodically.
  */
 import { ANY_TEXT, CLASSES, choice, codePointOf, literal, ONE, SLASH, STAR, type Term } from "./glob-syntax.js";
 import { PATH_BYTES_MAX } from "./path-problem.js";
 
 const PAUSE_TOKENS = 10_000;
-/** A pattern with more terms matches no path: each path character takes one term, plus at most two wildcards. */
+/**
+ * The most terms of a pattern that can still match a path. Each character of the longest path accounts for at most
+ * three terms: one that matches it, and two wildcards that match nothing.
+ */
 const TERMS_MAX = 3 * (PATH_BYTES_MAX + 1);
 const DIRECTORIES = choice([], [ANY_TEXT, literal("/")]);
 
-/** Returns undefined if the pattern matches no path. Only an anchored pattern crosses directories. */
+/**
+ * Parses a pattern; undefined if it can match no path. `**` crosses directories only if the pattern `isAnchored`, that
+ * is, matched against the whole path.
+ */
 export function* termsOf(pattern: string, isAnchored: boolean): Generator<undefined, Term[] | undefined> {
   const terms: Term[] = [];
   const tokens = /\*+|\\?(.)/suy;
@@ -42,7 +48,7 @@ export function* termsOf(pattern: string, isAnchored: boolean): Generator<undefi
 /** A bracket expression up to this length also matches literally, for directories named like `[id]`. */
 const OWN_NAME_MAX = 255;
 
-/** The set that begins at `start`; undefined if it never closes. */
+/** Parses the bracket expression, such as `[a-z]`, that begins at `start`. Undefined if it is never closed. */
 function* setAt(pattern: string, start: number): Generator<undefined, { term: Term; end: number } | undefined> {
   const isNegated = /[!^]/.test(pattern[start + 1] ?? "");
   const members = /\[:([a-z]+):\]|\\?(.)(?:-(?!\])\\?(.))?/suy;

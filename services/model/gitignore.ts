@@ -1,14 +1,14 @@
 import { termsOf } from "./gitignore-syntax.js";
 import { Glob } from "./glob.js";
 
-/** A walk asks for the same few directories again and again. */
+/** The size of the cache of results for parent directories. A tree walk asks about the same few parents repeatedly. */
 const DIRECTORIES_MAX = 256;
 /** Compiled globs are cached up to this total pattern length. Further patterns are compiled at each use. */
 const COMPILED_LENGTH_MAX = 128 * 1024;
 const PAUSE_LINES = 2_000;
 
 interface Rule {
-  /** The number of its line. Of all rules that match, the last one decides. */
+  /** The rule's line number. Of all rules that match, the last one decides. */
   readonly line: number;
   readonly excludes: boolean;
   readonly isForDirectories: boolean;
@@ -23,11 +23,11 @@ interface Rule {
 }
 
 /**
- * The one matcher for the lines of a .gitignore, in the service and in the command. It uses globs: with regular
- * expressions, a caller's line could backtrack, and block the event loop of a replica.
+ * Matches paths against a .gitignore, for both the service and the CLI. Patterns are compiled to `Glob`, which never
+ * backtracks. With regular expressions, a caller's pattern could block a replica's event loop.
  */
 export class Gitignore {
-  /** The rules without wildcards, which are most of a long file, by `keyOf`. */
+  /** The rules without wildcards, indexed by `keyOf` for direct lookup. Most lines of a long file are of this kind. */
   private readonly plain = new Map<string, Rule>();
   private readonly wild: Rule[] = [];
   private readonly directories = new Map<string, boolean>();
@@ -38,7 +38,10 @@ export class Gitignore {
     this.parsing = this.parse(text);
   }
 
-  /** Whether an entry is excluded, by itself or with a directory above it. It pauses as `Glob.match` does. */
+  /**
+   * Whether the entry or one of its ancestors is excluded. The generator yields periodically, so that its caller can
+   * let other work run.
+   */
   *excludes(path: string, isDirectory: boolean): Generator<undefined, boolean> {
     while (!this.parsing.next().done) yield;
     for (let end = path.indexOf("/"); end > 0; end = path.indexOf("/", end + 1)) {
@@ -51,7 +54,7 @@ export class Gitignore {
     return yield* this.decide(path, isDirectory);
   }
 
-  /** As `excludes`, without pauses. */
+  /** Like `excludes`, but runs to completion without yielding. */
   has(path: string, isDirectory: boolean): boolean {
     const match = this.excludes(path, isDirectory);
     for (let step = match.next(); ; step = match.next()) if (step.done) return step.value;
@@ -97,7 +100,8 @@ export class Gitignore {
     const terms = yield* termsOf(rule.pattern, rule.isAnchored);
     const glob = terms !== undefined && Glob.of(terms);
     if (!glob || this.compiledLength < COMPILED_LENGTH_MAX) rule.glob = glob;
-    // Cap the charge: the parser bounds the number of terms, however long the pattern is.
+    // One pattern counts for at most a sixteenth of the cache's limit. The parser bounds the size of a compiled glob,
+    // however long its pattern is.
     if (glob) this.compiledLength += Math.min(rule.pattern.length, COMPILED_LENGTH_MAX / 16);
     return glob;
   }
@@ -119,7 +123,7 @@ function ruleOf(text: string, line: number): Rule {
   return { line, excludes, isForDirectories, isAnchored: named.includes("/"), pattern, start, end };
 }
 
-/** A space stays if an odd number of backslashes stands before it. */
+/** Strips trailing spaces, except a space that is escaped by an odd number of backslashes. */
 function withoutTrailingSpaces(text: string): string {
   let end = text.length;
   while (text[end - 1] === " ") end -= 1;

@@ -1,10 +1,12 @@
-/** A glob that is refused. The message follows the words "the glob". */
+/** An invalid glob. Callers show the message as `the glob <message>`. */
 export class GlobError extends Error {}
 
 export type Sequence = readonly Term[];
 
 export type Term =
-  /** One character. `literal` is set when only one fits. */
+  /**
+   * Matches one character for which `fits` is true. If there is only one such character, `literal` is its code point.
+   */
   | { readonly is: "character"; readonly fits: (code: number) => boolean; readonly literal?: number }
   | { readonly is: "choice"; readonly among: readonly Sequence[] }
   | { readonly is: "repeat"; readonly body: Sequence; readonly isOptional: boolean }
@@ -12,7 +14,7 @@ export type Term =
   | { readonly is: "unless"; readonly body: Sequence };
 
 export const SLASH = 0x2f;
-/** Parser and compiler recurse once for each level. */
+/** The deepest nesting of brackets. It bounds the recursion of the parser and the compiler. */
 const DEPTH_MAX = 32;
 const RANGE_VALUES_MAX = 1_000;
 const NEGATION = "has a !(…) inside brackets, around a slash, or beside other wildcards of its name: use an exclusion";
@@ -55,12 +57,15 @@ export const ANY_TEXT = repeat([{ is: "character", fits: () => true }]);
 export function parseGlob(glob: string): Sequence {
   // `**.txt` is short for `**/*.txt`.
   const parser = new Parser([...glob.replace(/^\*\*(?=\.\w+$)/, "**/*")]);
-  // In a plain name, a bar is a character like any other.
+  // A top-level `|` separates alternatives only if the glob starts with `*`, or has a slash, bracket or quotation mark.
+  // In a plain name such as `a|b`, it is a literal character.
   return parser.all(/^\*|[/()[\]{}"]/.test(glob) ? "|" : "");
 }
 
 class Parser {
-  /** Where each bracket or quotation mark closes. One that never closes stands for itself. */
+  /**
+   * Maps the index of each opening bracket or quotation mark to that of its closing one. An unclosed one is a literal.
+   */
   private readonly ends = new Map<number, number>();
 
   constructor(private readonly characters: readonly string[]) {
@@ -223,7 +228,8 @@ function rangeOf(inside: string): Sequence[] | undefined {
   if (!isNumber) return [[between(low, high)]];
   const width = /^0./.test(first) ? first.length : 0;
   const branches: Sequence[] = [];
-  // One branch stands for all values that differ only in their last digits: `{1..999}` has 27.
+  // Merge values that differ only in their last digits: 100 to 199 become `1[0-9][0-9]`. So `{1..999}` needs only 27
+  // branches.
   for (let value = low; value <= high; ) {
     const digits = String(value).padStart(width, "0");
     let free = 0;
@@ -235,8 +241,8 @@ function rangeOf(inside: string): Sequence[] | undefined {
 }
 
 /**
- * Turns `a!(b)c` into "`a*c`, unless `abc`". That is one more pass over each name. Beside another wildcard, the
- * negation could begin and end anywhere, which no single pass decides.
+ * Rewrites `a!(b)c` as "matches `a*c`, but not `abc`", which costs one more pass over the path component. A negation in
+ * a component with another wildcard is rejected. Its start and end would be ambiguous, so one pass could not decide it.
  */
 function withNegations(terms: Sequence): Sequence {
   return terms.flatMap((term, at): Sequence => {

@@ -2,9 +2,12 @@ import { GlobError, parseGlob, type Sequence, SLASH, type Term } from "./glob-sy
 
 export { GlobError };
 
-/** A character makes three states at most, so only many long ranges reach this in a glob of a request. */
+/**
+ * The most NFA states of a compiled glob. Each character adds at most three, so a glob in a request reaches this limit
+ * only with many long ranges such as `{1..999}`.
+ */
 const STATES_MAX = 4_096;
-/** A match pauses each time that it has stepped through so many states. */
+/** `match` yields after visiting about this many states, so that its caller can let other work run. */
 const PAUSE_STATES = 20_000;
 
 interface State {
@@ -13,7 +16,7 @@ interface State {
   /** A negative lookahead: the transition is taken only if this does not match the rest of the path component. */
   readonly unless?: Glob;
   readonly next: State[];
-  /** The last step that has reached the state. */
+  /** The number of the last matching step that visited this state. It prevents a second visit in the same step. */
   step: number;
 }
 
@@ -38,7 +41,7 @@ export class Glob {
     return new Glob(parseGlob(glob), { states: 0, statesMax: STATES_MAX });
   }
 
-  /** For another syntax, whose parser bounds the number of terms. */
+  /** Compiles terms that were parsed elsewhere, as for a .gitignore. That parser must bound their number. */
   static of(terms: Sequence): Glob {
     return new Glob(terms, { states: 0, statesMax: Number.POSITIVE_INFINITY });
   }
@@ -49,7 +52,7 @@ export class Glob {
     for (let step = match.next(); ; step = match.next()) if (step.done) return step.value;
   }
 
-  /** As `matches`, with pauses: the longest path takes millions of steps through the largest glob. */
+  /** Like `matches`, but yields periodically. In the worst case, a match visits millions of states. */
   *match(path: string, orAbove: boolean): Generator<undefined, boolean> {
     let states = this.follow([this.start], path, 0);
     let isEnd = this.end.step === this.step;
@@ -71,8 +74,8 @@ export class Glob {
   }
 
   /**
-   * The NFA states that are active after `directory/`; "" is the root. If there are none, nothing below it matches. If
-   * another directory has a superset of them, each relative path that matches here also matches there.
+   * The NFA states that are active after `directory/`; "" is the root. An empty set means that no path below the
+   * directory matches. If directory B has all the states of directory A, then `B/x` matches whenever `A/x` does.
    */
   waysBelow(directory: string): ReadonlySet<object> {
     const prefix = directory && `${directory}/`;
@@ -82,7 +85,7 @@ export class Glob {
       reached = this.follow(reached, prefix, at).flatMap(({ fits, next }) => (fits?.(code) ? next : []));
       at += code > 0xffff ? 2 : 1;
     }
-    // A negation is decided by the next name, which is not known here.
+    // Follow the epsilon transitions, but stop at negations: they depend on the next path component, which is unknown.
     const seen = new Set(reached);
     for (const { fits, unless, next } of seen) if (!fits && !unless) for (const each of next) seen.add(each);
     return new Set([...seen].filter(({ fits, unless }) => fits || unless));

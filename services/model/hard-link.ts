@@ -19,7 +19,10 @@ export const liveHardLinkId = (live: Live): string | undefined =>
 
 export const inodeOfHardLink = (id: string): bigint => BigInt(id.slice(0, id.indexOf(".")));
 
-/** As `liveHardLinkId`, for a revision. File systems use the number of an inode again, so that alone proves nothing. */
+/**
+ * Like `liveHardLinkId`, for a stored revision. File systems reuse inode numbers, so the id also includes the mtime,
+ * the mode and the digest.
+ */
 export function storedHardLinkId({ hardLink, sha256, mode }: Content, mtimeNs: bigint | undefined): string | undefined {
   if (hardLink === undefined) return undefined;
   return `${hardLink}.${mtimeNs}.${mode}.${Buffer.from(sha256).toString("base64url", 0, 18)}`;

@@ -1,7 +1,6 @@
 /**
  * Finds the places where U+200C (zero width non-joiner) and U+200D (zero width joiner) are part of a word's spelling.
- * Anywhere else they are invisible, so two different names could look alike; a path spells such joiners by their bytes
- * (I13).
+ * Anywhere else they are invisible, so two different names could look alike; a path must escape such joiners (I13).
  *
  * The places are those of RFC 5892, appendix A (CONTEXTJ), and of emoji ZWJ sequences (UTS #51). JavaScript's regular
  * expressions know neither joining types nor viramas: the tables below are from Unicode 17, in hexadecimal.
@@ -55,11 +54,14 @@ const placesOf = (): string[] => [
   // Emoji of families, flags and professions: the joiner makes one picture of several.
   "(?<=\\p{Extended_Pictographic}(?:\\ufe0f|\\p{Emoji_Modifier})*)\\u200d(?=\\p{Extended_Pictographic})",
 ];
-/** Made at its first use: the tables would slow down the start of each command. */
+/** Matches the joiners that belong to a word. It is compiled at first use, so that the CLI starts faster. */
 let meant: RegExp | undefined;
 const STANDS_IN = "-";
 
-/** Replaces each joiner that belongs to a word's spelling by a hyphen. Any joiner left is one to refuse. */
+/**
+ * Replaces each joiner that belongs to a word's spelling by a hyphen. The caller can then refuse or escape any joiner
+ * that remains.
+ */
 export function withoutMeantJoiners(text: string): string {
   if (!/[\u200c\u200d]/.test(text)) return text;
   meant ??= new RegExp(placesOf().join("|"), "gu");

@@ -1,13 +1,17 @@
+/**
+ * The request types of a *large transaction*, which changes whole trees atomically. An *intent* is the requested change
+ * of one path.
+ */
 import type { Check, Intent, Precondition, Source } from "./operation-request.js";
 import type { FilePath } from "./path.js";
 import type { StageName } from "./receipt.js";
 
-/** The most paths of a large transaction, and the most characters of all their names. Both bound its memory (I14). */
+/** The limits on a large transaction's number of paths and on their total length. Both bound its memory (I14). */
 export const TREE_PATHS_MAX = 250_000;
 export const TREE_NAMES_MAX = 48 * 1024 * 1024;
-/** The changes of one part of the receipt: as many as an ordinary transaction has. */
+/** A large transaction's receipt is stored in parts of up to this many changes, the size of an ordinary transaction. */
 export const PART_CHANGES_MAX = 1_000;
-/** Up to so many changes, watchers get each one, and the audit trail names each path. */
+/** If a transaction has at most this many changes, watchers and the audit trail get each path individually. */
 export const NAMED_CHANGES_MAX = 8_000;
 
 /** A range of the contents that came with the request. */
@@ -18,7 +22,7 @@ export interface SentRange {
   readonly sha256: Uint8Array;
 }
 
-/** What another path holds before the transaction. It cannot change meanwhile. */
+/** The content that another path has before the transaction. That path cannot change while the transaction runs. */
 export interface PathSource {
   readonly from: "held";
   readonly path: FilePath;
@@ -47,7 +51,10 @@ export interface TreeIntent extends Omit<Intent, "source"> {
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }
 
-/** A change of a file, or of a directory with all that is in it. Only under the lease is it known which. */
+/**
+ * Deletes, moves or copies a file or a whole directory. Which of the two the path is becomes known only once the
+ * transaction holds its lease (the lock on the path).
+ */
 export type SubtreeIntent = { readonly path: FilePath; readonly precondition: Precondition } & (
   | { readonly action: "delete" }
   | {
@@ -62,7 +69,8 @@ export type SubtreeIntent = { readonly path: FilePath; readonly precondition: Pr
 );
 
 /**
- * A socket, pipe or device that moves with its directory, or without `target` is deleted with it. It has no history.
+ * A socket, pipe or device in a directory that is moved or deleted. It is moved to `target`, or deleted if there is no
+ * `target`. Such files have no history.
  */
 export interface SpecialFile {
   readonly path: FilePath;
@@ -75,7 +83,7 @@ export interface LargeProgress {
   readonly pathCount: number;
 }
 
-/** Counts the paths of a transaction against its limits, and those of its replica. */
+/** Counts the paths of a transaction against the limits per transaction and per replica. */
 export interface Load {
   /** `more` is the length of any further text that is held for the path. Throws LIMIT_EXCEEDED. */
   add(path: string, more?: number): void;
@@ -92,17 +100,20 @@ export interface LargeChange {
   /** Special files other than those inside the subtrees of `wholes`. */
   readonly specials?: readonly SpecialFile[];
   /**
-   * If another program creates an entry at an unused path before the publication, keep that entry, as if it had been
-   * written after the transaction.
+   * Applies to a path that was empty when the transaction checked it. If another program creates an entry there before
+   * the changes are applied, that entry is kept, as if it had been written after the transaction.
    */
   readonly sparesNew?: boolean;
-  /** Leases only the paths of `intents`, and gives way to every other change in their trees. For a few intents. */
+  /**
+   * Locks only the paths of `intents`, not their whole trees. Any other change in those trees takes precedence over
+   * this transaction. Meant for transactions with few intents.
+   */
   readonly yields?: boolean;
-  /** Given if the caller has counted these lists already. */
+  /** Set if the caller has already counted the paths above against the limits. */
   readonly load?: Load;
-  /** Reads a range of the contents that were sent. It may span several of them. */
+  /** Reads a range of the concatenated contents that came with the request. A range may span several files. */
   read?(range: Pick<SentRange, "offset" | "sizeBytes">): AsyncIterable<Uint8Array>;
-  /** Throws unless the caller may do this to all that is in a directory. */
+  /** Called if a path of `wholes` is a directory. Throws unless the caller is authorized for the whole subtree. */
   onDirectory?(whole: SubtreeIntent): void;
   onProgress?(progress: LargeProgress): void;
 }

@@ -5,6 +5,6 @@ export interface LeaseWait {
   readonly hasWaited: boolean;
   /** Whether this replica had kept the lease from an earlier change, so that it asked no lock server. */
   readonly isKept: boolean;
-  /** The call that was in the way, where known. Its ids are empty when it was not traced. */
+  /** The trace ids of the call that blocked this operation, if known. They are empty if that call was not traced. */
   readonly holder: { readonly traceId: string; readonly spanId: string } | undefined;
 }

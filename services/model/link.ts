@@ -9,7 +9,7 @@ export const LINK_MODE = 0o777;
 /** PATH_MAX, without the zero at the end. */
 export const LINK_BYTES_MAX = 4095;
 
-/** Linux gives a link no ACL and no `user.` attribute. */
+/** The extended attributes that a symlink can have. Linux allows neither ACLs nor `user.` attributes on a link. */
 export type LinkAttributes = Pick<ExtendedAttributes, "systemXattrs">;
 
 const linkMetadataOf = (owner: Content["owner"], { systemXattrs }: LinkAttributes) =>
@@ -31,7 +31,7 @@ export const linkContent = (target: Uint8Array, owner: Content["owner"], attribu
 /** The type of the live entry that has this content. Equal digests alone do not tell a link from a file. */
 export const typeOfContent = ({ link }: Pick<Content, "link">): "file" | "symlink" => (link ? "symlink" : "file");
 
-/** Whether both are the same target, or both are no link. */
+/** Whether two link targets are equal. Undefined means "not a link", and equals only undefined. */
 export const sameTarget = (left: Uint8Array | undefined, right: Uint8Array | undefined): boolean =>
   left && right ? sameBytes(left, right) : left === right;
 

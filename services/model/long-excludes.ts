@@ -1,10 +1,14 @@
 /**
- * Each snapshot and each captured tree has its excludes in the manifest, and many of them share one long .gitignore.
- * So the manifest stores each such list once, and the lists have a limit of their own. Other limits do not count them.
+ * Deduplicates *long lists*, which are compressed .gitignore entries in a list of excludes (exclude.ts). The manifest
+ * holds the excludes of each snapshot and each captured tree, and many of these share one long list. So each list is
+ * stored once. Long lists have their own size limit, and do not count towards other limits.
  */
 import { longListOf, splitExclude, withBody } from "./exclude.js";
 
-/** The limit for the distinct lists of all snapshots and schedules, compressed. Captured trees have an equal one. */
+/**
+ * The limit on the total size of the distinct long lists of all snapshots and schedules. The same limit applies
+ * separately to the lists of captured trees.
+ */
 export const LONG_LISTS_BYTES_MAX = 2 * 1024 * 1024;
 /** In the stored manifest, `earlier://N` refers back to the distinct list with index N, in order of occurrence. */
 const EARLIER = "earlier://";
@@ -13,7 +17,7 @@ interface Excluding {
   readonly exclude: readonly string[];
 }
 
-/** The size of the different long lists. */
+/** The total size of the long lists. A list that occurs several times counts once. */
 export function longListBytesOf(all: readonly Excluding[]): number {
   const lists = new Set(all.flatMap(({ exclude }) => exclude.flatMap((entry) => longListOf(entry) ?? [])));
   return [...lists].reduce((sum, { length }) => sum + length, 0);

@@ -1,4 +1,7 @@
-/** An entry that cannot keep its group gets another one. That group must gain no right that others lacked. */
+/**
+ * If the service may not give a file its original group, the file ends up in another group. That group must not inherit
+ * the original group's rights, so these functions limit it to the rights of "other".
+ */
 
 import { hasEntries, withNarrowGroup } from "./acl.js";
 import { modeWithoutGroup } from "./acl-text.js";

@@ -1,6 +1,7 @@
 /** Merges endless streams fairly, in order of arrival. The caller ends the sources through their abort signal. */
 export async function* merged<T>(sources: readonly AsyncIterator<T>[]): AsyncGenerator<T> {
-  // No Promise.race: the promise of a quiet source would keep every item of a busy one in memory.
+  // Use a queue, not Promise.race. Each race would stay attached to the pending promise of an idle source, and so keep
+  // every item of a busy source in memory.
   const ready: { source: AsyncIterator<T>; next: Promise<IteratorResult<T>> }[] = [];
   let wake = (): void => undefined;
   const ask = (source: AsyncIterator<T>): void => {

@@ -1,3 +1,7 @@
+/**
+ * A move is recorded as two changes: a removal at the source, and a new entry at the target. These functions link the
+ * two. An *intent* is the requested change of one path.
+ */
 import type { Intent } from "./operation-request.js";
 import type { FilePath } from "./path.js";
 import type { PathChange } from "./record.js";
@@ -18,7 +22,8 @@ export function withMoveEnds(
     positions ??= new Map(changes.map(({ path }, position) => [path, position]));
     const { path, depth } = source;
     const target = changes[at]!;
-    // The source may be absent: a batched move creates a directory in one operation, and removes the old one later.
+    // This operation may have no change for the source. A move in batches creates a target directory in one operation,
+    // and removes the source directory in a later one.
     const position = positions.get(path) ?? -1;
     const left = changes[position];
     changes[at] = { ...target, movedFrom: { path, revision: left ? left.revision - 1 : 0, depth } };
@@ -27,7 +32,7 @@ export function withMoveEnds(
   return changes;
 }
 
-/** The `depth` of `path` in a move of the directory `tree`. */
+/** How many levels `path` lies below the moved directory `tree`; 0 for the directory itself. */
 export const depthIn = (tree: string, path: string): number => path.slice(tree.length).split("/").length - 1;
 
 /** A file or directory that a caller has moved. */

@@ -12,13 +12,16 @@ export interface Edit {
   readonly data: Uint8Array;
 }
 
-/** The source of a copy, as it was found under the lease of the target. */
+/** The source of a copy, as it was read while the operation held the lease (lock) on the target. */
 export type Copied = {
   /** Undefined when another program wrote the file directly: the store does not have it, so `read` is used. */
   readonly content: Content | undefined;
   /** The number of the revision that has `content`. */
   readonly revision?: number;
-  /** Undefined for an entry of an archive, which replaces a file as a write does. With `link`, the copy is a link. */
+  /**
+   * The source's attributes. If `link` is set, the copy is a symlink. Undefined for an entry of an archive: the
+   * target's attributes are then chosen as for an ordinary write.
+   */
   readonly attributes: (FileMetadata & Pick<Content, "link">) | undefined;
   read(): AsyncIterable<Uint8Array>;
 };
@@ -33,7 +36,7 @@ export type Source =
       readonly target: Uint8Array;
       /** Fail with ALREADY_EXISTS instead of replacing a regular file. */
       readonly sparesFile?: boolean;
-      /** Where the link was, if the caller moves it by other means than a source "path". */
+      /** The link's old path. Set if a move recreates the link, and does not use `from: "path"`. */
       readonly origin?: FilePath;
       /** The attributes of the link at `origin`. */
       readonly attributes?: Pick<Content, "systemXattrs">;
@@ -56,7 +59,10 @@ export type Source =
   | {
       readonly from: "append";
       readonly bytes: Uint8Array;
-      /** In a group commit: the lengths of the followers' appends, which come first in `bytes`. */
+      /**
+       * Set if a group commit has merged several appends. These are the lengths of the followers' appends, which
+       * precede the leader's in `bytes`.
+       */
       readonly parts?: readonly number[];
     }
   /** The present content with `edits` applied. `sha256`, when given, is the digest that the result must have. */
@@ -70,16 +76,19 @@ export type Source =
       readonly revision: number;
       /** Throws when the source is missing or does not meet its precondition. Leaves no file open. */
       check(): Promise<void>;
-      /** Opens the source, under the lease of the target. The caller must use the result, which closes the file. */
+      /**
+       * Opens the source, under the lease of the target. The caller must consume the result, because only that closes
+       * the file.
+       */
       open(): Promise<Copied>;
-      /** The target, if the source is a symbolic link now. */
+      /** Returns the link's target, if the source is currently a symbolic link. */
       link?(): Promise<Uint8Array | undefined>;
     };
 
 export interface Precondition {
   /** In quotation marks, as `StatFile` returned it; undefined for no check. */
   readonly etag: string | undefined;
-  /** 0 means that there must be no file; undefined for no check. */
+  /** The revision that the path must have. 0 means that there must be no file, and undefined means no check. */
   readonly ifRevision: number | undefined;
 }
 
@@ -104,26 +113,33 @@ export interface Intent {
     readonly remove: readonly string[];
   };
   /**
-   * A directory whose owner, group and ACLs a new directory gets. When undefined, its parent decides, as for mkdir(2).
+   * A new directory copies its owner, group and ACLs from the directory at this path. By default it inherits from its
+   * parent, as with mkdir(2).
    */
   readonly like?: FilePath | undefined;
-  /** The source of a file or directory that moves here as part of a tree. `depth` is as in `MoveEnd`. */
+  /**
+   * The source of a file or directory that moves here as part of a tree. `depth` is the number of levels below the
+   * moved directory.
+   */
   readonly movedFrom?: { readonly path: FilePath; readonly depth: number } | undefined;
   /** The rights that a new directory gets, in place of those of `like` or its parent. Only with `mode`. */
   readonly rights?: DirectoryRights | undefined;
   /** The owner of the file or directory, in place of the one that it would keep or inherit. */
   readonly owner?: Content["owner"] | undefined;
-  /** With MAKE_DIRECTORY: the directory must exist, and gets `mode` and `rights` in place. What is not given stays. */
+  /**
+   * With MAKE_DIRECTORY: changes `mode` and `rights` of a directory that must exist. Omitted attributes stay unchanged.
+   */
   readonly keepsDirectory?: boolean;
   /** The intent recreates a missing parent directory of a restored file. The request did not name it. */
   readonly isParent?: boolean;
   /**
-   * The source is known to be a symbolic link. Without this, an operation on one path restarts when it finds the link.
+   * A hint that the source is a symbolic link. Links are staged differently, so without the hint a single-path
+   * operation has to restart when it finds one.
    */
   readonly isLink?: boolean;
   /**
-   * The file has other hard links. With `of`, it is linked to that live file if bytes and attributes match and the file
-   * system allows it. Otherwise it is written as a separate file.
+   * Set if the file has other hard links. `of` names an existing file to link to. The link is made only if bytes and
+   * attributes match and the file system allows it. Otherwise a separate file is written.
    */
   readonly hardLink?: { readonly of?: FilePath | undefined } | undefined;
   /** Lets a WRITE replace a symbolic link by a file, which it otherwise refuses. */
@@ -147,11 +163,14 @@ export interface Lease {
   assertHeld(): void;
 }
 
-/** Authorization checks that can only be made during the change: for symlinks, and for policies that a move carries. */
+/**
+ * Authorization checks that depend on what the change finds. They cover the targets of symlinks, and policies that move
+ * along with a path.
+ */
 export interface LinkRights {
   mayAdminister(): boolean;
   mayReadAll(path: string): boolean;
-  /** Throws PERMISSION_DENIED unless it may do `action` to all that is or will be at and below `path`. */
+  /** Throws PERMISSION_DENIED unless the caller may do `action` on `path` and on every possible path below it. */
   demandTree(action: "read" | "write" | "delete" | "restore", path: string): void;
 }
 
@@ -160,15 +179,15 @@ export interface Operation {
   readonly id: OperationId;
   /** Never empty. */
   readonly requestId: string;
-  /** Who asks for it; empty for a caller without a name. */
+  /** The identity of the caller; empty for an anonymous caller. */
   readonly identity: string;
-  /** Whether the caller chose the id. Only then may an earlier call have made the change already. */
+  /** Whether the caller chose `requestId`. Only then can this call be a retry of a change that was already made. */
   readonly isRepeatable: boolean;
   /** Digest of the whole request. It shows when a request_id is reused for another request (REQUEST_ID_REUSED). */
   readonly requestSha256: Uint8Array;
   /** Sorted by path, each path once. */
   readonly intents: readonly Intent[];
-  /** Sorted by path; none of those of `intents`. */
+  /** Sorted by path. No path occurs both here and in `intents`. */
   readonly checks: readonly Check[];
   readonly validateOnly: boolean;
   readonly lockWaitMs: number;
@@ -178,13 +197,16 @@ export interface Operation {
   readonly traceId: string;
   /** The call's span, 16 hex digits; empty or missing when there is none. */
   readonly spanId?: string;
-  /** A lease that the caller holds and under which the operation acts, so that this lease is no obstacle to it. */
+  /** A lease that the caller already holds. The operation's own lease does not conflict with that parent lease. */
   readonly under?: LeaseId | undefined;
   /** A lease of the caller that covers all paths of the operation. The operation then takes none of its own. */
   readonly standing?: Lease | undefined;
   /** The client lock under which the operation acts. */
   readonly underLock?: LeaseId | undefined;
-  /** Further client locks that must still be held. They only fence the operation, and give no access to their paths. */
+  /**
+   * Further client locks that must still be held, or the operation fails. Unlike `underLock`, they do not let the
+   * operation change the paths that they lock.
+   */
   readonly fencingLocks?: readonly LeaseId[] | undefined;
   /** Without these rights, the operation cannot create a symbolic link. */
   readonly linkRights?: LinkRights | undefined;
@@ -208,8 +230,9 @@ export const isShortLived = ({ intents }: Pick<Operation, "intents">): boolean =
 const makesLink = ({ source, isLink }: Intent): boolean => isLink === true || source?.from === "link";
 
 /**
- * Whether the intent stages a symbolic or hard link. The link replaces the staged file, which is safe only inside a
- * staged directory: recreating the staged name itself could undo a fence (I3).
+ * Whether the intent stages a symbolic or hard link, which must be done inside a staged directory. Another writer
+ * fences an operation by removing its staged name. A link replaces the staged file, so without the directory it could
+ * recreate that name and undo the fence (I3).
  */
 export const stagesLink = (intent: Intent): boolean => makesLink(intent) || intent.hardLink?.of !== undefined;
 

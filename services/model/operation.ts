@@ -10,7 +10,7 @@ export type OperationId = string & { readonly brand: "OperationId" };
 
 /** Stands for the last operation of a path that has none yet. */
 export const NO_OPERATION = "-" as OperationId;
-/** Stands for an operation whose id is gone with its record. No replica has this incarnation. */
+/** A placeholder for an operation whose record, and so its id, is lost. It cannot collide with a real id. */
 export const UNKNOWN_OPERATION = "00000000000000000000000000.1" as OperationId;
 
 const INCARNATION = /^[0-9A-HJKMNP-TV-Z]{26}$/;
@@ -23,9 +23,9 @@ export const operationId = (incarnation: IncarnationId, sequence: number): Opera
   `${incarnation}.${sequence}` as OperationId;
 
 /**
- * The id of a redo after a power cut, which publishes a path's newest revision again and makes no revision. The `r`
- * tells replicas that find it unfinished to repeat the redo: the last operation that its baton names may be out of
- * date.
+ * The id of a *redo*: after a power cut, it writes a path's newest revision to the tree again, and makes no new
+ * revision. The suffix `r` tells a replica that finds the redo unfinished to repeat it. That replica cannot rely on the
+ * path's ownership record (baton), which may name an outdated operation.
  */
 export const redoId = (incarnation: IncarnationId, sequence: number): OperationId =>
   `${incarnation}.${sequence}r` as OperationId;
@@ -69,5 +69,5 @@ export function incarnationOf(bytes: Buffer): IncarnationId {
   return String.fromCharCode(...letters) as IncarnationId;
 }
 
-/** Names one entry of the lock table, while it waits and while it holds its lease. Never reused. */
+/** Identifies one request in the lock table, both while the request waits and once it is granted. Never reused. */
 export type LeaseId = string & { readonly leaseId: unique symbol };

@@ -17,5 +17,5 @@ export const isSameRequest = (left: RequestName, right: RequestName): boolean =>
 export const ownedId = (identity: string, id: string): string =>
   identity === "" ? id : `${hash("sha256", identity, "base64url").slice(0, 22)}/${id}`;
 
-/** The id in a key, as its caller chose it. */
+/** The inverse of `ownedId`: strips the identity's prefix, and returns the id that the caller chose. */
 export const givenId = (owned: string): string => owned.slice(owned.indexOf("/") + 1);

@@ -4,11 +4,20 @@ import { bytesOfSpelling, firstRefusedIn, hasEscapes, NAME_BYTES_MAX, spelled } 
 export const PATH_BYTES_MAX = 2048;
 const DEPTH_MAX = 64;
 
-/** The store of this volume or of one within it, and the names that NFS gives to deleted files that are open. */
+/**
+ * Names that are reserved at any depth. `.safefile` is the store of this volume or of a nested one. `.nfsXXXX` is the
+ * name that NFS gives to a deleted file that is still open.
+ */
 const RESERVED = /^(\.safefile|\.nfs[0-9a-f]{4,})$/i;
-/** File systems keep these at their top. Further down they are ordinary names, since no path crosses a mount. */
+/**
+ * Names that are reserved only in the root, where file systems create them. A deeper directory is never the root of a
+ * file system, because no path crosses a mount.
+ */
 const RESERVED_IN_ROOT = /^(\.glusterfs|lost\+found)$/;
-/** Filers, GPFS and snapper show their snapshots under these. Only the volume can tell those from plain directories. */
+/**
+ * The names under which NAS filers, GPFS and snapper show snapshots. They are valid in a path, because an ordinary
+ * directory may have such a name. The volume layer checks on disk which kind it is.
+ */
 const SNAPSHOTS = /(^|\/)\.snapshots?($|\/)/;
 /** What versions up to 0.3.0 refused in any directory. */
 const ONCE_RESERVED = /(^|\/)(\.safefile|\.nfs|\.Trash|(\.glusterfs|\.snapshots?|lost\+found)($|\/))/i;
@@ -58,7 +67,10 @@ export function spellingOf(text: string): string | undefined {
   return problemOfPath(path) ? undefined : path;
 }
 
-/** Masks the escape marks (U+FFFD) of a canonically escaped name. Any other U+FFFD remains, and is then refused. */
+/**
+ * If `name` is correctly escaped, this replaces its escape delimiters (U+FFFD) by hyphens, so that they pass the check
+ * for forbidden characters. In any other name, U+FFFD stays and is refused.
+ */
 const withoutMarks = (name: string): string =>
   hasEscapes(name) && spelled(bytesOfSpelling(name)) === name ? name.replaceAll("\ufffd", "-") : name;
 

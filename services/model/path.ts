@@ -8,7 +8,9 @@ export { hasSnapshotsName, isReserved, needsExactTrees, problemOfPath, spellingO
  */
 export type FilePath = string & { readonly brand: "FilePath" };
 
-/** 40 hex digits (160 bits of SHA-256): names a path in batons, Redis keys and traces. */
+/**
+ * The first 40 hex digits of a path's SHA-256. It names the path in ownership records (batons), Redis keys and traces.
+ */
 export type PathHash = string & { readonly brand: "PathHash" };
 
 const HASHES_MAX = 1024;
@@ -53,10 +55,11 @@ export const treesAbove = <Path extends string>(path: Path): (Path | "")[] =>
 const HIGH = /[\ud800-\uffff]/;
 
 /**
- * Compares by UTF-8 bytes, as Redis and the head tables do. JavaScript sorts by UTF-16, which differs beyond U+FFFF.
+ * Compares by UTF-8 bytes, as Redis and the sorted tables on disk do. JavaScript sorts by UTF-16, which differs beyond
+ * U+FFFF.
  */
 export function byBytes(left: string, right: string): number {
-  // Below the surrogates the two orders agree, which spares most calls two buffers.
+  // The two orders agree below U+D800, so most calls can compare the strings without allocating buffers.
   if (!HIGH.test(left)) return left < right ? -1 : Number(left > right);
   return Buffer.compare(Buffer.from(left), Buffer.from(right));
 }

@@ -1,6 +1,7 @@
 /**
- * Extended headers of the pax format (POSIX.1-2001): records of the form "LENGTH KEY=VALUE\n". The tar libraries read
- * values as UTF-8 and times as milliseconds, which would change extended attributes and modification times.
+ * Extended headers of the pax format (POSIX.1-2001): records of the form "LENGTH KEY=VALUE\n". They are parsed here
+ * because the tar libraries read values as UTF-8 and times as milliseconds, which would change extended attributes and
+ * modification times.
  */
 
 import { textOfAcl } from "./acl.js";
@@ -18,7 +19,7 @@ export const DEFAULT_ACL = "SCHILY.acl.default";
 /** Records with rights that an import does not keep: NFSv4 ACLs, ACLs in the kernel's form, and capabilities. */
 export const OTHER_RIGHTS = /^SCHILY\.(acl\.ace$|xattr\.(system\.(posix|nfs4)_acl|security\.capability$))/;
 export const SPARSE_MAP = "GNU.sparse.map";
-/** Begins a `comment` with the digest of the content. GNU tar would warn of a keyword of our own. */
+/** The prefix of a `comment` record that holds the content's digest. A custom keyword would make GNU tar warn. */
 export const DIGEST = "safefile.sha256:";
 
 const NS = 1_000_000_000n;
@@ -37,9 +38,9 @@ export function encodeRecord(key: string, value: Uint8Array | string): string {
 const latin1Of = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
 
-/** Yields each key with its value. It ends with undefined when the bytes are not records. */
+/** Yields each key with its value. At a malformed record, it yields undefined and stops. */
 export function* paxRecordsIn(bytes: Buffer): Generator<[key: string, value: Buffer] | undefined> {
-  // Some programs fill the header with zeros.
+  // Stop at a zero byte, because some programs pad the header with zeros.
   for (let at = 0; at < bytes.length && bytes[at] !== 0; ) {
     const [prefix] = /^[ \t]*\d+[ \t]+/.exec(bytes.toString("latin1", at, at + 32)) ?? [];
     const end = at + Number(prefix);

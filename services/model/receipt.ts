@@ -20,11 +20,11 @@ export interface Receipt {
   readonly record: OperationRecord | undefined;
   /** True when an earlier call with the same request_id made the change. */
   readonly replayed: boolean;
-  /** All changes of a large transaction that has up to NAMED_CHANGES_MAX. A replayed receipt lacks them. */
+  /** All changes of a large transaction, if there are at most NAMED_CHANGES_MAX. Missing in a replayed receipt. */
   readonly named?: readonly PathChange[] | undefined;
   /** The paths whose owner or group could not be set. This is not journaled, so a replayed receipt lacks it. */
   readonly unowned?: ReadonlySet<FilePath> | undefined;
-  /** The paths that lost another attribute of their source. Missing in a replayed receipt. */
+  /** The paths where an attribute such as an ACL could not be set. Missing in a replayed receipt. */
   readonly stripped?: ReadonlySet<FilePath> | undefined;
   /** The number of files whose mode a write made more permissive. Missing in a replayed receipt. */
   readonly modesWidened?: number | undefined;

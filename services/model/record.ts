@@ -18,23 +18,26 @@ export type ChangeKind =
   | "MAKE_DIRECTORY"
   | "REMOVE_DIRECTORY";
 
-/** A change that another program made directly since the base revision. It is kept as a revision of its own. */
+/**
+ * A change that another program made directly on disk after the path's last recorded revision (the base). It is kept as
+ * a revision of its own.
+ */
 export type ExternalChange =
   | { readonly deleted: true }
   | {
       readonly deleted: false;
       readonly content: Content;
-      /** When the file got this content, as far as its change time tells; 0 when unknown. */
+      /** When the file got this content, estimated from its ctime; 0 if unknown. */
       readonly timeMs: number;
       /** The file's modification time; undefined in records of versions that did not store it. */
       readonly mtimeNs: bigint | undefined;
     };
 
-/** What a capture knows of a change that it found. */
+/** Details of a change that was found by a *capture*: a scan of the tree for other programs' changes. */
 export interface Captured {
   /** The latest time at which the path can have reached this state; 0 when unknown. */
   readonly sinceMs: number;
-  /** The change time of the entry; 0 when it was too recent to prove anything. */
+  /** The entry's ctime, by which a later scan can see that it is unchanged. 0 if the ctime was too recent for that. */
   readonly ctimeNs: bigint;
   /** Only the modification time or the hard links are new. That counts as no change of the tree. */
   readonly isMinor?: true | undefined;
@@ -44,7 +47,7 @@ export interface Captured {
 export interface PathChange {
   readonly path: FilePath;
   readonly kind: ChangeKind;
-  /** The epoch of the path's baton when the change owned it: the fencing token. */
+  /** The fencing token: the epoch of the path's ownership record (baton), which grows with each new owner. */
   readonly epoch: number;
   /** The operation whose revision this change replaced; NO_OPERATION when the path had no history. */
   readonly baseOperation: OperationId;
@@ -57,8 +60,8 @@ export interface PathChange {
   readonly content: Content | undefined;
   readonly createOnly: boolean;
   /**
-   * The inode of the new file. At the source of a move: 0, or the inode of the temporary copy at the target, which the
-   * moved file then replaces (moved-files.ts).
+   * The inode of the new file. At the source of a move it is 0, unless the target first gets a temporary copy that the
+   * moved file then replaces (moved-files.ts). In that case it is the inode of the copy.
    */
   readonly inode: bigint;
   readonly mtimeNs: bigint;
@@ -70,23 +73,32 @@ export interface PathChange {
   readonly directoryMode: number;
   /** Owner and ACLs of a new or removed directory; undefined when they were not recorded. */
   readonly directoryRights?: DirectoryRights | undefined;
-  /** At the target of a move: its source. Records of older versions have neither end. */
+  /** Set at the target of a move, and names the source. Records of older versions lack this field and `movedTo`. */
   readonly movedFrom?: MoveEnd | undefined;
   /** At the source of a move: its target. */
   readonly movedTo?: MoveEnd | undefined;
-  /** Set when another program made the change, and a capture found it. Nothing publishes such a change. */
+  /**
+   * Set when another program made the change, and a capture found it. The change is already on disk, so the service
+   * never applies it to the tree.
+   */
   readonly captured?: Captured | undefined;
-  /** Set when a MAKE_DIRECTORY changes an existing directory in place: what that had before. */
+  /** The previous mode and rights, if a MAKE_DIRECTORY has changed an existing directory in place. */
   readonly directoryBefore?: { readonly mode: number; readonly rights: DirectoryRights } | undefined;
-  /** Set in a stand-in for lost records: all revisions after the base up to `revision` are unknown. Never stored. */
+  /**
+   * Marks a placeholder for lost records: the revisions after `baseRevision`, up to `revision`, are unknown. Such a
+   * change exists only in memory.
+   */
   readonly isLost?: true;
 }
 
-/** The journal's record of an operation. A replay can publish the operation from it, and tell whether it committed. */
+/**
+ * The journal's record of an operation. It has all that crash recovery needs to find out whether the operation
+ * committed, and to apply the changes to the tree.
+ */
 export interface OperationRecord {
   readonly operation: OperationId;
   readonly requestId: string;
-  /** Who asked for it; empty for a caller without a name. */
+  /** The identity of the caller; empty for an anonymous caller. */
   readonly identity: string;
   readonly requestSha256: Uint8Array;
   readonly timeMs: number;
@@ -100,12 +112,15 @@ export interface OperationRecord {
   readonly leader?: OperationId | undefined;
 }
 
-/** Orders changes of one path, oldest first. The changes of a group commit share an epoch. */
+/** Orders changes of one path, oldest first. The changes of a group commit share an epoch, so revisions break ties. */
 export const byEpoch = (left: InEpoch, right: InEpoch): number =>
   left.epoch - right.epoch || (left.baseRevision ?? 0) - (right.baseRevision ?? 0);
 type InEpoch = { readonly epoch: number; readonly baseRevision?: number };
 
-/** Orders records with one change each, oldest first. The changes of a group commit share a time. */
+/**
+ * Orders records with one change each, oldest first. The changes of a group commit share a time, so revisions break
+ * ties.
+ */
 export const byTime = (left: OperationRecord, right: OperationRecord): number =>
   left.timeMs - right.timeMs || (left.changes[0]?.revision ?? 0) - (right.changes[0]?.revision ?? 0);
 
@@ -118,7 +133,10 @@ export type Left = Pick<
 /** Copies a record without the bytes of its contents, for the index and for keeping many records in memory (I14). */
 export const withoutBytes = (record: OperationRecord): OperationRecord => mapContents(record, bare);
 
-/** Copies a record's bytes out of larger shared buffers, which a cache would pin without counting them (I14). */
+/**
+ * Copies a record's bytes out of larger shared buffers. A cached record would otherwise keep those buffers alive, and
+ * use more memory than the cache accounts for (I14).
+ */
 export const withOwnBytes = (record: OperationRecord): OperationRecord => mapContents(record, apart);
 
 /** The estimated heap overhead of a decoded record, and of each of its changes. */
@@ -148,7 +166,10 @@ const mapContents = (record: OperationRecord, map: (content: Content) => Content
 
 export const bare = (content: Content): Content => ({ ...content, body: { object: "" } });
 
-/** The content of `revision`, if that is the change's own or the change from outside that it found. */
+/**
+ * The content of `revision`, which may be the revision that `change` made or that of `change.external`. Undefined for
+ * any other revision.
+ */
 export function contentAt(change: PathChange, revision: number): Content | undefined {
   if (revision === change.revision) return change.content;
   return revision === change.revision - 1 && change.external?.deleted === false ? change.external.content : undefined;
@@ -182,10 +203,10 @@ export interface ReceiptPart {
 export interface MoveEnd {
   readonly path: FilePath;
   /**
-   * At the source, the revision that was moved: the one before its removal, 0 for a directory that had none. At the
-   * target, the revision that the move made.
+   * If `path` is the source: its last revision before the move, or 0 for a directory without history. If `path` is the
+   * target: the revision that the move made.
    */
   readonly revision: number;
-  /** How many names the path lies below the directory that the caller moved; 0 if the caller named the path itself. */
+  /** How many levels the path lies below the directory that the caller moved; 0 if the caller named the path itself. */
   readonly depth: number;
 }

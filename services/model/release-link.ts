@@ -1,3 +1,7 @@
+/**
+ * `safefile deploy` keeps each *release* of `PATH` in `PATH.releases/N`. `PATH` is a symlink to the release that is
+ * served.
+ */
 import { posix } from "node:path";
 import { spelled } from "./spelling.js";
 
@@ -11,5 +15,5 @@ export function releaseOf(path: string, target: Uint8Array | undefined): number 
 /** The target of the link at `path` while it serves `release`. */
 export const releaseTarget = (path: string, release: number): string => `${posix.basename(path)}.releases/${release}`;
 
-/** The content of `N.json`, which says that release N was served, and after which release. */
+/** The content of the file `N.json`. It records that release N was served, and which release was served before. */
 export const releaseNote = (previous?: number): string => `${JSON.stringify({ previous: previous ?? null })}\n`;

@@ -3,14 +3,17 @@ export * from "./release-link.js";
 
 const RELEASE = /^(.*?[^/])\.releases(?:(\/[1-9]\d*)(\/.*)?)?$/s;
 
-/** Maps a path below `PATH.releases` to the path below `PATH` where it appears while its release is served. */
+/** The path under which a release's entry appears through the link: `site/a` for `site.releases/3/a`. */
 export interface Shown {
   readonly path: string;
   /** What the mapped path was: the directory of all releases, one release, or an entry in a release. */
   readonly from: "releases" | "release" | "entry";
 }
 
-/** Maps by name alone, so that no rule depends on which release is currently served. */
+/**
+ * Maps a path in a release to its path through the link; undefined for other paths. The link is not read, so a rule
+ * about a path applies to all its releases, whichever one is served.
+ */
 export function shownOf(path: string): Shown | undefined {
   const [, deployed, release, rest] = (path.includes(".releases") && RELEASE.exec(path)) || [];
   if (deployed === undefined) return undefined;

@@ -1,4 +1,4 @@
-/** Which captures of a schedule stay as snapshots, by the rules of restic's `forget`. */
+/** Decides which scheduled captures (backups of a tree) are kept as snapshots, by the rules of restic's `forget`. */
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -11,7 +11,7 @@ const PERIODS = {
   last: (_timeMs: number, at: number) => at,
   hourly: (timeMs: number) => Math.floor(timeMs / HOUR_MS),
   daily: (timeMs: number) => Math.floor(timeMs / DAY_MS),
-  // A week begins on Monday, and the first day of 1970 was a Thursday.
+  // Adding 3 days makes weeks begin on Monday, because 1 January 1970 was a Thursday.
   weekly: (timeMs: number) => Math.floor((timeMs / DAY_MS + 3) / 7),
   monthly: (timeMs: number) => 12 * new Date(timeMs).getUTCFullYear() + new Date(timeMs).getUTCMonth(),
 };

@@ -1,4 +1,7 @@
-/** Binary search: the first index that `isReached`, or `length` if none is. All later indexes must be reached, too. */
+/**
+ * Binary search: the first index for which `isReached` is true, or `length` if there is none. The predicate must also
+ * be true for all later indexes.
+ */
 export function firstIndex(length: number, isReached: (index: number) => boolean): number {
   let low = 0;
   for (let high = length; low < high; ) {

@@ -2,12 +2,12 @@
 
 export type Items<Item> = Iterable<Item> | AsyncIterable<Item>;
 
-/** Calls `open` again for each pass. */
+/** An iterable that can be read several times. Each iteration calls `open` for a new iterator. */
 export const repeatable = <Item>(open: () => AsyncIterator<Item>): AsyncIterable<Item> => ({
   [Symbol.asyncIterator]: open,
 });
 
-/** Leaves out the results that are undefined. */
+/** Maps the items lazily, and drops undefined results. */
 export const mapped = <Item, Result>(
   items: Items<Item>,
   map: (item: Item) => Result | undefined | Promise<Result | undefined>,
@@ -20,7 +20,7 @@ export const mapped = <Item, Result>(
   },
 });
 
-/** Empty arrays are left out, so that a single sequence is read without a further layer. */
+/** Concatenates sequences. If all but one are empty arrays, it returns that one directly, which saves a generator. */
 export function chained<Item>(...all: readonly Items<Item>[]): Items<Item> {
   const filled = all.filter((items) => !Array.isArray(items) || items.length > 0);
   return filled.length === 1 ? filled[0]! : flattened(filled);
@@ -32,7 +32,7 @@ export const flattened = <Item>(batches: Items<Items<Item>>): AsyncIterable<Item
   },
 });
 
-/** As Python's `groupby`: the runs of neighbours with one key. Each must be read to its end before the next. */
+/** Groups consecutive items with the same key, like Python's `groupby`. Read each group to its end before the next. */
 export async function* runsOf<Item, Key>(
   items: Items<Item>,
   keyOf: (item: Item) => Key,

@@ -33,7 +33,10 @@ export class Semaphore {
   }
 }
 
-/** Gives each caller a run of `work` that begins after its call. All who call during one run share the next. */
+/**
+ * Wraps `work` so that each caller gets the result of a run that starts after its call. All callers that arrive during
+ * one run share the next run.
+ */
 export function coalesced<T>(work: () => Promise<T>): () => Promise<T> {
   const serial = new Serial();
   let next: Promise<T> | undefined;

@@ -1,4 +1,4 @@
-/** Characters to write as hex escapes: messages quote commands in backticks, and the others are invisible. */
+/** The characters to write as hex escapes: invisible ones, and the backtick, which delimits commands in messages. */
 const UNSAFE = /[`\p{C}\p{Zl}\p{Zp}]/u;
 
 const inHex = (text: string): string => Buffer.from(text).toString("hex").replace(/../g, "\\x$&");

@@ -2,7 +2,10 @@ import type { Lacking } from "./captured-state.js";
 import { type FilePath, isWithin } from "./path.js";
 import { shellWord } from "./shell-word.js";
 
-/** A named state of a tree: each path's newest change that a manifest of `generation` had. It is stored as JSON. */
+/**
+ * A named state of a tree, stored as JSON. It consists of each path's newest revision as of the manifest with the
+ * number `generation`. A *capture*, which scans the tree for other programs' changes, may precede the snapshot.
+ */
 export interface Snapshot {
   /** The unique id of the snapshot's consistent cut. */
   readonly id: number;
@@ -17,8 +20,8 @@ export interface Snapshot {
   /** Globs, relative to `path`, of what is no part of the snapshot. */
   readonly exclude: readonly string[];
   /**
-   * The files and trees whose live state may have differed from their recorded revisions: all of `path` if there was no
-   * capture. Outside them, a path without a revision did not exist.
+   * The files and subtrees that were not captured, so their state on disk may have differed from their revisions.
+   * Without a capture, that is all of `path`. Any other path that has no revision is known not to have existed.
    */
   readonly uncaptured: readonly string[];
   readonly hasCapture: boolean;
@@ -30,22 +33,22 @@ export interface Snapshot {
   /** The number of files that changed while the capture read them. Set only with the format feature `exact-trees`. */
   readonly unsteady?: number | undefined;
   /**
-   * Set with the format feature `exact-trees`. Version 0.3.0 skipped the names that need this feature, without listing
-   * them in `uncaptured`.
+   * True if the capture covered names that need escapes or were once reserved. Version 0.3.0 skipped those names
+   * without listing them in `uncaptured`. Set only with the format feature `exact-trees`.
    */
   readonly hasAllNames?: true | undefined;
   /** Why the service made the snapshot automatically. Set only with the format feature `exact-trees`. */
   readonly role?: Role | undefined;
 }
 
-/** What other programs have done to the files and links of a snapshot. */
+/** Counts a snapshot's files and links, and how many of them other programs have since deleted or rewritten. */
 export interface Losses {
   readonly files: number;
   readonly deleted: number;
   readonly rewritten: number;
 }
 
-/** What has raised an alarm. */
+/** The losses that have raised an *alarm*: a report of mass deletion or rewriting in a tree. */
 export interface AlarmFinding extends Losses {
   readonly isGone: boolean;
   readonly captureId: string;
@@ -54,9 +57,14 @@ export interface AlarmFinding extends Losses {
 
 export type Role =
   | { readonly is: "restore point" }
-  /** A provisional snapshot (capture/alarms/provisional-snapshots.ts). Only version 0.4.0 uses `isOver`. */
+  /**
+   * A provisional snapshot, kept in case an alarm follows (capture/alarms/provisional-snapshots.ts). Only version 0.4.0
+   * uses `isOver`.
+   */
   | { readonly is: "precaution"; readonly isOver?: boolean | undefined }
-  /** Retained while an alarm is open. The snapshot that has `finding` is the one to restore. */
+  /**
+   * A state from before the damage, kept while its alarm is open. The snapshot with `finding` is the one to restore.
+   */
   | { readonly is: "good state"; readonly incident: string; readonly finding?: AlarmFinding | undefined };
 
 export interface OpenAlarm {
@@ -84,6 +92,6 @@ export const datedName = (prefix: string, timeMs: number, id: string): string =>
 export const isCaptured = ({ uncaptured }: Lacking, path: string): boolean =>
   !uncaptured.some((tree) => isWithin(path, tree));
 
-/** Whether revisions cover every entry of the snapshot. If not, only the live tree can show which are missing. */
+/** Whether the capture recorded every entry of the tree. If not, the unrecorded entries can be found only on disk. */
 export const isWhole = (snapshot: Snapshot | undefined): boolean =>
   snapshot?.leftOut === 0 && snapshot.uncaptured.length === 0;

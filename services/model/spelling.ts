@@ -14,11 +14,14 @@ import { withoutMeantJoiners } from "./joiners.js";
 export const NAME_BYTES_MAX = 255;
 
 const MARK = "\ufffd";
-/** Control characters but NUL, which no name has; the mark; and invisible characters, which make names look alike. */
+/**
+ * The characters that need an escape: control characters, U+FFFD itself, and invisible characters, which make different
+ * names look alike. NUL is omitted, because no file name contains it.
+ */
 const UNSEEN = "\\x01-\\x1f\\x7f-\\x9f\\xad\\u061c\\ufffd\\u200b-\\u200f\\u2028-\\u202e\\u2060-\\u206f\\ufeff";
 /**
- * What NFD splits off the letters of Europe, of Arabic, Korean and Japanese. Stored paths depend on this list: never
- * change it.
+ * The combining characters that NFD produces for European, Arabic, Korean and Japanese letters. Escaping only these
+ * keeps the rest of a decomposed name readable. Stored paths depend on this list: never change it.
  */
 const SPLIT_OFF = "\\u0300-\\u036f\\u0653-\\u0655\\u1160-\\u11ff\\u3099\\u309a";
 
@@ -44,7 +47,7 @@ export function spelled(raw: Uint8Array | string): string {
 
 function spelledName(raw: string): string {
   const name = raw.isWellFormed() ? raw : rawTextOf(bytesOfRawText(raw));
-  // Longer names are invalid anyway, and normalizing a million combining marks takes minutes.
+  // Do not normalize an overlong name. It is invalid anyway, and a million combining marks would take minutes.
   if (name.length > NAME_BYTES_MAX || !name.isWellFormed()) return name.replace(ALL, escaped);
   if (firstRefusedIn(name) < 0 && isComposed(name)) return name;
   const readable = name.replace(FEW, escaped);
@@ -61,7 +64,7 @@ export const unspelled = (path: string): string =>
 /** The bytes that a name or a path has on the disk. */
 export const bytesOfSpelling = (path: string): Buffer => bytesOfRawText(unspelled(path));
 
-/** The same text for all normal forms of a path. Globs and rules are compared with it. */
+/** Unescapes a path and converts it to NFC. Globs and rules match against this, so they cover all normal forms. */
 export const comparable = (path: string): string => (hasEscapes(path) ? unspelled(path).normalize("NFC") : path);
 
 export function rawTextOf(from: Uint8Array): string {

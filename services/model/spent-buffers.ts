@@ -4,16 +4,19 @@
  * times a second.
  */
 
-/** A collection of the young generation takes about a millisecond. */
+/** A minor garbage collection is forced after this many transferred bytes. It takes about a millisecond. */
 const COLLECT_BYTES = 4 * 1024 * 1024;
-/** Smaller buffers may be parts of Node's shared pool. */
+/** The smallest buffer that `free` detaches. Smaller buffers may be parts of Node's shared pool. */
 const FREED_BYTES_MIN = 128 * 1024;
 /** The most bytes that a received buffer holds besides the data: the gRPC prefix and the chunk's other fields. */
 const FRAMING_BYTES_MAX = 64;
 
 let spentBytes = 0;
 
-/** Counts bytes that a transfer has passed on. Does nothing without `--expose-gc` (see `NODE_ARGUMENTS`). */
+/**
+ * Counts bytes that a transfer no longer needs, and forces a minor collection every COLLECT_BYTES. That requires Node's
+ * option `--expose-gc` (see `NODE_ARGUMENTS`).
+ */
 export function spend(sizeBytes: number): void {
   spentBytes += sizeBytes;
   if (spentBytes < COLLECT_BYTES) return;
@@ -22,8 +25,8 @@ export function spend(sizeBytes: number): void {
 }
 
 /**
- * Frees a received chunk by detaching its buffer, so no call may still be reading it. A minor collection would miss a
- * chunk that has waited for the disk, because that has left the young generation.
+ * Frees a received chunk by detaching its buffer. No other code may still be reading the chunk. `spend` is not enough
+ * here: a chunk that has waited for the disk is in the old generation, which minor collections skip.
  */
 export function free({ buffer, length }: Uint8Array): void {
   const isAlone = length >= FREED_BYTES_MIN && buffer.byteLength <= length + FRAMING_BYTES_MAX;

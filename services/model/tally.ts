@@ -14,7 +14,7 @@ export class CallerTally {
     else this.counts.delete(key);
   }
 
-  /** Counts one until the result is disposed. */
+  /** Increments the count of `key`. Disposing of the result decrements it again. */
   add(key: string): Disposable {
     this.change(key, 1);
     return { [Symbol.dispose]: () => this.change(key, -1) };

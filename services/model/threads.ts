@@ -14,7 +14,7 @@ export class Threads {
     return this.pool.run(job, { transferList });
   }
 
-  /** Jobs under way fail. */
+  /** Terminates the threads. Jobs that are still running fail. */
   async end(): Promise<void> {
     await this.pool?.destroy();
     this.pool = undefined;
@@ -26,11 +26,12 @@ export class Threads {
       idleTimeout: IDLE_MS,
       // Do not inherit Node's options: they would load telemetry, which has nothing to measure here.
       execArgv: [],
-      // A thread that waits in Atomics.wait collects no garbage.
+      // Let idle threads wait in their event loop. A thread that blocks in Atomics.wait collects no garbage.
       useAtomics: false,
       ...this.options,
     });
-    // When a thread cannot start, the pool would keep its jobs waiting. This fails them; the next job gets a new pool.
+    // If a thread cannot start, its jobs would wait for ever. Destroy the pool to fail them; the next job gets a new
+    // pool.
     return opened.on("error", () => {
       if (this.pool === opened) this.pool = undefined;
       opened.destroy().catch(() => undefined);

@@ -1,11 +1,9 @@
-/**
- * The ways to wait and to try again. All use the global timers and the clock, which tests and the simulation replace.
- */
+/** Helpers for waiting and retrying. They use the global timers and clock, so that tests can replace those. */
 
 /** How long `until` and `retry` go on. The first attempt is always made, and none is cut short. */
 export interface RetryLimits {
   readonly attemptsMax?: number;
-  /** The first attempt that ends after this time is the last. */
+  /** The time limit. If an attempt fails after this much time has passed, no further attempt is made. */
   readonly msMax?: number;
   /** The pause after the attempt of that number, counted from 1. */
   readonly pauseMs?: number | ((attempt: number) => number);
@@ -77,7 +75,7 @@ export function waitFor(work: Promise<unknown>, msMax: number, signal?: AbortSig
   });
 }
 
-/** The result of `work`. As `waitFor`, but it throws `late()` or the signal's reason. */
+/** Returns the result of `work`. Throws `late()` after `msMax`, or the signal's reason after an abort. */
 export async function within<T>(
   msMax: number,
   work: Promise<T>,

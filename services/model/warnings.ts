@@ -1,5 +1,7 @@
 const LISTED_MAX = 100;
-/** Kept small, because a job stores its warnings again with each batch. */
+/**
+ * The limit on the total length of the listed warnings. It is small, because a job stores them again with each batch.
+ */
 const CHARACTERS_MAX = 32 * 1024;
 
 /** `Warnings` as JSON. */
@@ -8,7 +10,7 @@ export interface StoredWarnings {
   readonly unlisted: number;
 }
 
-/** What a call leaves out, or cannot do as asked, in sentences for people. */
+/** Collects messages about what a call has skipped or could not do. Beyond the limits, messages are only counted. */
 export class Warnings {
   private readonly listed: string[] = [];
   private unlisted = 0;

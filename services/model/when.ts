@@ -1,7 +1,7 @@
 /** Parses times and durations as people type them. All commands use this, so they accept the same forms. */
 
 const DAY_MS = 86_400_000;
-/** Largest first, by the names that are printed. */
+/** The length of each unit, keyed by its printed name. `durationText` relies on the order, largest first. */
 const UNIT_MS = { y: 365 * DAY_MS, w: 7 * DAY_MS, d: DAY_MS, h: 3_600_000, min: 60_000, s: 1_000, ms: 1 };
 type Unit = keyof typeof UNIT_MS;
 const UNITS: ReadonlyMap<string, Unit> = new Map(
@@ -31,7 +31,7 @@ const FORMS: Readonly<Record<Tense, string>> = {
 
 /** The milliseconds of `500ms`, `1h30min`, `1.5h` or `2 days`. Undefined for any other text. */
 export function durationOf(text: string): number | undefined {
-  // A capital M is months to many programs.
+  // Reject a capital M as ambiguous: many programs read it as months, but here it would mean minutes.
   if (/M(?![a-zA-Z])/.test(text)) return undefined;
   const plain = text.trim().toLowerCase();
   let ms = 0;
@@ -51,7 +51,7 @@ export function durationText(ms: number): string {
   return `${ms / unitMs}${unit}`;
 }
 
-/** Whether the time in `text` depends on the zone of this machine, or on what a word is taken to mean. */
+/** Whether `text` is a date or time without a zone, or begins with a word such as "yesterday". */
 export const isLocalTime = (text: string): boolean =>
   /^(\d\d?:|[ty])|^\d{4}-\d\d-\d\d([t ][\d:.,]+)?$/.test(text.trim().toLowerCase());
 
@@ -85,7 +85,7 @@ function timeOf(text: string, nowMs: number, tense: Tense): number {
   return at(sign * (todayMs + clockMs - shownMs) >= 0 ? todayMs : todayMs + sign * DAY_MS);
 }
 
-/** The start of a day in UTC. `Date` would silently read a day that does not exist as another one. */
+/** The start of a day in UTC. Throws for a day such as 30 February, which `Date` would silently move into March. */
 function dayOf(year: number, month: string, day: number): number {
   const name = MONTHS[Number(month) - 1];
   if (name === undefined) throw new RangeError(`There is no month ${month}.`);
@@ -95,7 +95,7 @@ function dayOf(year: number, month: string, day: number): number {
   return date.getTime();
 }
 
-/** The time since midnight, and how far its zone is ahead of UTC, if it names one. */
+/** Parses a time of day. Returns the time since midnight, and the offset from UTC if the text has a zone. */
 function clockOf(text: string): { clockMs: number; offsetMs?: number } {
   const [, hour, minute, second = "0", fraction = "", zone] = CLOCK.exec(text) ?? [];
   if (hour === undefined) throw new RangeError("");
@@ -115,8 +115,8 @@ function clockOf(text: string): { clockMs: number; offsetMs?: number } {
 const offsetAt = (ms: number): number => -Math.round(new Date(ms).getTimezoneOffset() * 60_000);
 
 /**
- * Converts the local wall-clock time `shownMs` to epoch time. Daylight saving skips an hour and repeats one, in some
- * zones at midnight.
+ * Converts the local wall-clock time `shownMs` to epoch time. Throws if daylight saving skips or repeats that time.
+ * Some zones switch at midnight, so with `isStartOfDay` it returns the day's first instant and does not throw.
  */
 function localTime(shownMs: number, isStartOfDay: boolean): number {
   const offsets = [...new Set([offsetAt(shownMs - DAY_MS), offsetAt(shownMs + DAY_MS)])];

@@ -1,7 +1,7 @@
 /**
- * A protobuf encoder for stored messages. It produces the same bytes as `toBinary` in a third of the time: `toBinary`
- * allocates three or four buffers per message, and a tree has several messages per path. Only the field types of stored
- * messages are supported.
+ * A protobuf encoder for stored messages. It produces the same bytes as the protobuf library's `toBinary` in a third of
+ * the time: `toBinary` allocates three or four buffers per message, and a tree has several messages per path. Only the
+ * field types of stored messages are supported.
  */
 import assert from "node:assert/strict";
 import { type DescField, type DescMessage, type MessageShape, ScalarType } from "@bufbuild/protobuf";
@@ -26,7 +26,7 @@ function reserve(sizeBytes: number): void {
   scratch = larger;
 }
 
-/** Up to 2 ** 53. */
+/** Writes a varint. `value` may be up to 2 ** 53. */
 function varint(value: number): void {
   reserve(VARINT_BYTES_MAX);
   let rest = value;
@@ -66,7 +66,10 @@ function string(value: string): void {
   end += scratch.write(value, end);
 }
 
-/** Puts the length before what `write` adds. Most lengths take one byte. */
+/**
+ * Wraps `write` to prefix its output with the length. One byte is reserved for the length, which is usually enough. For
+ * a longer prefix, the output is moved afterwards.
+ */
 const delimited =
   (write: Write): Write =>
   (value) => {
@@ -94,7 +97,7 @@ const SCALARS: Partial<Record<ScalarType, Write>> = {
 
 type Typed = Partial<Pick<DescField, "scalar" | "message">>;
 
-/** A value without a scalar type or a message is an enum. */
+/** The writer for one value. An enum has neither `scalar` nor `message`, and so is written as a uint32. */
 function valueWriter({ scalar = ScalarType.UINT32, message }: Typed): Write {
   const write = message ? delimited(writerOf(message)) : SCALARS[scalar];
   assert(write, `no stored message had the type ${ScalarType[scalar]} so far`);
@@ -158,7 +161,7 @@ function writerOf(schema: DescMessage): Write {
   return writer;
 }
 
-/** A small result is a part of Node's shared pool, so nobody may transfer or free its buffer. */
+/** Encodes a message. A small result is a view of Node's shared pool, so never transfer or detach its buffer. */
 export function toWire<Schema extends DescMessage>(schema: Schema, message: MessageShape<Schema>): Uint8Array {
   try {
     writerOf(schema)(message as never);

@@ -13,14 +13,17 @@ const OF_FILE_SYSTEM = new RegExp(
     "(gfid|lov|lma|lmv|dmv|link|fid|som|hsm|version|projid)$))",
 );
 
-/** Whether a name belongs in `systemXattrs`. */
+/** Whether a revision stores this attribute as a *system attribute*: `security.*`, `trusted.*` or an NFSv4 ACL. */
 export const isSystemXattr = (name: string): boolean =>
   /^(security\.|trusted\.|system\.nfs4_acl)/.test(name) && !OF_FILE_SYSTEM.test(name);
 
 /** Attributes that grant rights to a program, as a setuid bit does, or that sign its bytes. */
 export const isPrivilege = (name: string): boolean => /^security\.(capability|ima|SMACK64(EXEC|MMAP))$/.test(name);
 
-/** Labels, which a security module assigns to each new file. A missing label means unknown, not removed. */
+/**
+ * Whether the attribute is a security label, which a security module assigns to each new file. So if a record has no
+ * label, the label is unknown and must not be removed.
+ */
 export const isLabel = (name: string): boolean => /^security\.(selinux|ima|SMACK64)$/.test(name);
 
 /** A Windows or NFSv4 ACL. It may deny access that the mode appears to grant. */
@@ -42,7 +45,10 @@ export const sameXattrs = (left: Xattrs, right: Xattrs): boolean =>
   Object.keys(left).length === Object.keys(right).length &&
   Object.entries(left).every(([name, value]) => hasXattr(right, name, value));
 
-/** An SELinux context without its level, which container runtimes change for a whole volume at each start. */
+/**
+ * An SELinux context without its level. Comparisons ignore the level, because container runtimes change it for a whole
+ * volume at each start.
+ */
 const contextOf = (label: Uint8Array): string => Buffer.from(label).toString().split(/[:\0]/, 3).join(":");
 
 /** The part of an SELinux label that grants rights, such as "httpd_sys_content_t". Empty without a label. */
@@ -59,7 +65,9 @@ export function sameSystemXattrs(left: Xattrs, right: Xattrs): boolean {
   return left === right || (isIn(left, right) && isIn(right, left));
 }
 
-/** ACE4_IDENTIFIER_GROUP, the only flag that says nothing about inheritance or auditing. */
+/**
+ * ACE4_IDENTIFIER_GROUP, the only flag that a trivial NFSv4 ACL may have. The others control inheritance or auditing.
+ */
 const ACE_OF_GROUP = 0x40;
 const ACE_DENIES = 1;
 const ACE_HEADER_BYTES = 16;

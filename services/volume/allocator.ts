@@ -5,10 +5,10 @@ const MIB = 1024 * 1024;
 const M_TRIM_THRESHOLD = -1;
 const M_MMAP_THRESHOLD = -3;
 /**
- * A block from this size on gets a mapping of its own, which goes back to the system when it is freed. Left alone,
- * glibc raises the size to that of the largest block so far, up to 32 MiB, and keeps twice that in each arena
- * (mallopt(3)). The blocks of a pack and the tables of zstd stay below it: mapping their pages on each use costs 10 %
- * more.
+ * The mmap threshold of malloc (mallopt(3)). An allocation of at least this size gets its own mapping, which returns to
+ * the system when it is freed. By default, glibc raises the threshold up to 32 MiB, and keeps twice that much free
+ * memory in each arena. The values here are still above the size of pack blocks and zstd tables, because mapping those
+ * again for each use costs 10 % more.
  */
 const MAPPED_BYTES = { usual: 8 * MIB, tight: 4 * MIB };
 
@@ -16,8 +16,8 @@ const mallocTrim = libc.func("int malloc_trim(size_t pad)");
 const mallopt = libc.func("int mallopt(int parameter, int value)");
 
 /**
- * Gives freed memory back to the system, off the event loop. glibc keeps what lies between used blocks, in an
- * arena for each thread (malloc_trim(3)). In a replica that compacts, that would become most of its memory.
+ * Returns freed memory to the system, off the event loop (malloc_trim(3)). glibc otherwise keeps the free gaps between
+ * allocations, in one arena per thread. In a replica that compacts, these gaps would become most of its memory.
  */
 export function trim(isTight: boolean): void {
   const mappedBytes = isTight ? MAPPED_BYTES.tight : MAPPED_BYTES.usual;

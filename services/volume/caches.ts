@@ -13,7 +13,10 @@ const CEPH = 0x00c36400;
 /** Matches the path of an open directory descriptor. All of the service's paths start with one. */
 const DESCRIPTOR = /^\/proc\/self\/fd\/\d+$/;
 
-/** The path-based calls, except `lstat` and `readdir`, whose callers always revalidate first. */
+/**
+ * The calls that `pastMissing` retries after ENOENT. `lstat` and `readdir` need no retry, because their callers always
+ * revalidate the cache first.
+ */
 const BY_NAME = ["open", "chmod", "utimes", "rename", "link", "unlink", "mkdir", "rmdir"] as const;
 
 /**
@@ -53,7 +56,7 @@ export class Caches {
 
   /** The attributes that the server has now for a file that is open for reading. Undefined after any failure. */
   async statOpen(fd: number): Promise<Stat | undefined> {
-    // As in `askForAttributes`.
+    // GlusterFS caches attributes for a second. An fsync refreshes them, because its reply carries the current ones.
     if (
       this.holdsSizes &&
       !(await fsync(fd).then(
@@ -67,10 +70,13 @@ export class Caches {
   }
 
   /**
-   * Wraps `calls` to revalidate and retry once after ENOENT for a name below the open directory `control`. The client
-   * may have a stale negative entry, or another host may have recreated the parent: a server that still holds the
-   * removed directory answers ENOENT, not ESTALE. A call whose source is a live file is not retried, because another
-   * program may have put a new file there.
+   * Wraps `calls` for names below `control`, the descriptor of `.safefile`. After ENOENT, the wrapper revalidates the
+   * name and retries once.
+   *
+   * ENOENT can be wrong for two reasons. The client may have a stale negative entry. Or another host has recreated the
+   * parent directory, and the server has searched the removed one.
+   *
+   * A call whose source is a user's file is not retried, because another program may have put a new file at that path.
    */
   pastMissing(calls: FileCalls, control: number): FileCalls {
     if (!this.followDirectories) return calls;

@@ -3,29 +3,35 @@ import type { FilePath } from "../model/path.js";
 import type { StatInDirectory } from "./stat.js";
 import type { Direction, FileOwner, Inspected, Stat, StatAndBytes, Surveyed } from "./volume.js";
 
-/** What `FileCalls.fill` gives to an empty file. */
+/** The content and the attributes that `FileCalls.fill` writes to an empty file. */
 export interface FileFill {
   readonly bytes: Uint8Array;
   /** Set as far as this process has the right to. */
   readonly owner: FileOwner | undefined;
   readonly mode: number;
   readonly mtimeNs: bigint;
-  /** `mtimeNs` only means "now", so the time that the write sets may be kept if it is no earlier. */
+  /**
+   * True if `mtimeNs` is just the current time. The mtime that the write itself sets may then be kept, unless it is
+   * earlier than `mtimeNs`.
+   */
   readonly isNow?: boolean | undefined;
 }
 
 export interface ExaminedEntry {
-  /** Undefined when nothing is there. For a plain file, that of the file that was read. */
+  /** Undefined if the entry does not exist. For a plain file, this is the stat of the descriptor that was read. */
   readonly stat: Stat | undefined;
-  /** For a plain file of the size that was asked for. */
+  /** The digest of the content. Set only for a plain file whose size equals the requested `sizeBytes`. */
   readonly sha256?: Uint8Array;
   readonly hasXattrs?: boolean;
 }
 
 /**
- * The short calls of the file system, as promises: names, attributes, and pieces of files. `pool` makes each of them on
- * a thread of Node's pool. `thread` makes them one after the other on one thread, and sends many in one message.
- * Compound calls may return no result; the caller then falls back to the single calls.
+ * The quick file-system calls, as promises. The implementation in pool.ts runs each call on Node's thread pool. The one
+ * in thread.ts sends the calls in batches to a single worker thread.
+ *
+ * A *compound call*, such as `statBeneath`, makes several system calls in one round trip to a thread. It is only an
+ * optimization, and may return no result. The caller then makes the *single calls*, one per system call. The parameters
+ * `root` and `control` are descriptors of the volume's root directory and of `.safefile`.
  */
 export interface FileCalls {
   open(path: string, flags: number, mode?: number): Promise<number>;
@@ -40,33 +46,39 @@ export interface FileCalls {
   writeBack(fd: number): Promise<void>;
   /** In one call: write, the start of a write-back, fchown, fchmod, futimens and inspect. */
   fill(fd: number, filling: FileFill): Promise<Inspected>;
-  /** What is at `name` in the directory `path`: openBeneath, lstat, close. Undefined when the first failed. */
+  /** Opens the directory `path`, stats `name` in it, and closes the directory. Undefined if the open failed. */
   statBeneath(root: number, path: string, name: string): Promise<{ readonly stat: Stat | undefined } | undefined>;
   /** As `statBeneath`, but the directory stays open. */
   findBeneath(root: number, path: string, name: string): Promise<StatInDirectory | undefined>;
-  /** `Volume.survey`. Empty where this is no faster than the single calls. */
+  /**
+   * Stats many paths, and lists many store directories (`Volume.survey`). Empty where this is no faster than the single
+   * calls.
+   */
   survey(
     root: number,
     control: number,
     paths: readonly FilePath[],
     lists: readonly string[],
   ): Promise<(Surveyed | undefined)[]>;
-  /** `Volume.listAll`. Empty where this is no faster than the single calls. */
+  /** Lists many store directories (`Volume.listAll`). Empty where this is no faster than the single calls. */
   listAll(control: number, names: readonly string[]): Promise<(string[] | undefined)[]>;
-  /** `Volume.statAndRead`. Undefined when a call failed, or where this is no faster than the single calls. */
+  /**
+   * Stats a file and reads its first bytes. Undefined when a call failed, or where this is no faster than the single
+   * calls.
+   */
   statAndRead(root: number, path: string, bytesMax: number): Promise<StatAndBytes | undefined>;
   /**
    * As `statBeneath`; for a plain file also its digest, and whether it has extended attributes. Undefined also where
    * the caller has to make the single calls.
    */
   examineBeneath(root: number, path: string, name: string, sizeBytes: number): Promise<ExaminedEntry | undefined>;
-  /** `readRights` of a directory. Undefined when a call failed, or where this is no faster than the single calls. */
-  rightsBeneath(root: number, path: string): Promise<DirectoryRights | undefined>;
-  /** True if `dryRun` would not throw. False also where this is no faster than the single calls. */
-  isChangeable(root: number, path: string, control: number, direction: Direction): Promise<boolean>;
   /**
-   * True if a file has neither extended attributes nor an ACL. False also where this is no faster than reading them.
+   * The owner and ACLs of a directory. Undefined when a call failed, or where this is no faster than the single calls.
    */
+  rightsBeneath(root: number, path: string): Promise<DirectoryRights | undefined>;
+  /** True if the permission check `Volume.dryRun` would pass. False proves nothing: the caller must run that check. */
+  isChangeable(root: number, path: string, control: number, direction: Direction): Promise<boolean>;
+  /** True if a file has neither extended attributes nor an ACL. False proves nothing: the caller must read them. */
   isBare(path: string): Promise<boolean>;
   /** Opens a plain file, reads and closes it. Undefined where the caller has to make these calls one by one. */
   readPiece(path: string, sizeBytes: number, position: number): Promise<Uint8Array | undefined>;
@@ -77,7 +89,7 @@ export interface FileCalls {
   fchmod(fd: number, mode: number): Promise<void>;
   chmod(path: string, mode: number): Promise<void>;
   fchown(fd: number, uid: number, gid: number): Promise<void>;
-  /** Sets both times. */
+  /** Sets the access time and the modification time. */
   futimens(fd: number, timeNs: bigint): Promise<void>;
   /** In seconds. */
   utimes(path: string, accessed: number, modified: number): Promise<void>;

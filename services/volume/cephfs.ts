@@ -3,10 +3,13 @@ import type { FileCalls } from "./calls.js";
 import { networkFileCalls } from "./network-calls.js";
 import { pool, setModeAndOwner, writeContent } from "./pool.js";
 
-/** The kernel's client, and the one in user space, as proc_pid_mountinfo(5) names them. */
+/** The file-system types of CephFS in proc_pid_mountinfo(5): the kernel client and the FUSE client. */
 const TYPES = ["ceph", "fuse.ceph-fuse"];
 
-/** Whether an open directory is on CephFS. statfs(2) gives all FUSE file systems the same type. */
+/**
+ * Whether an open directory is on CephFS. This reads mountinfo, because statfs(2) gives all FUSE file systems the same
+ * type.
+ */
 export function isOnCephFs(directory: number): boolean {
   const mount = /^mnt_id:\s*(\d+)$/m.exec(readFileSync(`/proc/self/fdinfo/${directory}`, "utf8"))?.[1];
   const lines = readFileSync("/proc/self/mountinfo", "utf8").split("\n");
@@ -27,7 +30,8 @@ export const cephCalls: FileCalls = {
     await writeContent(fd, bytes);
     const inspected = await pool.inspect(fd, bytes.length);
     const writtenMs = Number(inspected.stat.mtimeNs / 1_000_000n);
-    // A path's mtime must never go back, even if the previous change came from a replica whose clock is ahead.
+    // Keep the mtime that the write has set only if it is not before the requested one. The request may be ahead of
+    // this host's clock if the previous change came from another replica, and a path's mtime must never go back.
     if (writtenMs >= Number(mtimeNs / 1_000_000n) && writtenMs <= Date.now())
       return await setModeAndOwner(fd, filling, inspected);
     await pool.futimens(fd, mtimeNs);

@@ -1,4 +1,7 @@
-/** The user to whom `.safefile` belongs. Replicas run as that user, and cannot use what root leaves there. */
+/**
+ * Keeps the files in `.safefile` owned by one user, even when root runs a command on the volume. Replicas run as that
+ * user, and could not use files that belong to root.
+ */
 import { execFile, spawnSync } from "node:child_process";
 import { constants, existsSync } from "node:fs";
 import { access, lstat, readdir, realpath, stat } from "node:fs/promises";
@@ -10,13 +13,13 @@ import { codeOf } from "./volume.js";
 const SETPRIV = ["/usr/bin/setpriv", "/bin/setpriv"];
 /** The capabilities to read any settings file, bypass permission bits, and restore a file's owner. */
 const POWERS = "+chown,+dac_override,+fowner,+fsetid";
-/** A search among more entries would delay the report of a failed start. */
+/** The most entries that `findForeignControl` examines. It runs after a failed start, and must not delay the error. */
 const ENTRIES_MAX = 50_000;
 
 /**
- * For root, the beginning of a command that runs a program as the owner of `.safefile`, with root's powers over files.
- * All that the program makes then belongs to that user, also if it is killed. Undefined if that is needless or
- * impossible.
+ * Returns a setpriv(1) command prefix that runs a program as the owner of `.safefile`, with root's capabilities over
+ * files. Every file that the program creates then belongs to that owner, even if the program is killed. Undefined if
+ * this process is not root, if root owns `.safefile`, or if setpriv does not work.
  */
 export async function asControlOwner(directory: string): Promise<[string, ...string[]] | undefined> {
   if (process.geteuid?.() !== 0) return undefined;
@@ -26,7 +29,8 @@ export async function asControlOwner(directory: string): Promise<[string, ...str
   const user = [`--reuid=${owner.uid}`, `--regid=${owner.gid}`];
   // Without the secure bit, access(2) ignores the capabilities.
   const powers = ["--securebits=+no_setuid_fixup", `--inh-caps=${POWERS}`, `--ambient-caps=${POWERS}`];
-  // A user without a name has no groups to look up, and a container may withhold a capability.
+  // Try each variant, and use the first that works. `--init-groups` fails for a user without a name. Both variants fail
+  // in a container that withholds one of the capabilities.
   const words = ["--init-groups", "--keep-groups"]
     .map((groups) => [...user, groups, ...powers])
     .find((each) => spawnSync(setpriv, [...each, setpriv, "--version"], { stdio: "ignore" }).status === 0);
@@ -34,8 +38,9 @@ export async function asControlOwner(directory: string): Promise<[string, ...str
 }
 
 /**
- * Recursively chowns `.safefile` and the history root to their non-root owner, or else to the owner of `directory`.
- * Returns that uid; undefined if it is root, or if this process is not root.
+ * Recursively chowns `.safefile` and the history root. The new owner is the user other than root who owns one of the
+ * two, or else the owner of `directory`. Returns the new uid. Does nothing and returns undefined if the new owner would
+ * be root, or if this process is not root.
  */
 export async function giveControlAway(directory: string, historyRoot?: string): Promise<number | undefined> {
   const roots = [path.resolve(directory, CONTROL), ...(historyRoot ? [await realpath(historyRoot)] : [])];
@@ -56,7 +61,8 @@ export async function findForeignControl(directory: string): Promise<{ file: str
     const needed = found.isDirectory() ? constants.R_OK | constants.W_OK | constants.X_OK : constants.R_OK;
     if (found.uid !== process.geteuid?.() && (await access(at, needed).catch(codeOf)) === "EACCES")
       return { file, uid: found.uid };
-    // `found/` holds entries moved away from live paths. They keep their owners, and no replica reads them.
+    // Skip `found/`, which holds users' entries that were moved out of the tree. They keep their owners, and no replica
+    // reads them.
     if (!found.isDirectory() || file === `${CONTROL}/found`) continue;
     const names = await readdir(at).catch(() => []);
     for (const name of names.slice(0, ENTRIES_MAX - files.length)) files.push(`${file}/${name}`);

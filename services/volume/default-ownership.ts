@@ -5,7 +5,7 @@ import { tryXattrsOfSync } from "./xattrs.js";
 
 export type Ownership = FileOwner & { readonly selinuxType: string };
 
-/** The owner and SELinux type of a file that the service creates. It inherits the label of `.safefile`. */
+/** The owner and SELinux type of a file that the service creates. Such a file inherits the label of `.safefile`. */
 export function defaultOwnershipOf(root: string): Ownership {
   const label = tryXattrsOfSync(`${root}/.safefile`)?.extended.systemXattrs[SELINUX];
   return { ...volumeUser(), selinuxType: selinuxTypeOf(label) };

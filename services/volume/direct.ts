@@ -2,7 +2,7 @@ import type { FileCalls } from "./calls.js";
 import { type OnDurabilityError, PosixHandle } from "./handle.js";
 import { unalignedBytes } from "./native.js";
 
-/** Position, length and memory of a direct read are multiples of this: enough for the sectors of any disk. */
+/** The alignment of an O_DIRECT read's offset, length and buffer address. It suits the sector size of any disk. */
 const BLOCK_BYTES = 4096;
 
 /**
@@ -26,7 +26,8 @@ export class DirectHandle extends PosixHandle {
     const bytes = memory.subarray(start, start + sizeBytes);
     let done = 0;
     while (done < sizeBytes) {
-      // After a short read, the block that was not full is read again: there the file ends, or it has grown.
+      // After a short read, continue at the start of the partial block, to keep the offset aligned. If that returns no
+      // new bytes, the file ends there.
       const at = done - (done % BLOCK_BYTES);
       const end = at + (await this.direct.read(this.descriptor, bytes.subarray(at), from + at));
       if (end <= done) break;

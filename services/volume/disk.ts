@@ -16,8 +16,9 @@ export interface DiskFile {
 export type DiskLive = Name & AsyncDisposable;
 
 /**
- * The subset of `Volume` that fast-path jobs use. The same steps can thus run synchronously on the volume's worker
- * thread, and on a simulated volume, where another writer or a power cut may come between any two calls.
+ * The subset of `Volume` that the fast path for small changes uses. A method may return a value or a promise, so the
+ * same code runs in two settings. In production it runs synchronously, as one job on the volume's worker thread. In
+ * tests it runs on a simulated volume, where another writer or a power cut may come between any two calls.
  */
 export interface Disk<File extends DiskFile = DiskFile, Live extends DiskLive = DiskLive> {
   readonly kind: VolumeKind;

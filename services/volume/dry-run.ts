@@ -9,7 +9,10 @@ import { codeOf, type Direction, type DryRunCache, NotPlainError, type RestoredE
 
 const refused = (code: string, why: string): Error => Object.assign(new Error(`${code}: ${why}`), { code });
 
-/** A rename between `path`, in the open directory `directory`, and `.safefile`, which is open as `control`. */
+/**
+ * A rename that a change is going to make: from `.safefile` to `path` (direction "in"), or the reverse ("out").
+ * `directory` is a descriptor of the parent of `path`, and `control` is a descriptor of `.safefile`.
+ */
 export interface PlannedRename {
   readonly path: FilePath;
   readonly direction: Direction;
@@ -20,8 +23,9 @@ export interface PlannedRename {
 }
 
 /**
- * Implements `Volume.dryRun`. `boundaries` names the quota boundaries that the file system may have. It stats the
- * entries and applies the rules of rename(2) itself, because a trial rename could race with another program.
+ * Throws the error that the planned rename would get, and changes nothing (`Volume.dryRun`). A trial rename could race
+ * with another program, so this function stats the entries and applies the rules of rename(2) itself. `boundaries` is
+ * the kind of directory quota that the file system may have, which can also forbid a rename.
  */
 export async function dryRun(planned: PlannedRename, boundaries?: "projects" | "CephFS quotas"): Promise<void> {
   const { path, direction, directory, control } = planned;
@@ -30,7 +34,7 @@ export async function dryRun(planned: PlannedRename, boundaries?: "projects" | "
     extendedStatOf(directory, ""),
     extendedStatOf(directory, baseNameOf(path)),
   ]);
-  // If their attributes cannot be read, the change is not refused beforehand.
+  // If either directory cannot be statted, skip the checks. The real rename will report any problem.
   if (!own || !parent) return;
   assertSameMount(path, own, parent, found);
   assertSameEncryption(direction, own, parent);
@@ -49,11 +53,17 @@ export async function dryRun(planned: PlannedRename, boundaries?: "projects" | "
   await assertQuota(directory, planned.restoredEntry);
 }
 
-/** The cache key of a `dryRun` result within one directory: all inputs from the entry, except its quota project. */
+/**
+ * The cache key of a `dryRun` result within one directory. It has every property of the entry `found` that affects the
+ * result, except the entry's quota project.
+ */
 export const verdictKeyOf = (direction: Direction, found: ExtendedStat | undefined): string =>
   found ? `${direction} ${found.mount} ${found.isFrozen} ${found.uid}` : direction;
 
-/** Runs `judge` once per directory and cache key. Further entries cost one stat instead of six or more calls. */
+/**
+ * Runs the dry run `judge` once per directory and cache key, and stores the result in `verdicts`. Each further entry
+ * with that key costs one stat instead of six or more calls.
+ */
 export async function oncePerVerdictKey(
   verdicts: DryRunCache,
   root: number,
@@ -69,7 +79,7 @@ export async function oncePerVerdictKey(
   await verdicts.get(key);
 }
 
-/** Whether `dryRun` would throw nothing on a local volume, found out on this thread. */
+/** The synchronous form of `dryRun`, for a local volume. Returns true if `dryRun` would not throw. */
 export function isChangeableSync(planned: PlannedRename): boolean {
   const { path, direction, directory, control } = planned;
   const own = statusSync(control, "");
@@ -88,7 +98,10 @@ export function isChangeableSync(planned: PlannedRename): boolean {
   return isWritableSync(directory);
 }
 
-/** The live entry whose quota project is checked. None for the removal of a directory, which can be done in place. */
+/**
+ * The path whose quota project decides whether the rename is allowed: the target directory for "in", and the file
+ * itself for "out". Undefined for the removal of a directory, which can be done without a rename.
+ */
 function projectHolder({ path, direction, directory }: PlannedRename, found?: ExtendedStat): string | undefined {
   if (direction === "in") return `/proc/self/fd/${directory}/.`;
   return found?.isFile ? `/proc/self/fd/${directory}/${baseNameOf(path)}` : undefined;

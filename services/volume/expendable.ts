@@ -7,8 +7,9 @@ import { succeeded, unless, type Volume } from "./volume.js";
 const call = <T>(make: () => Promise<T>): Promise<T> => untilFresh(() => stallDetector.watch(make()));
 
 /**
- * A directory below `.safefile/` for best-effort files. They are never fsynced, and unlike with a `Handle`, a failed
- * close does not stop the replica. That matters because a full network volume reports ENOSPC at the close.
+ * A directory below `.safefile/` for best-effort files, which are never fsynced. This class writes through node:fs,
+ * because a failed close of the volume's own `Handle` stops the replica. A full network volume reports ENOSPC at the
+ * close, and these files are not worth a stop.
  */
 export class ExpendableFiles {
   private readonly at: string;

@@ -7,13 +7,13 @@ export interface FileSystem {
   readonly type: string;
   readonly isReadOnly: boolean;
   readonly sizeBytes: number;
-  /** What a process without privileges may still take. */
+  /** The free space that is available to an unprivileged process. */
   readonly freeBytes: number;
   /** The file system of the history root, if the volume has one. */
   readonly history?: FileSystem;
 }
 
-/** Describes the file system of a `PosixVolume`, whose names lead through an open descriptor. */
+/** Describes the file system of a `PosixVolume`. Its paths begin with `/proc/self/fd/N`, which identifies the mount. */
 export async function fileSystemOf(volume: Volume): Promise<FileSystem> {
   if (volume.roots) {
     const tree = await fileSystemOf(volume.roots.tree);

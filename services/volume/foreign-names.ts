@@ -1,9 +1,12 @@
-/** Entries that other programs leave in the store: `.DS_Store`, `@eaDir`, a ransom note. */
+/**
+ * Handles *foreign* entries: those that other programs leave below `.safefile/`, such as `.DS_Store`, `@eaDir` or a
+ * ransom note. Listings omit them. If they are in the way, they are moved to `.safefile/found/`.
+ */
 import { ulid } from "ulid";
 import { MOVED_FOREIGN, ruleOf } from "./store-names.js";
 import { codeOf, type Name, succeeded, unless, type Volume } from "./volume.js";
 
-/** How much of a name stays in `found/`, so that the new one fits into 255 bytes. */
+/** How many characters of its old name a moved entry keeps. The new name has a prefix, and must fit in 255 bytes. */
 const KEPT_CHARS_MAX = 50;
 
 /** A listing of `directory` without its foreign names. */
@@ -12,7 +15,10 @@ export function ownAmong(directory: Name, names: string[] | undefined): string[]
   return rule?.isFiltered ? names?.filter((name) => rule.own.test(name)) : names;
 }
 
-/** Lists foreign names too, by dropping the `controlPath` that selects the filter. */
+/**
+ * Lists a directory, including foreign names. `Volume.list` filters only if the name has a `controlPath`, so that field
+ * is not passed.
+ */
 const listAll = async (volume: Volume, { at }: Name): Promise<string[]> =>
   (await unless(["ENOTDIR", "ESTALE"], volume.list({ at }))) ?? [];
 

@@ -12,7 +12,8 @@ import { earlyWritesOf, lateWritesOf, modeAfter, writeXattrs } from "./xattr-wri
 const CLOSED = -1;
 
 /**
- * Called at once for every flush that failed, and every close that may have lost data, whichever caller made it (I10).
+ * Called as soon as an fsync fails, or a close that may have lost data. The replica thus learns of the failure even if
+ * the code that made the call swallows the error (I10).
  */
 export type OnDurabilityError = (error: DurabilityError) => void;
 
@@ -23,7 +24,8 @@ export function durabilityFailure(onDurabilityError: OnDurabilityError, cause: u
 }
 
 /**
- * Closes a file that nothing was written to. Network file systems report a lost server here, too, but no data is lost.
+ * Closes a file that was not written to, and ignores errors. The close can fail on a network file system whose server
+ * is gone, but no data is lost.
  */
 export const release = (calls: Pick<FileCalls, "close">, fd: number): Promise<void> =>
   calls.close(fd).catch(() => undefined);
@@ -37,8 +39,8 @@ export class PosixHandle implements Handle {
     public fd: number,
     private readonly onDurabilityError: OnDurabilityError,
     /**
-     * Whether all that was written is durable, so that a failed close loses nothing. True from the start only for a
-     * file that is open for reading: the close of another one may report what an earlier handle wrote.
+     * Whether all writes are durable, so that a failed close loses nothing. It starts as true only for a read-only
+     * descriptor. The close of a writable descriptor may report a failed write of an earlier handle.
      */
     private isFlushed: boolean,
   ) {}
@@ -108,12 +110,15 @@ export class PosixHandle implements Handle {
     return modeAfter(mode, attributes.acl, refused);
   }
 
-  /** Sets what a write or a change of the owner would clear (chmod(2), chown(2)). False if there is nothing. */
+  /**
+   * Sets the special mode bits and the attributes that a write, chown or chmod would clear. So it must run after those
+   * calls. Returns false if there was nothing to set.
+   */
   private async setLate(attributes: Attributes, mode: number): Promise<boolean> {
     if (!attributes.specialBits && lateWritesOf(attributes).length === 0) return false;
     const allowed = allowedForOwner(attributes, (await this.stat()).owner);
     await writeXattrs(this.fd, lateWritesOf(allowed));
-    // An NFSv4 ACL sets the mode, too. If the request has asked for another, that one counts.
+    // Setting an NFSv4 ACL also changes the mode. The requested mode takes precedence, so set it again.
     if (allowed.specialBits || (await this.stat()).mode !== mode)
       await this.calls.fchmod(this.fd, mode | (allowed.specialBits ?? 0));
     return true;
@@ -130,10 +135,11 @@ export class PosixHandle implements Handle {
   async copyFrom(source: Name): Promise<void> {
     const from = await pastLease(() => this.calls.open(source.at, constants.O_RDONLY | OPEN_PLAIN));
     try {
-      // Copy by descriptor. If another writer has removed the staged name to fence us, a path would recreate it.
+      // Address the target by its descriptor. Another writer may have unlinked this staged file to fence the operation,
+      // and a copy by path would create the file again.
       const target = `/proc/self/fd/${this.fd}`;
       await this.writing(copyFile(`/proc/self/fd/${from}`, target, constants.COPYFILE_FICLONE));
-      // The copy has got the mode of its source, which may forbid to set extended attributes.
+      // copyFile has copied the source's mode. Make the file writable, which setting extended attributes requires.
       await this.calls.fchmod(this.fd, 0o600);
     } finally {
       await release(this.calls, from);

@@ -20,7 +20,7 @@ export class HeldName implements LiveName {
     return { path, at: `/proc/self/fd/${this.directory}/${baseNameOf(path)}` };
   }
 
-  /** Records that a fast-path job has already closed the descriptor. */
+  /** Records that the worker thread has already closed the descriptor, so that disposal does not close it again. */
   closed(): void {
     this.isOpen = false;
   }

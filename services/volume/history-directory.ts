@@ -54,7 +54,7 @@ export async function openHistoryRoot(
     const problem = PROBLEMS[codeOf(cause) ?? ""];
     throw problem ? new HistoryRootError(`The history root ${historyRoot} ${problem}.`, { cause }) : cause;
   });
-  // A local tree says nothing about the file system of its history.
+  // The setting "local" describes only the tree. The history may still be on a network volume, so detect its kind.
   return await PosixVolume.on(opened, volumeKind === "network" ? "network" : "auto", onDurabilityError);
 }
 
@@ -63,7 +63,8 @@ const isInside = (inner: string, outer: string): boolean => path.relative(outer,
 async function openDirectory(directory: string, volumeRoot: string): Promise<Root> {
   const real = await realpath(directory);
   const tree = await unless(Object.keys(PROBLEMS), realpath(volumeRoot));
-  // Callers could read and change a history in the tree, and captures would store it.
+  // Refuse nested directories. If the history were inside the served tree, callers could read and change it, and
+  // captures would back it up.
   if (tree && (isInside(real, tree) || isInside(tree, real)))
     throw new HistoryRootError(`The history root ${real} and the volume ${tree} overlap. Choose separate directories.`);
   await access(`${real}/.`, constants.R_OK | constants.X_OK);

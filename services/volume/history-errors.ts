@@ -1,4 +1,7 @@
-/** Marks the errors of a history root on a disk of its own, so that a message can say which disk is full. */
+/**
+ * The history may be stored in a directory on another disk than the served tree: the *history root*. This module marks
+ * the errors from there, so that a message can say which disk is full.
+ */
 import type { Handle, Volume } from "./volume.js";
 
 /** Rethrows `error`, marked for `namingFailedRoot`. */

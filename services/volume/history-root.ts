@@ -22,7 +22,10 @@ export const HISTORY_NAMES: ReadonlySet<string> = new Set([
   "verification",
 ]);
 
-/** Selects the history root for a name that both roots have, such as `fenced` and `found`. */
+/**
+ * A control name with this prefix is looked up in the history root. It is needed for directories that exist both there
+ * and in `.safefile`, such as `fenced` and `found`.
+ */
 const PREFIX = "historyRoot/";
 
 type Rooted = Pick<Volume, "roots">;
@@ -47,7 +50,10 @@ export const withinRoot = (name: string): string => (name.startsWith(PREFIX) ? n
 export const shownName = ({ roots }: Rooted, name: string): string =>
   roots && isHistoryName(name) ? `${roots.historyPath}/${withinRoot(name)}` : `.safefile/${name}`;
 
-/** The file system of the history, for its `kind` and `space`. Those of `volume` itself describe the tree. */
+/**
+ * The `Volume` that holds the history. Use it for the history's `kind` and `space`, because `volume.kind` and
+ * `volume.space` describe the served tree.
+ */
 export const historyOf = (volume: Volume): Volume => volume.roots?.history ?? volume;
 
 /** Whether the tree and the history take from the same free space. */

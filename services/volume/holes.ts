@@ -1,4 +1,4 @@
-/** Files with holes: ranges that read as zeros and take no space. The functions here keep them. */
+/** Writes and copies sparse files, and preserves their holes: the ranges that read as zeros and take no space. */
 import fs, { constants } from "node:fs";
 import { promisify } from "node:util";
 import { throwIfCancelled } from "./cancellation.js";
@@ -13,7 +13,7 @@ const PIECE_BYTES = 1024 * 1024;
 /** From this size on, it is worthwhile to overlap the copy with its write-back. */
 const LARGE_BYTES = 32 * 1024 * 1024;
 const RANGE_BYTES = 16 * 1024 * 1024;
-/** Errors of the kernel where files cannot share blocks. */
+/** The errnos of a reflink or an in-kernel copy that the file system does not support. */
 const NOT_SHARED = ["ENOTSUP", "EOPNOTSUPP", "ENOTTY", "ENOSYS", "EXDEV", "EINVAL"];
 
 const open = tracked(promisify(fs.open));
@@ -89,14 +89,15 @@ export async function copyWithHoles(source: string, target: string | Buffer, fla
       throw error;
     }
   } finally {
-    // Nothing was written to it, so nothing is lost if this fails.
+    // Ignore a failed close of the source: it was only read.
     await close(from).catch(() => undefined);
   }
 }
 
 /**
- * Copies range by range, and has each written back at once, so that the caller's flush finds little to do. Returns how
- * far it has come: the kernel does not copy between all file systems, and some sandboxes forbid the call.
+ * Copies with copy_file_range(2), and starts the write-back after each range, so that the caller's fsync has little to
+ * wait for. Returns the number of bytes copied. The caller must copy any rest, because some file systems and sandboxes
+ * refuse the call.
  */
 async function copyInKernel(from: number, to: number, sizeBytes: number): Promise<number> {
   let position = 0;

@@ -4,8 +4,8 @@ import { CONTROL } from "./root.js";
 import { unless } from "./volume.js";
 
 /**
- * Whether `directory` has `.safefile`, which opening it as a volume would make. Throws ENOENT when it is not there
- * itself.
+ * Whether `directory` contains `.safefile`. Unlike opening the volume, this does not create `.safefile`. Throws ENOENT
+ * if `directory` does not exist.
  */
 export async function hasControl(directory: string): Promise<boolean> {
   // Opening the directory makes an NFS client drop its stale negative entries.

@@ -1,6 +1,7 @@
 /**
  * Samba and the NFS server hold kernel leases (fcntl(2), F_SETLEASE) on files that their clients cache. An open with
- * O_NONBLOCK asks the holder to give the lease up, and fails until it has. A blocking open would occupy a thread.
+ * O_NONBLOCK asks the holder to give the lease up, and fails until the lease is gone. This module retries such opens,
+ * because a blocking open would occupy a thread.
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
@@ -12,7 +13,10 @@ type Waiter = { readonly signal: AbortSignal };
 
 const scopes = new AsyncLocalStorage<{ waiter: Waiter | undefined } | undefined>();
 
-/** Runs a call or a job so that its cancellation ends each wait for a lease, through all layers that wrap a volume. */
+/**
+ * Runs `work` so that `waiter.signal` cancels every wait for a kernel lease within it. The waiter is kept in
+ * AsyncLocalStorage, so the layers that wrap a volume need not pass it on.
+ */
 export async function cancellingLeaseWaits<T>(waiter: Waiter, work: () => Promise<T>): Promise<T> {
   const scope: { waiter: Waiter | undefined } = { waiter };
   try {
@@ -23,10 +27,15 @@ export async function cancellingLeaseWaits<T>(waiter: Waiter, work: () => Promis
   }
 }
 
-/** For work that must finish although its caller has gone. */
+/**
+ * Runs `work` so that its waits for leases cannot be cancelled. For work that must finish after its caller has gone.
+ */
 export const completingLeaseWaits = <T>(work: () => T): T => scopes.run(undefined, work);
 
-/** By default the kernel takes the lease from a silent holder after 45 s (fs.lease-break-time). */
+/**
+ * The retry limits for opening a leased file. They outlast the 45 s after which the kernel, by default, revokes the
+ * lease of a holder that does not respond (fs.lease-break-time).
+ */
 export const LEASE_BREAK: RetryLimits = {
   msMax: 50_000,
   pauseMs: (attempt) => Math.min(2 ** attempt, 200),

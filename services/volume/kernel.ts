@@ -1,6 +1,7 @@
 /**
- * The worker behind thread.ts: it makes the calls of each message one after the other, and answers them in one message.
- * This thread does nothing else, so a volume that hangs holds up only the callers that wait for it.
+ * The worker thread of thread.ts. Each message brings a batch of file-system calls, which run in order, and one reply
+ * carries all results. A *job* is a function that makes many calls. This thread does nothing else, so a hung volume
+ * blocks only the callers that use the volume.
  */
 
 import { hash } from "node:crypto";
@@ -31,7 +32,8 @@ import { tryXattrsOfSync } from "./xattrs.js";
 
 export type CallName = keyof FileCalls;
 
-// No caller sees the stack of an error from here, and to record one costs several times the call.
+// Turn off stack traces on this thread. No caller sees them, and capturing one costs several times as much as the
+// failed system call.
 Error.stackTraceLimit = 0;
 
 /** A call as it is sent. A read has the number of bytes in the place of the buffer. */
@@ -126,7 +128,7 @@ function examine(at: string, sizeBytes: number): ExaminedEntry | undefined {
 
 const JOBS: Record<string, (root: number, control: number, job: unknown) => Promise<unknown>> = {};
 
-/** Loads synchronously, so that the next message finds the jobs. */
+/** Registers the jobs that a module exports. It loads synchronously, because the very next call may run one of them. */
 function loadJobs(file: string): void {
   Object.assign(JOBS, createRequire(import.meta.url)(file).JOBS);
 }
@@ -140,7 +142,8 @@ function make([name, ...values]: SentCall): KernelResult {
   }
 }
 
-// Jobs await only settled values, so each message is answered before the next one is received.
+// Replies must be sent in the order of the messages. That holds although the handler is async: jobs do only synchronous
+// I/O, so each `await` resumes in a microtask, before Node delivers the next message.
 parentPort?.on("message", async (calls: readonly SentCall[]) => {
   const answers: KernelResult[] = [];
   for (const call of calls) {

@@ -1,4 +1,4 @@
-/** `network` when other hosts may mount the same directory tree, and cache what this one sees. */
+/** `network` means that other hosts may mount the same tree, so each host's caches can be stale. */
 export type VolumeKind = "local" | "network";
 
 /**

@@ -1,6 +1,6 @@
 /**
- * A GlusterFS brick creates each entry as root and then chowns it. Another host that stats it in between caches root as
- * the owner for a second, and meanwhile refuses the true owner with EACCES.
+ * Works around a race in GlusterFS, whose server creates each entry as root and then chowns it. A host that stats the
+ * entry between these steps caches root as the owner for a second. Meanwhile, the true owner gets EACCES there.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { pool } from "./pool.js";
@@ -12,7 +12,8 @@ const PAUSE_MS = 50;
 
 /** Retries `call` on EACCES while one of `names` appears to have just been created by root. */
 export async function pastLateOwners<T>(names: () => readonly string[], call: () => Promise<T>): Promise<T> {
-  // The chown may happen between the call and the stat, so try once more after a stat that finds no such entry.
+  // The chown may happen between the failed call and the stat. So even when the stat finds no new entry of root, the
+  // call is retried one last time.
   const untilMs = performance.now() + YOUNG_MS_MAX;
   for (let isSettled = false; ; )
     try {

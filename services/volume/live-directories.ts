@@ -23,7 +23,7 @@ export class LiveDirectories {
     private readonly calls: FileCalls,
     private readonly root: number,
     private readonly modeOverrides: ModeOverrides,
-    /** The descriptor of `.safefile`, on a network volume. */
+    /** The descriptor of `.safefile` on a network volume; undefined on a local one. */
     private readonly control: number | undefined,
   ) {}
 
@@ -56,8 +56,9 @@ export class LiveDirectories {
   }
 
   /**
-   * Whether a directory is a file server's snapshot directory, although it has the volume's device. NAS filers show
-   * that name in every directory, so also in `.safefile`. On GPFS it belongs to root and is read-only.
+   * Whether a directory named `.snapshot` or `.snapshots` shows a file server's snapshots. Its device number does not
+   * reveal that, so two other signs are used. On GPFS, the directory belongs to root and is read-only. A NAS filer
+   * shows the name in every directory, so it also appears in `.safefile`.
    */
   private async isServersOwn(name: string, { owner, mode }: Stat): Promise<boolean> {
     if (this.control === undefined || !hasSnapshotsName(name)) return false;
@@ -71,7 +72,7 @@ export class LiveDirectories {
       try {
         await release(this.calls, await this.walk(directory === "" ? entry.name : `${directory}/${entry.name}`));
       } catch (error) {
-        // A call that enters the directory meets any other failure again.
+        // Ignore other errors. A later call that opens the directory gets the same error, and reports it.
         if (error instanceof NotPlainError && error.what === "mount") Object.assign(entry, { isSnapshots: true });
       }
   }
@@ -95,8 +96,8 @@ export class LiveDirectories {
   }
 
   /**
-   * As `change`, for a rename or a link. A staged entry gets the quota project of its live directory where it needs
-   * that.
+   * Like `change`, for a rename or a link. A directory with a project quota refuses an entry of another project with
+   * EXDEV. A staged entry is then assigned to the directory's project, and the call is retried.
    */
   async enter(call: () => Promise<void>, source: Name, target: Name, isMove: boolean): Promise<void> {
     const attempt = () => this.change(call, isMove ? [source, target] : [target], isMove);
@@ -127,7 +128,7 @@ export class LiveDirectories {
         return { live: await this.locate(path), made };
       } catch (error) {
         if (codeOf(error) !== "ENOENT" || attempt === WALK_ATTEMPTS_MAX) throw error;
-        // Another operation may remove a parent again before the next one is made.
+        // Another operation may remove a new parent before its child is made. Ignore that ENOENT: the loop retries.
         await unless(["ENOENT"], this.make(parent, 1, made, isGuarded));
       }
     }
@@ -151,7 +152,7 @@ export class LiveDirectories {
       const directory = parts.slice(0, depth).join("/") as FilePath;
       await using name = await this.locate(directory);
       const over = await this.rights(parentOf(directory) as FilePath | "");
-      // If the directory above has a default ACL, that alone limits what is allowed.
+      // If the parent has a default ACL, request all permissions, so that the ACL alone decides.
       const mode = over && hasEntries(over.defaultAcl) ? 0o777 : DIRECTORY_MODE;
       const making = this.change(() => this.calls.mkdir(name.at, mode), isGuarded ? [] : [name]);
       if (await succeeded(making.catch(naming(directory)), ["EEXIST"])) made.push(directory);
@@ -181,6 +182,9 @@ export class LiveDirectories {
   }
 }
 
-/** Converts a name to a `DirectoryPath`. A name in the store has the form `/proc/self/fd/<number>/<name>`. */
+/**
+ * The path under which mode-overrides.ts records a directory. For a name in the store, this strips the prefix
+ * `/proc/self/fd/<number>` and keeps the leading slash.
+ */
 const locationOf = (name: Name): string =>
   name instanceof HeldName ? name.path : name.at.replace(/^\/proc\/self\/fd\/\d+/, "");

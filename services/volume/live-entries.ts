@@ -9,9 +9,10 @@ const readDirectory = promisify(readdir);
 
 /** All entries of the directory at `path`. */
 export async function readEntries(path: string): Promise<LiveEntry[]> {
-  // ENOENT: without d_type, Node stats each name, and fails for one that is not UTF-8.
+  // If the file system reports no entry types (d_type), Node stats each name. That fails with ENOENT for a name that is
+  // not UTF-8, which the second listing below handles.
   const texts = await unless(["ENOENT"], stallDetector.watch(readDirectory(path, { withFileTypes: true })));
-  // A buffer for each name takes several times as long as a string, so it is only for names that are not UTF-8.
+  // List again as raw bytes only if a name may not be UTF-8, because that is several times slower.
   const entries: Dirent<Buffer | string>[] =
     !texts || texts.some(({ name }) => name.includes("\ufffd"))
       ? await stallDetector.watch(readDirectory(path, { withFileTypes: true, encoding: "buffer" }))

@@ -1,4 +1,7 @@
-/** Lets a replica that is not root change entries in read-only directories that it owns. See `ModeOverrides`. */
+/**
+ * Lets a replica that is not root change entries in read-only directories that it owns. An *override* makes such a
+ * directory writable for a moment. A *recovery note* on disk has the original mode, in case the replica crashes.
+ */
 import { randomUUID } from "node:crypto";
 import fs, { constants } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -16,15 +19,18 @@ import { codeOf, ignoreNotPlain, succeeded, unless, type Volume } from "./volume
 
 /** The directory below `.safefile/` for the recovery notes of mode overrides. */
 export const LIFTED = "lifted";
-/** Another replica may restore the mode before the call, and a cache may show its override for a second longer. */
+/**
+ * How often a call is attempted under an override. An attempt fails if another replica restores the mode first. A
+ * network cache may then show the directory as writable for another second, so many attempts can be needed.
+ */
 const ATTEMPTS_MAX = 50;
 const PAUSE_MS_MAX = 100;
-/** A living replica removes its notes within seconds. */
+/** After this time, another replica's note counts as abandoned. A running replica removes its notes within seconds. */
 const ABANDONED_MS = 60_000;
 const PARALLEL = 4;
 const BITS = 0o7777;
 const OWNER_SEARCHES = 0o100;
-/** The directory is no longer where its note says, or belongs to another user by now. */
+/** Errors that mean that a directory is no longer at the path in its note, or now belongs to another user. */
 const OUT_OF_REACH = ["ENOENT", "ENOTDIR", "ESTALE", "EACCES", "EPERM"];
 
 /** A path in the served tree, or with a leading slash a path below `.safefile/`. */
@@ -107,11 +113,12 @@ export class ModeOverrides {
   async repeat(refusal: unknown, needed: readonly Needed[], call: () => Promise<void>): Promise<void> {
     const closed: Needed[] = [];
     for (const each of needed) {
-      // Check in this order, since another replica may override or restore the mode between the two checks.
+      // Check `canOverrideMode` first: it is true both with and without another replica's override. Writability may
+      // come from such an override, and end at any moment.
       if (await canOverrideMode(each.fd, each.places.length === 1)) closed.push(each);
       else if (!(await succeeded(assertWritable(pathOf(each.fd)), ["EACCES"]))) throw refusal;
     }
-    // A person or a restore may have made it writable since the refusal.
+    // No directory needs an override: a user or a restore may have made it writable since the refusal.
     if (closed.length === 0) return await call();
     for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
       {
@@ -166,7 +173,10 @@ export class ModeOverrides {
     if (own) own.uses -= 1;
   }
 
-  /** MARKS, unless the file system drops them, or a sandbox forbids the setuid bit. */
+  /**
+   * Probes once whether the marker bits can be set. Returns MARKS if so, and 0 if the file system drops them or a
+   * sandbox forbids the setuid bit.
+   */
   private async usableMarks(): Promise<number> {
     if (this.marks !== undefined) return this.marks;
     const { volume } = this;
@@ -208,7 +218,10 @@ export class ModeOverrides {
     await volume.syncDirectory(volume.control(LIFTED));
   }
 
-  /** `Volume.lowerModes`. Restoring a mode is always safe: a live replica that needs the override sets it again. */
+  /**
+   * Restores the modes in other replicas' notes, and removes finished notes (`Volume.lowerModes`). That is always safe:
+   * a running replica that still needs its override sets it again.
+   */
   async restoreModes(): Promise<void> {
     const { volume } = this;
     const names = (await volume.list(volume.control(LIFTED))) ?? [];
@@ -217,7 +230,8 @@ export class ModeOverrides {
     this.seenMs = new Map(names.flatMap((name) => (own.has(name) ? [] : [[name, this.seenMs.get(name) ?? nowMs]])));
     await eachOf(this.seenMs, PARALLEL, async ([name, sinceMs]) => {
       const note = parse(await volume.readSmall(this.nameOf(name)).catch(ignoreNotPlain));
-      // Apply a note without marker bits only once: a user's later chmod could be mistaken for its override.
+      // Without marker bits, an override looks like a user's `chmod u+w`. Apply such a note once and remove it, so that
+      // it cannot undo a later chmod by a user.
       const isOver = nowMs - sinceMs > ABANDONED_MS || (note && !(note.lifted & MARKS));
       await (isOver ? this.end(name, note) : note && this.lowerAll(note, false));
     });
@@ -272,7 +286,10 @@ async function flush(held: number): Promise<void> {
   await fsync(fd).finally(() => pool.close(fd));
 }
 
-/** Undefined for a note that is being written, or that a power cut has torn. Its override has not begun. */
+/**
+ * Returns undefined for a note that is still being written, or was torn by a power cut. Such a note can be ignored,
+ * because the chmod happens only after the note is durable.
+ */
 function parse(text: string | undefined): Note | undefined {
   try {
     const note = JSON.parse(text ?? "");

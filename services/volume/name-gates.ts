@@ -1,4 +1,4 @@
-/** What this process does with one name at present. */
+/** The lock state of one file name: the readers in flight (`uses`), the open files, and the writer (`change`). */
 interface Gate {
   readonly uses: Set<Promise<unknown>>;
   /** For each open file, the function that closes it. */

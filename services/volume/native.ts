@@ -1,6 +1,7 @@
 /**
- * The kernel calls that Node lacks, by koffi's prebuilt binary. openat2 and sync_file_range only make things faster:
- * where they are missing (old kernels, seccomp), other calls do the same.
+ * The system calls that Node lacks, made through the FFI library koffi. Functions that end in `Sync` block the calling
+ * thread, and the asynchronous ones run on a thread pool. openat2 and sync_file_range are only optimizations, with
+ * fallbacks for old kernels and seccomp filters.
  */
 import { isUtf8 } from "node:buffer";
 import fs, { constants } from "node:fs";
@@ -14,8 +15,8 @@ import { stallDetector } from "./stall-detector.js";
 import { codeOf } from "./volume.js";
 
 /**
- * The most that koffi takes. A change has only a few calls under way, but many changes at once exceed koffi's default
- * of 256, and then the next call throws.
+ * The limit on concurrent asynchronous calls, set to the highest value that koffi allows. Many concurrent changes would
+ * exceed the default of 256, and koffi throws at the limit.
  */
 const CALLS_MAX = 4096;
 koffi.config({ max_async_calls: CALLS_MAX });
@@ -40,8 +41,8 @@ const flistxattr = libc.func("int64_t flistxattr(int fd, _Out_ uint8_t *list, si
 const CODES = new Map(Object.entries(osConstants.errno).map(([code, number]) => [number, code]));
 
 /**
- * The error of the call that has just failed, with a code as Node words it. For a call on koffi's pool this works in
- * its callback.
+ * Builds a Node-style error from the errno of the call that has just failed. For an asynchronous call, use it inside
+ * the call's callback, where errno is still valid.
  */
 export function lastError(name: string): Error {
   const errno = koffi.errno();
@@ -72,9 +73,11 @@ const seenBeneath = how(O_PATH);
 const readBeneath = how(constants.O_RDONLY | constants.O_NONBLOCK);
 
 /**
- * Opens the directory `path` below `root` (openat2(2), Linux 5.6): no symlink, mount point or `..` is followed.
- * Undefined when the call failed, for any reason: the caller walks the components to learn which of them is in the way.
- * Also for a path that may lead into snapshots: those need not be a mount, and only the walk can tell.
+ * Opens the directory `path` below `root` by openat2(2) (Linux 5.6), without following a symlink, mount point or `..`.
+ * Returns undefined after any failure. The caller then opens the components one by one, to find the obstacle.
+ *
+ * A path with a component `.snapshot` or `.snapshots` always returns undefined. It may lead into a file server's
+ * snapshots without crossing a mount, which only the caller's checks detect.
  */
 export function openBeneath(root: number, path: string): Promise<number | undefined> {
   if (hasSnapshotsName(path)) return Promise.resolve(undefined);
@@ -98,7 +101,10 @@ const BEGIN_WRITE_BACK = 2;
 /** SYNC_FILE_RANGE_WAIT_BEFORE, _WRITE and _WAIT_AFTER. */
 const WRITE_BACK = 7;
 const EBADF = osConstants.errno.EBADF;
-/** Probed with an invalid descriptor, because some sandboxes lack the call. The fallback is fdatasync. */
+/**
+ * Whether sync_file_range is available; some sandboxes lack it. If it is, an invalid descriptor gives EBADF. The
+ * fallback is fdatasync.
+ */
 const hasSyncFileRange = syncFileRange(-1, 0, 0, BEGIN_WRITE_BACK) !== 0 && koffi.errno() === EBADF;
 
 /** Starts to write a file's dirty pages back, on this thread. `writeBackSync` reports what fails. */
@@ -106,7 +112,10 @@ export function beginWriteBackSync(fd: number): void {
   if (hasSyncFileRange) syncFileRange(fd, 0, 0, BEGIN_WRITE_BACK);
 }
 
-/** Writes a file's dirty pages back and waits, on this thread. The kernel reports a failure once: never repeat it. */
+/**
+ * Writes a file's dirty pages back and waits, on this thread. Never retry after a failure: the kernel reports an error
+ * only once, so the retry would wrongly succeed.
+ */
 export function writeBackSync(fd: number): void {
   if (!hasSyncFileRange) fs.fdatasyncSync(fd);
   else if (syncFileRange(fd, 0, 0, WRITE_BACK) !== 0) throw lastError("sync_file_range");
@@ -139,18 +148,19 @@ export const callInPool = (call: typeof syscall, ...values: unknown[]): Promise<
   inPool(call, values, (result) => (result < 0 ? Promise.reject(lastError(call.info.name)) : result));
 
 const AT_FDCWD = -100;
-/** Checks the rights with which changes are made: a service that is not root may have been given capabilities. */
+/** Makes faccessat use the effective ids and capabilities. A service that is not root may have capabilities. */
 const AT_EACCESS = 0x200;
 const FACCESSAT2 = 439;
 const accessCall = libc.func("long syscall(long number, int at, const char *path, int mode, int flags)");
 /**
- * Before Linux 5.8, and in some sandboxes, glibc imitates AT_EACCESS, and then counts the capabilities of root alone.
+ * Whether faccessat would ignore this process's CAP_DAC_OVERRIDE. Without faccessat2 (before Linux 5.8, and in some
+ * sandboxes), glibc emulates AT_EACCESS, and the emulation assumes that only root has capabilities.
  */
 const missesCapability =
   process.geteuid?.() !== 0 &&
   hasCapability("DAC_OVERRIDE") &&
   Number(accessCall(FACCESSAT2, AT_FDCWD, "/proc/self", constants.F_OK, AT_EACCESS)) !== 0;
-/** Some sandboxes lack faccessat. Without it, write permission is not checked before a change. */
+/** Whether faccessat is usable; some sandboxes lack it. If not, write permission is not checked before a change. */
 const hasAccess = !missesCapability && faccessat(AT_FDCWD, "/proc/self", constants.F_OK, AT_EACCESS) === 0;
 
 /** Throws what keeps this process from making names in `directory`: EACCES, EROFS, or EPERM if it is immutable. */
@@ -201,9 +211,9 @@ export function statxAtServer(fd: number): Promise<DataView | undefined> {
 const NO_XATTR = "user.safefile.none";
 
 /**
- * Has a FUSE client ask its server for the file that it remembers under a name. If the server has removed that file,
- * the kernel looks the name up again: GlusterFS otherwise shows a replaced file for a second. False if the file stays
- * stale, as one does that this process holds open.
+ * Makes a FUSE client revalidate `path`, by reading an attribute that only the server can answer for. If the server has
+ * removed the cached file, the kernel looks the name up again. GlusterFS would otherwise show a replaced file for a
+ * second. Returns false if the name stays stale, which happens while this process has the old file open.
  */
 export function askForFile(path: string): Promise<boolean> {
   return inPool(lgetxattr, [cString(path), NO_XATTR, null, 0], () => koffi.errno() !== osConstants.errno.ESTALE);
@@ -216,7 +226,7 @@ export const unalignedBytes = (buffer: Uint8Array, size: number): number =>
 /** Attributes that `Stat` does not have. */
 export interface ExtendedStat {
   readonly device: string;
-  /** The mount through which it is seen; 0 for all where the kernel does not tell (before Linux 5.8). */
+  /** The mount id. It is always 0 before Linux 5.8. */
   readonly mount: bigint;
   /** Immutable, or append-only. */
   readonly isFrozen: boolean;
@@ -289,8 +299,8 @@ export async function removeXattr(fd: number, name: string): Promise<void> {
 }
 
 /**
- * The names of a file's extended attributes; a symlink is not followed. A name that is not UTF-8 is left out, because
- * no message could carry it.
+ * The names of a file's extended attributes; a symlink is not followed. A name that is not UTF-8 is left out, because a
+ * protobuf string cannot hold it.
  */
 export const listXattrs = async (path: string): Promise<string[]> =>
   namesIn(await xattr(llistxattr, [cString(path)], KERNEL_BYTES_MAX));
@@ -314,7 +324,7 @@ const scratch = Buffer.allocUnsafeSlow(KERNEL_BYTES_MAX);
 export function listXattrsSync(holder: XattrHolder): string[] {
   const [list, path] =
     typeof holder === "number" ? [listxattr, `/proc/self/fd/${holder}`] : [llistxattr, cString(holder)];
-  // Most files have none, which a call without a buffer tells.
+  // Ask for the size first. Most files have no attributes, and then need no second call with the buffer.
   const sizeBytes = Number(list(path, null, 0)) && Number(list(path, scratch, scratch.length));
   if (sizeBytes < 0) throw lastError("listxattr");
   return sizeBytes === 0 ? [] : namesIn(scratch.subarray(0, sizeBytes));

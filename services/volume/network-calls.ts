@@ -25,7 +25,7 @@ export const retryOnEstale =
 /** Revalidates each component, since any may be stale. False if the open base directory itself is stale. */
 async function refresh([open, ...parts]: readonly string[]): Promise<boolean> {
   for (const part of parts) await askForFile(part);
-  // On NFS, only `askServer` shows that the directory is gone.
+  // Check the base directory in both ways: on NFS, `askForFile` does not notice that a directory was removed.
   return open === undefined || ((await askForFile(`${open}.`)) && (await askServer(`${open}.`)));
 }
 

@@ -11,7 +11,7 @@ export const onDisk = (at: string): string | Buffer => (hasEscapes(at) ? bytesOf
 /** A path for a call by koffi. */
 export const cString = (at: string): string | Buffer => (hasEscapes(at) ? bytesOfSpelling(`${at}\0`) : at);
 
-/** Has a call of node:fs take a spelled path as its first argument. */
+/** Wraps a function of node:fs so that its first argument can be an escaped path. */
 export const atPath =
   <Rest extends unknown[], Result>(call: (path: string | Buffer, ...rest: Rest) => Result) =>
   (path: string, ...rest: Rest): Result =>

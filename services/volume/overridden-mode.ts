@@ -2,14 +2,14 @@
 import { constants } from "node:fs";
 
 /**
- * The marker of an override: the setuid and sticky bits. Setuid means nothing on a directory, and sticky nothing where
- * only the owner writes, so users do not set both. One chmod sets them with the write bit, so any replica can derive
- * the true mode from a single stat.
+ * The marker bits of a temporary mode: setuid and sticky. Users have no reason to set both. Setuid has no effect on a
+ * directory, and sticky has none if only the owner can write. One chmod sets the marker together with the write bit, so
+ * any replica can derive the true mode from a single stat.
  */
 export const MARKS = 0o5000;
 export const OWNER_WRITES = 0o200;
 const LIFTED = MARKS | OWNER_WRITES;
-/** This mode has the marker bits, but comes from a user's `chmod -R 7777`. */
+/** The mode that a user's `chmod -R 7777` leaves. It includes the marker bits, but does not count as an override. */
 const ALL = 0o7777;
 
 /** `mode` includes the file type, as in stat(2). */

@@ -1,4 +1,4 @@
-/** node:fs with promises over bare descriptors: a third of the cost of fs.promises' FileHandle. */
+/** Promise wrappers for node:fs that work on plain descriptors. They cost a third as much as `FileHandle` does. */
 import { createHash } from "node:crypto";
 import fs from "node:fs";
 import { promisify } from "node:util";
@@ -30,7 +30,10 @@ const makeDirectory = promisify(fs.mkdir);
 /** How many bytes `inspect` reads, and digests on the event loop, at once. */
 const INSPECTED_BYTES = 256 * 1024;
 
-/** Each call on a thread of Node's pool. */
+/**
+ * Runs each call on Node's thread pool. Several optional compound calls would gain nothing here. They return no result,
+ * so that the caller makes the individual calls.
+ */
 export const pool: FileCalls = {
   open: tracked(atPath(promisify(fs.open))),
   openBeneath,
@@ -144,8 +147,8 @@ export function some(bytesWritten: number): number {
 export const NOT_GIVEN = ["EPERM", "EINVAL"];
 
 /**
- * Gives away an open file, as far as this process may: only root may give it to another user, and others only to a
- * group that they belong to. Returns whether the group is the one that was wanted.
+ * Sets the owner and group of an open file. If that is not permitted, it tries the group alone: only root may change
+ * the owner, but any user may set one of their own groups. Returns whether the group was set.
  */
 export async function setOwner(fd: number, { uid, gid }: FileOwner): Promise<boolean> {
   for (const user of [uid, -1])
@@ -158,7 +161,7 @@ export async function setOwner(fd: number, { uid, gid }: FileOwner): Promise<boo
   return false;
 }
 
-// Calls that may take long are always made in the pool.
+// These calls may block for long, so they always use Node's pool, never the single worker thread of thread.ts.
 export const writev = tracked(promisify(fs.writev));
 export const fdatasync = tracked(promisify(fs.fdatasync));
 export const fsync = tracked(promisify(fs.fsync));

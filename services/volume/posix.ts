@@ -49,7 +49,7 @@ import {
 } from "./volume.js";
 import { assignsXattrsIn, XATTR_NAMESPACES, xattrsAt } from "./xattrs.js";
 
-/** Entries of the root that are no files of users: Safefile's own, and what ext4 makes in the root of a file system. */
+/** Names in the root directory that listings omit, because they are not users' files. */
 const NOT_LIVE = new Set([CONTROL, "lost+found"]);
 /** The most that `readSmall` reads. */
 const SMALL_BYTES_MAX = 64 * 1024;
@@ -69,7 +69,7 @@ export class PosixVolume implements Volume {
     /** `.safefile`, open for reading, because syncfs takes no descriptor that was opened with O_PATH. */
     private readonly synced: number,
     readonly kind: VolumeKind,
-    /** The reason for the kind. */
+    /** Why the volume was classified as local or network, for the log. */
     readonly kindReason: string,
     readonly bootId: string,
     private readonly onDurabilityError: OnDurabilityError,
@@ -221,7 +221,7 @@ export class PosixVolume implements Volume {
   async openFollowed(name: Name): Promise<Handle> {
     if (!this.caches) return this.openRead(name);
     await this.caches.beforeStat(name.at);
-    // EINVAL: the file system has no direct reads.
+    // EINVAL means that the file system does not support O_DIRECT. Fall back to cached reads then.
     const fd = await unless(["EINVAL"], openPlainFd(this.calls, name, constants.O_RDONLY | constants.O_DIRECT));
     if (fd === undefined) return this.openRead(name);
     try {
@@ -284,7 +284,7 @@ export class PosixVolume implements Volume {
 
   async makeDirectory(name: Name, mode?: number): Promise<void> {
     await this.calls.mkdir(name.at, 0o700);
-    // Not by mkdir, which removes the bits of the process's umask.
+    // Set the mode with chmod, because mkdir would apply the process's umask to it.
     if (mode !== undefined) await this.calls.chmod(name.at, mode & 0o777);
   }
 
@@ -331,8 +331,8 @@ export class PosixVolume implements Volume {
   }
 
   async copyDurably(source: Name, target: Name, targetRoot: Volume = this): Promise<void> {
-    // copyFile would follow a symlink, or wait for a FIFO, that another program puts there meanwhile. This descriptor
-    // is of a plain file (I12).
+    // Open the source as a plain file, and copy from that descriptor (I12). Given a path, copyFile would follow a
+    // symlink, or block on a FIFO, that another program has just put there.
     const from = await openPlainFd(this.calls, source, constants.O_RDONLY).catch(namingLive(source));
     const flags = constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE;
     await copyFile(`/proc/self/fd/${from}`, onDisk(target.at), flags).finally(() => release(this.calls, from));
@@ -389,7 +389,7 @@ export class PosixVolume implements Volume {
   }
 
   async close(): Promise<void> {
-    // The next replica removes any override notes that remain.
+    // Remove the recovery notes of mode-overrides.ts. A failure is harmless: another replica removes them later.
     await this.modeOverrides.endOwn().catch(() => undefined);
     await release(this.calls, this.synced);
     await release(this.calls, this.controlDirectory);

@@ -18,13 +18,16 @@ interface Process {
   readonly startTicks: string;
 }
 
-/** Fields 3 and 22 of /proc/<pid>/stat, counted after the command name, which may hold anything. */
+/** Parses fields 3 and 22 of /proc/<pid>/stat. Splitting starts after the command name, which may contain spaces. */
 function parseStat(stat: string): Process {
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return { state: fields[0] ?? "", startTicks: fields[19] ?? "" };
 }
 
-/** Undefined if it cannot be told: no descriptor is free, or other users' processes are hidden (hidepid). */
+/**
+ * Returns "none" if no process has this pid. Returns undefined if the process exists but its state cannot be read,
+ * because no descriptor is free or /proc hides it (hidepid).
+ */
 function processOf(pid: number): Process | "none" | undefined {
   try {
     return parseStat(readFileSync(`/proc/${pid}/stat`, "utf8"));
@@ -67,7 +70,7 @@ export function thisHost(bootId: string): Host {
   };
 }
 
-/** Stopped by a signal or a debugger, which may last for ever. */
+/** The states of a process that a signal or a debugger has stopped. It may never resume, so it is not proven alive. */
 const STOPPED = ["T", "t"];
 const OVER = ["Z", "X"];
 
@@ -76,6 +79,7 @@ function lifeOf(other: ProcessIdentity, own: ProcessIdentity): "over" | "running
   const found = processOf(other.pid);
   if (!found) return undefined;
   if (found === "none" || found.startTicks !== other.startTicks || OVER.includes(found.state)) return "over";
-  // An earlier incarnation (run of a replica) in this same process may have ended. Only its heartbeat shows that.
+  // Our own pid proves nothing: `other` may be an earlier run of a replica in this same process, which has ended. Only
+  // its heartbeat can show that.
   return other.pid === own.pid || STOPPED.includes(found.state) ? undefined : "running";
 }

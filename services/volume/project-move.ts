@@ -1,6 +1,7 @@
 /**
- * Lets a staged entry enter a directory with a project quota, which takes only inodes of its own project
- * (rename-boundary.ts). The owner of an inode may change its project, and the kernel charges the quota then.
+ * A directory with a project quota accepts a rename only of an inode of the same project (rename-boundary.ts). This
+ * module assigns a staged entry to that project, so that the rename succeeds. The owner of an inode may do that, and
+ * the kernel then counts the inode against the project's quota.
  */
 import { randomUUID } from "node:crypto";
 import { constants, readFileSync } from "node:fs";
@@ -20,7 +21,10 @@ const AT_FDCWD = -100;
 const RENAME_EXCHANGE = 2;
 const OWNER_READS = 0o400;
 
-/** The kernel changes projects only in the initial user namespace, which maps all users. */
+/**
+ * Whether this process may change project ids. The kernel allows that only in the initial user namespace, which is
+ * recognized by a uid map that covers all users.
+ */
 export function maySetProjects(): boolean {
   try {
     return /^\s*0\s+0\s+4294967295\s*$/.test(readFileSync("/proc/self/uid_map", "utf8"));
@@ -52,7 +56,10 @@ export async function moveToProject(staged: string, directory: number): Promise<
   return true;
 }
 
-/** Sets the project bottom-up. After a crash, the rename then fails with EXDEV again, which resumes this work. */
+/**
+ * Sets the project recursively, children first. After a crash, the top entry therefore still has its old project. Its
+ * rename fails with EXDEV again, and that restarts this work.
+ */
 async function assign(at: string, id: number, handsOn: boolean): Promise<void> {
   const { type, mode, specialBits = 0 } = await networkFileCalls.lstat(at);
   if (type !== "file" && type !== "directory") return;
@@ -62,7 +69,7 @@ async function assign(at: string, id: number, handsOn: boolean): Promise<void> {
   try {
     if (type === "directory") for (const { name } of await readEntries(at)) await assign(`${at}/${name}`, id, handsOn);
     await setProject(fd, { id, isInherited: handsOn && type === "directory" });
-    // XFS clears the setuid and setgid bits in that call.
+    // Restore the mode: it may have been widened above, and XFS clears setuid and setgid in `setProject`.
     if (type === "file" && (isShut || specialBits)) await pool.fchmod(fd, mode | specialBits);
   } finally {
     await pool.close(fd);
@@ -70,8 +77,9 @@ async function assign(at: string, id: number, handsOn: boolean): Promise<void> {
 }
 
 /**
- * A symlink cannot be opened to set its project, so this creates a new one that inherits it, and swaps the two.
- * RENAME_EXCHANGE fails if another writer has removed `staged` to fence the operation (I3).
+ * Gives a staged symlink the project `id`. A symlink cannot be opened for the ioctl. So this creates a copy in a
+ * scratch directory of that project, and swaps the two links. If another writer has removed `staged` to fence the
+ * operation, RENAME_EXCHANGE fails and does not recreate the name (I3).
  */
 async function remakeLink(staged: string, stat: Stat, id: number): Promise<void> {
   const target = await readLink(staged);

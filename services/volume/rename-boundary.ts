@@ -3,7 +3,7 @@
  *
  * - XFS, ext4 and F2FS rename an inode into a directory with the flag PROJINHERIT only if both have the same project
  *   id. A new inode gets its id from such a directory, and 0 from any other.
- * - CephFS renames only within the nearest directory above that has a quota.
+ * - CephFS renames only if source and target have the same nearest ancestor with a quota.
  */
 import fs, { constants } from "node:fs";
 import { pastLease } from "./kernel-lease.js";
@@ -13,7 +13,7 @@ import { pool } from "./pool.js";
 import { codeOf, type Direction } from "./volume.js";
 
 const ioctl = libc.func("int ioctl(int fd, unsigned long request, _Out_ uint8_t *found)");
-/** It fills a struct fsxattr, which has the flags at offset 0 and the project id at 12. */
+/** This ioctl fills a struct fsxattr, which has the flags at offset 0 and the project id at 12. */
 const FS_IOC_FSGETXATTR = 0x801c581f;
 const FS_IOC_FSSETXATTR = 0x401c5820;
 const ioctlWith = libc.func("int ioctl(int fd, unsigned long request, const uint8_t *given)");
@@ -72,7 +72,8 @@ export async function setProject(fd: number, { id, isInherited }: Project): Prom
 }
 
 /**
- * Whether projects forbid the rename. `live` is the project of the live directory for "in", and of the file for "out".
+ * Whether project quotas forbid a rename. `control` is the project of `.safefile`. For a rename from there into the
+ * tree ("in"), `live` is the project of the target directory. For the reverse ("out"), it is the project of the file.
  */
 export const crossesProjects = (direction: Direction, control: Project, live: Project): boolean =>
   direction === "in"
@@ -80,7 +81,8 @@ export const crossesProjects = (direction: Direction, control: Project, live: Pr
     : control.isInherited && control.id !== live.id;
 
 /**
- * Whether a CephFS quota lies on `.safefile`, or on an open directory or one above it, `depth` levels below the root.
+ * Whether a CephFS quota separates `.safefile` from `directory`, which lies `depth` levels below the volume's root.
+ * This checks both directories, and the ancestors of `directory` except the root.
  */
 export async function crossesCephQuota(control: number, directory: number, depth: number): Promise<boolean> {
   const above = Array.from({ length: depth }, (_, up) => `/proc/self/fd/${directory}/.${"/..".repeat(up)}`);

@@ -8,7 +8,10 @@ type Names = Pick<Volume, "kind" | "roots" | "stat" | "rename" | "link">;
 
 const mayRepeat = ({ kind, roots }: Names): boolean => kind === "network" || roots?.history.kind === "network";
 
-/** Renames a file or directory that no other replica would rename to `target`. Throws ENOENT only if it was removed. */
+/**
+ * A rename that throws ENOENT only if it really did not happen. No other replica may rename `source` to the same
+ * `target`, or its rename would be mistaken for this one.
+ */
 export async function renameOnce(volume: Names, source: Name, target: Name): Promise<void> {
   const own = mayRepeat(volume) ? await volume.stat(source) : undefined;
   try {

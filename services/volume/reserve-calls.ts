@@ -1,21 +1,28 @@
+/**
+ * Lets deletes and compaction write to a full volume, by drawing on the space reserve. The reserve consists of
+ * *spares*: preallocated files and directories (spares.ts).
+ */
 import { dirname } from "node:path";
 import { MEDIUM_BYTES } from "./reserve-size.js";
 import { isFull, mayUseReserve } from "./reserve-use.js";
 import { isPack, type Spares } from "./spares.js";
 import type { Handle, Name, Volume } from "./volume.js";
 
-/** How often one call may release spares. The limit keeps a program that fills the disk from draining the reserve. */
+/**
+ * How often one call may delete spares to free space. The limit keeps a program that fills the disk from draining the
+ * reserve.
+ */
 const RELEASES_MAX = 4;
 const COPIED_BYTES = 1024 * 1024;
 /**
- * The files that may be replaced by a larger spare. That rename can recreate a name that another replica has removed,
- * so it is never used for staged files, whose removal fences their operation (I3).
+ * Matches the files that may grow by having a larger spare renamed over them. Staged files are excluded. Another
+ * replica fences an operation by removing its staged file, and the rename would bring that name back (I3).
  */
 const MOVABLE = /\/(history|journal|audit)\/|\/checkpoint\.\d+$/;
 
 /**
  * The calls that allocate space, for work that may use the reserve. Each tries ordinary free space first, and then uses
- * *spares*: the preallocated files and directories of the reserve (spares.ts).
+ * spares.
  */
 export class ReserveCalls {
   constructor(

@@ -4,9 +4,12 @@ import type { Capacity } from "./volume.js";
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const GIB = 1024 * MIB;
-/** For a manifest, a checkpoint or a baton. */
+/** The size of a small reserve file: enough for a manifest, a checkpoint or a baton (a path's ownership record). */
 const SMALL_BYTES = 16 * KIB;
-/** For a segment of the journal. XFS wants 64 free blocks before it lets a directory grow. */
+/**
+ * The size of a medium reserve file, meant for a journal segment. It also exceeds the 64 free blocks that XFS requires
+ * before it lets a directory grow.
+ */
 export const MEDIUM_BYTES = 320 * KIB;
 const STEP_BYTES_MAX = 2.25 * GIB;
 /** A volume that is filling up keeps this much for a compaction step, even if its history needs less so far. */
@@ -25,7 +28,7 @@ const slots = (kind: string, count: number, sizeBytes: number): Slot[] =>
 
 const within = (least: number, value: number, most: number): number => Math.max(least, Math.min(value, most));
 
-/** The most that one step of compaction may write: a sixteenth of the volume, and a little more of a tiny one. */
+/** The most that one step of compaction may write: a sixteenth of the volume, or up to a twelfth of a tiny volume. */
 export const stepBytesOf = ({ sizeBytes }: Capacity): number =>
   Math.floor(within(MIB, Math.max(sizeBytes / 16, Math.min(sizeBytes / 12, STEP_BYTES_USUAL)), STEP_BYTES_MAX));
 

@@ -57,5 +57,8 @@ export async function orFromReserve<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Starts work that others share, without the mark of the caller that happens to start it. */
+/**
+ * Runs `work` without permission to use the reserve. Work that several callers share must not inherit that permission
+ * from the caller that happens to start it.
+ */
 export const withoutReserve = <T>(work: () => T): T => (mayUseReserve() ? current.run(undefined, work) : work());

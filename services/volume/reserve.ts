@@ -11,11 +11,11 @@ import type { Capacity, Space, Volume } from "./volume.js";
 
 const NEARLY_FULL = { freeBytes: 64 * 1024 * 1024, inodesFree: 64 };
 
-/** The reserve in one root. */
+/** The preallocated space in one root directory: `.safefile`, or a separate history root. */
 interface Part {
   readonly space: Space;
   readonly spares: Spares;
-  /** False for the tree if the history root is separate. The tree then needs no large spare for a pack. */
+  /** Whether this root stores packs. A root without packs does not need the large reserve file. */
   readonly hasPacks: boolean;
 }
 
@@ -33,7 +33,7 @@ export class Reserve {
   readonly volume: Volume;
   /** The most that one step of compaction may write, so that the reserve can hold it. */
   stepBytes = Number.POSITIVE_INFINITY;
-  /** With a history root, the same for the tree, which holds the journal. */
+  /** Like `stepBytes`, for the tree's file system, which holds the journal. Set only with a separate history root. */
   journalStepBytes = Number.POSITIVE_INFINITY;
   /** Asks its listeners how many bytes the largest compaction step would write now. */
   readonly neededBytes = new Emitter<[], number>();
@@ -61,9 +61,10 @@ export class Reserve {
       : reserved(real, true);
   }
 
-  /** Makes nothing on the volume: `fill` does. */
+  /** Only computes the sizes. No space is allocated until `fill` is called. */
   static async open(real: Volume, { reserveBytes }: { readonly reserveBytes?: number | undefined }): Promise<Reserve> {
-    // No default reserve where renames need space (btrfs): a change could begin, but neither commit nor abort.
+    // By default, keep no reserve on a file system whose renames need free space (btrfs). The reserve would let a
+    // change begin on a full volume, but the rename that commits or aborts the change would fail.
     const useless = new Set<Volume>();
     for (const root of real.roots ? [real.roots.tree, real.roots.history] : [real])
       if (reserveBytes === undefined && (await root.space?.().capacity())?.renamesNeedSpace) useless.add(root);
@@ -81,7 +82,7 @@ export class Reserve {
     return (await this.parts.find(({ hasPacks }) => hasPacks)?.space.capacity())?.freeBytes ?? Number.POSITIVE_INFINITY;
   }
 
-  /** The free space of the root that has less. */
+  /** The free space of the tree or of the history root, whichever is smaller. */
   async leastFreeBytes(): Promise<number> {
     return Math.min(...(await this.capacities()).map(({ freeBytes }) => freeBytes));
   }
@@ -90,7 +91,10 @@ export class Reserve {
     return Promise.all(this.parts.map(({ space }) => space.capacity()));
   }
 
-  /** Returns a function for how much the reserve will grow once the volume is nearly full, given a pack's size. */
+  /**
+   * The reserve grows when the volume becomes nearly full. The returned function predicts by how many bytes, given the
+   * size of a pack that compaction must then be able to write.
+   */
   async growth(): Promise<(packBytes: number) => number> {
     const part = this.parts.find(({ hasPacks }) => hasPacks);
     if (!part) return () => 0;
@@ -135,13 +139,17 @@ export class Reserve {
     this.isShort = isShort;
   }
 
-  /** Call this when a change found the volume full: another replica may be using the shared reserve. */
+  /**
+   * Marks the reserve as possibly incomplete, so that the next change refills it. Call this when a change has found the
+   * volume full, because another replica may have used the shared spares.
+   */
   doubt(): void {
     this.isShort = this.parts.length > 0;
   }
 
   /**
-   * Admission for a change that frees no space: a refill to await, if one is due. Rejects while the reserve is in use.
+   * Admission control for a change that frees no space. Rejects while the reserve is in use. If the reserve is short,
+   * it returns a refill for the change to await.
    */
   admission(): Promise<void> | undefined {
     if (this.callsByRoot.size > 0)
@@ -159,7 +167,8 @@ export class Reserve {
 
   private readonly refill = async (reserveUse: object): Promise<void> => {
     this.callsByRoot.delete(reserveUse);
-    // A running refill may have missed the spares just used, so start another. The periodic refill reports errors.
+    // A running refill may have missed the spares just used, so start another. Errors are ignored here, because the
+    // periodic refill reports them.
     await this.filling.underWay?.catch(() => undefined);
     await this.fill().catch(() => undefined);
   };

@@ -1,6 +1,4 @@
-/**
- * Rights that `Stat` leaves out: the setgid bit, by which entries inherit a directory's group, and POSIX ACLs (acl(5)).
- */
+/** Reads and sets a directory's *rights*: its owner, setgid and sticky bits, ACLs (acl(5)) and extended attributes. */
 
 import fs, { constants } from "node:fs";
 import { promisify } from "node:util";
@@ -26,7 +24,8 @@ const statOf = promisify(fs.stat);
 export const toRights = ({ uid, gid, mode }: fs.Stats, { extended, defaultAcl }: FoundXattrs): DirectoryRights => ({
   owner: { uid, gid },
   setgid: (mode & S_ISGID) !== 0,
-  // The ACL repeats the permission bits, which a temporary override (mode-overrides.ts) may have changed.
+  // The ACL includes the permission bits. If the directory is only temporarily writable (mode-overrides.ts), report the
+  // ACL with the original bits.
   acl: withMode(extended.acl, trueMode(mode)),
   defaultAcl,
   systemXattrs: extended.systemXattrs,
@@ -66,7 +65,10 @@ export async function setRights(path: string, mode: number, rights: DirectoryRig
   }
 }
 
-/** `Volume.giveRights`, for the directory that is open as the O_PATH descriptor `held`. */
+/**
+ * Changes the mode and rights of an existing directory in place (`Volume.giveRights`). `held` is an O_PATH descriptor
+ * of the directory.
+ */
 export async function giveRights(held: number, mode: number, rights: DirectoryRights): Promise<void> {
   const path = `/proc/self/fd/${held}`;
   const special = (rights.sticky ? S_ISVTX : 0) | (rights.setgid ? S_ISGID : 0);
@@ -75,13 +77,14 @@ export async function giveRights(held: number, mode: number, rights: DirectoryRi
     throw Object.assign(new Error("EPERM: a new mode would cost the directory its setgid bit"), { code: "EPERM" });
   const now = await readRights(path);
   const isModeKept = (trueMode(found.mode) & 0o777) === mode;
-  // chmod(2) rewrites an NFSv4 ACL. With the same mode, the ACL is set again afterwards.
+  // chmod(2) rewrites an NFSv4 ACL, so the ACL is normally set again afterwards. Skip that if only the mode is to
+  // change, because the old ACL would bring the old mode back.
   const late = isModeKept || !sameDirectoryRights(now, rights) ? lateWritesOf(rights) : [];
   // Use a single chmod if that is enough, so that a crash leaves no intermediate state. This matters most when a writer
   // reapplies the current rights only to test its permission.
   if (hasDirectoryRights(now, rights) && late.length === 0) return await pool.chmod(path, mode | special);
   const bits = trueMode(found.mode) & 0o7777;
-  // A service that is not root has to open its own directory, and to write its extended attributes.
+  // Give the owner full access for now. Without root, that is needed to open the directory and set its attributes.
   if ((bits & 0o700) !== 0o700) await pool.chmod(path, bits | 0o700);
   const before = await readRights(path);
   const fd = await pool.open(path, constants.O_RDONLY | constants.O_DIRECTORY);
@@ -107,7 +110,10 @@ export async function giveRights(held: number, mode: number, rights: DirectoryRi
   }
 }
 
-/** Clears a store directory's setgid bit and default ACL: staged files must inherit from their live directory. */
+/**
+ * Clears the setgid bit and the default ACL of a directory in `.safefile`. A file that is staged there must get its
+ * group and ACL from its final directory, and not inherit them from the staging directory.
+ */
 export async function handNothingOn(path: string): Promise<void> {
   const { setgid, defaultAcl } = await readRights(path);
   if (setgid) await pool.chmod(`${path}/.`, 0o700);

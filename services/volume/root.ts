@@ -26,9 +26,11 @@ export interface Root {
 }
 
 /**
- * Opens `directory` as a volume, and makes `.safefile/` on first use. Throws VolumeRefusedError for a directory that is
- * missing or that this process may not use, and for a file system that ignores case: there one file could have two
- * batons (ownership records), and `.safefile` another name (I12, I13).
+ * Opens `directory` as a volume, and creates `.safefile/` on first use. Throws VolumeRefusedError if the directory is
+ * missing or inaccessible.
+ *
+ * A case-insensitive file system is refused, too. There, two paths could name one file and be owned by two writers at
+ * once (I13), and a caller could reach `.safefile` under another name (I12).
  */
 export async function openRoot(directory: string): Promise<Root> {
   try {

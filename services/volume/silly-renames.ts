@@ -1,8 +1,8 @@
 /**
  * The NFS client of Linux replaces a file that is in use on its mount by two renames: first the file goes to
  * `.nfs<inode><count>` (a "silly rename"), then the new one takes its name (nfs_rename in fs/nfs/dir.c). Between them,
- * other hosts find no file. If the second one fails, as it does for a fenced operation, the path is left without a
- * file, which breaks atomic replacement (I2).
+ * other hosts find no file. The second rename fails if another writer has removed its source to fence the operation.
+ * The path is then left without a file, which breaks atomic replacement (I2).
  */
 import { dirname } from "node:path";
 import { NameGates } from "./name-gates.js";
@@ -64,7 +64,8 @@ function revocable(gates: NameGates, path: string, real: Handle): Handle {
 
 /** Replaces a live file that another local program may have open. After a failure, it undoes the silly rename. */
 async function replace(volume: Volume, source: Name, target: LiveName): Promise<void> {
-  // The silly name contains the cached inode number, which `peek` returns without asking the server.
+  // Note the inode number, to find the `.nfs…` name later. The client builds that name from its cached number, which
+  // `peek` returns without asking the server.
   const known = await volume.peek(target.path).catch(() => undefined);
   try {
     await volume.rename(source, target);

@@ -1,4 +1,4 @@
-/** The size of a slot: the largest content that a job for the worker thread carries. */
+/** The size of one shared buffer (a slot): the largest file content that a job for the worker thread carries. */
 export const SLOT_BYTES = 64 * 1024;
 const SLOTS = 128;
 
@@ -11,11 +11,15 @@ export class Slots {
   private readonly bytes = Buffer.from(this.memory);
   private readonly free = Array.from({ length: SLOTS }, (_, slot) => slot * SLOT_BYTES);
 
-  /** Copies `bytes` into a slot and returns its offset; or, if all are in use, a copy to be sent along. */
+  /**
+   * Copies `bytes` into a slot, and returns the slot's offset. If no slot is free or large enough, it returns a copy of
+   * the bytes, to be sent in the message instead.
+   */
   put(bytes: Uint8Array): number | Uint8Array {
     const offset = bytes.length <= SLOT_BYTES ? this.free.pop() : undefined;
     if (offset === undefined) return new Uint8Array(bytes);
-    // `set` and `copy` take ten times as long: into shared memory they copy unaligned bytes one by one.
+    // Copy with `fill`. `set` and `copy` are ten times slower, because they write unaligned data to shared memory byte
+    // by byte.
     this.bytes.fill(bytes, offset, offset + bytes.length);
     return offset;
   }

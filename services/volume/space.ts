@@ -25,14 +25,17 @@ const BLOCK_BYTES = 512;
 const WRITTEN_BYTES = 256 * 1024;
 const OPEN = constants.O_CREAT | constants.O_RDWR | constants.O_NOFOLLOW;
 
-/** Uses Node's file handles: a failed close loses no data here, whereas that of a `Handle` stops the replica. */
+/**
+ * Implements `Space` with Node's file handles. The volume's own `Handle` stops the replica if a close fails, which
+ * would be needless here: preallocated files hold no data.
+ */
 export class PosixSpace implements Space {
   /** `directory` is open for reading. */
   constructor(private readonly directory: number) {}
 
   async capacity(): Promise<Capacity> {
     const { type, bsize, blocks, bavail, files, ffree } = await statfs(`/proc/self/fd/${this.directory}`);
-    // A file system that makes inodes as it needs them reports none.
+    // A file system that allocates inodes dynamically reports a total of 0. Treat that as unlimited.
     const [inodes, inodesFree] = files > 0 ? [files, ffree] : [Infinity, Infinity];
     // Zero blocks mean an unknown size, not a full volume. CephFS reports that until its manager has statistics.
     const [sizeBytes, freeBytes] = blocks > 0 ? [blocks * bsize, bavail * bsize] : [Infinity, Infinity];
@@ -74,7 +77,7 @@ export class PosixSpace implements Space {
 
   async occupy(name: Name, sizeBytes: number): Promise<void> {
     await using file = await stallDetector.watch(open(name.at, OPEN, 0o600));
-    // Random, because a file system may compress or share other bytes.
+    // Write random bytes. A file system could compress or deduplicate zeros, and they would then reserve no space.
     for (let at = (await stallDetector.watch(file.stat())).size; at < sizeBytes; at += WRITTEN_BYTES) {
       const bytes = randomBytes(Math.min(WRITTEN_BYTES, sizeBytes - at));
       await stallDetector.watch(file.write(bytes, 0, bytes.length, at));

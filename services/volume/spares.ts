@@ -1,3 +1,7 @@
+/**
+ * *Spares* are the preallocated files and directories of the space reserve. They let deletes and compaction write to a
+ * full volume. Their names give their size class, such as `small.3` or `large.0` (reserve-size.ts).
+ */
 import { allOf } from "../model/each.js";
 import { MEDIUM_BYTES, type Slot } from "./reserve-size.js";
 import { isFull } from "./reserve-use.js";
@@ -7,14 +11,20 @@ const RESERVE = "reserve";
 /** The suffix of a spare that was filled with data instead of fallocate. It can be deleted, but not reused. */
 const WRITTEN = ".written";
 const UNSUPPORTED = ["ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EINVAL"];
-/** After a failed allocation the increment is halved, down to this size. */
+/** The smallest step by which a spare grows. After a failed allocation, the step is halved down to this size. */
 const GROWTH_BYTES_MIN = 256 * 1024;
 
 const RELEASED_MAX = 32;
 
-/** Spares that deletes may not use. A delete leaves batons (ownership records) whose space only compaction frees. */
+/**
+ * Spares that are kept for compaction, and that deletes may not use. A delete leaves ownership records (batons) behind,
+ * and only a compaction can free their space.
+ */
 const FOR_COMPACTION = /^(small\.\d|medium\.0|large\.0)(\.written)?$/;
-/** Spares that packs may not use, so that deletes and policies still work after a compaction ran out of space. */
+/**
+ * Spares that packs may not use, so that deletes and changes of retention policies still work after a compaction ran
+ * out of space.
+ */
 const NOT_FOR_PACKS = /^(small\.1[0-5]|medium\.1)(\.written)?$/;
 const OF_OPERATION = /\/(staging\/[^/]+\/(?!checkpoint\.)|(births|batons|objects|committed|fenced)\/)/;
 
@@ -37,7 +47,7 @@ export class Spares {
     this.canAllocate = volume.kind === "local";
   }
 
-  /** Makes what is missing of `slots`, as far as free space allows. True when nothing is missing. */
+  /** Creates or grows the spares that `slots` lists, as far as free space allows. True if all are complete. */
   async fill(slots: readonly Slot[]): Promise<boolean> {
     if (!(await this.refresh()) && !(await fits(this.makeDirectory(RESERVE)))) return false;
     const lacking = new Set<number>();
@@ -66,13 +76,13 @@ export class Spares {
     this.held.set(name, sizeBytes);
   }
 
-  /** Gives an empty directory the name `target`. False when there is none. Throws EEXIST as mkdir does. */
+  /** Renames a spare directory to `target`. False if none is available. Throws EEXIST as mkdir does. */
   async takeDirectory(target: Name): Promise<boolean> {
     await this.refresh();
     return await this.take([...this.held.keys()].filter(isDirectory), target);
   }
 
-  /** Gives the name `target` to the smallest file that holds `sizeBytes`. False when there is none. Throws EEXIST. */
+  /** Renames the smallest spare with at least `sizeBytes` to `target`. False if none is available. Throws EEXIST. */
   async takeFile(target: Name, sizeBytes: number, how?: "replace"): Promise<boolean> {
     await this.refresh();
     const fitting = this.filesFor(target).filter(
@@ -86,7 +96,7 @@ export class Spares {
     for (const name of names) {
       const source = this.nameOf(name);
       const found = await this.volume.stat(source);
-      // Another program may have written into it, or have linked equal files to each other.
+      // Skip a spare that another program has written to, or that a deduplication tool has hard-linked.
       if (found?.type === "file" && (found.sizeBytes > 0 || found.links > 1)) continue;
       try {
         await (how ? this.volume.rename(source, target) : this.space.renameNew(source, target));
@@ -95,7 +105,8 @@ export class Spares {
       } catch (error) {
         // The directory of the target would have to grow, or the file system lacks this kind of rename.
         if (isFull(error) || UNSUPPORTED.includes(codeOf(error) ?? "")) return false;
-        // Another replica was first, or the target's directory is gone, which the caller's own call then reports.
+        // ENOENT usually means that another replica has taken this spare, so try the next. It may also mean that the
+        // target's directory is gone. The caller finds that out when it retries its original call.
         if (codeOf(error) !== "ENOENT") throw error;
       }
     }

@@ -7,11 +7,20 @@ import { nextData, nextHole } from "./scan/untouched.js";
 import { tracked } from "./stall-detector.js";
 import { codeOf, type Handle, type Volume } from "./volume.js";
 
-/** The digest of a content covers its holes, and SHA-256 takes many minutes for this much. */
+/**
+ * Only a file of at least this size is skipped for being sparse. A digest must cover the holes too, and SHA-256 takes
+ * many minutes for this many bytes.
+ */
 const SPARSE_BYTES_MIN = 256 * 1024 ** 3;
-/** Files with a larger fraction of data, such as disk images, are worth hashing despite their size. */
+/**
+ * The largest fraction of data in a file that counts as nearly all holes. Files with more data, such as disk images,
+ * are worth hashing despite their size.
+ */
 const SPARSE_DATA_SHARE = 1e-4;
-/** Only a read that ends with so many zeros is followed by a search for data, so dense files cost no call. */
+/**
+ * The reader looks for a hole (SEEK_DATA) only after a read that ends in this block of zeros. Dense files thus cost no
+ * extra call.
+ */
 const ZEROS = Buffer.alloc(4096);
 
 const fstat = tracked(promisify(fs.fstat));
@@ -24,7 +33,10 @@ export async function isNearlyAllHoles(file: Handle, sizeBytes: number): Promise
   return (await nextHole(file.fd, 0).catch(() => sizeBytes)) < sizeBytes;
 }
 
-/** A reader for one pass that skips holes. Not on network volumes, where a stale cache could turn data into zeros. */
+/**
+ * Returns a reader for one sequential pass, which fills holes with zeros without reading them. On a network volume it
+ * reads everything, because a stale cache could report new data as a hole.
+ */
 export function sparseReader({ kind }: Pick<Volume, "kind">, file: Handle): Pick<Handle, "read"> {
   if (kind !== "local" || !(file instanceof PosixHandle)) return file;
   let hole = { from: 0, to: 0 };
@@ -36,7 +48,7 @@ export function sparseReader({ kind }: Pick<Volume, "kind">, file: Handle): Pick
   const read = async (into: Uint8Array, position: number): Promise<number> => {
     const end = position + into.length;
     if (hole.from <= position && end <= hole.to) {
-      // The caller digests the zeros on the event loop.
+      // No I/O happens here, so yield explicitly. Otherwise, hashing a large hole would block the event loop.
       await yieldIfDue();
       return into.fill(0).length;
     }

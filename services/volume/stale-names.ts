@@ -70,16 +70,16 @@ export function readWhole(volume: Volume, name: Name, bytesMax = Infinity): Prom
 }
 
 /**
- * Wraps a network volume. A call on an open file of the store throws ENOENT when the file was removed. ESTALE says that
- * another file has its name, or that a live file is gone. Read-only calls that open the file themselves are then
- * retried.
+ * Wraps a network volume so that calls on open files fail in a uniform way. ENOENT means that a file of the store was
+ * removed. ESTALE means that a file of the store was replaced, or that a user's file is gone. Read-only calls that open
+ * the file themselves are retried after ESTALE.
  */
 export function withoutStaleNames<Real extends Volume>(real: Real): Real {
   const wrapped: Real = Object.create(real);
   const guarded: Partial<Volume> = {
     openRead: async (name) => guard(real, name, await real.openRead(name)),
     openFollowed: async (name) => guard(real, name, await untilFresh(() => real.openFollowed(name))),
-    // On `wrapped`, so that it opens its file by the calls above.
+    // Run with `wrapped` as `this`, so that `readPiece` opens its file through the wrappers above.
     readPiece: (...values) => untilFresh(() => real.readPiece.apply(wrapped, values)),
   };
   // An NFS client keeps resolving a path to a removed directory until the parent is revalidated.

@@ -1,11 +1,11 @@
 /**
- * Tells whether the file system still answers: how many calls are under way, and how long none has come back. A volume
- * that hangs (its server is gone, it is frozen) occupies the threads of its calls and reports no error. This notices it
- * without a timer for each call (I14). The process has one detector, because all volumes share the threads.
+ * Detects a hung file system, such as one that is frozen or has lost its server. Calls then block their threads and
+ * report no error. The detector counts the calls in flight and notes when one last completed, so it needs no timer per
+ * call (I14). The process has one detector, because all volumes share the threads.
  */
 export class StallDetector {
   private underWay = 0;
-  /** When a call last came back, or when the first of those under way began; by the monotonic clock. */
+  /** The monotonic time of the last completion. It is also reset when a call starts while no other is in flight. */
   private signMs = 0;
   private probingSinceMs: number | undefined;
 

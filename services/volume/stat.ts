@@ -30,7 +30,7 @@ export const specialBitsOf = (type: EntryType, mode: number): Pick<Stat, "specia
 
 export const toStat = ({ ino, dev, size, mode, uid, gid, nlink, mtimeNs, ctimeNs }: fs.BigIntStats): Stat => ({
   type: typeOfMode(Number(mode)),
-  // Node reads all 64 bits as a signed number. Some network file systems use the highest one, too.
+  // Convert to unsigned: Node returns a signed number, and some network file systems set the highest bit.
   inode: BigInt.asUintN(64, ino),
   device: dev,
   sizeBytes: Number(size),

@@ -23,7 +23,7 @@ export async function bytesBelow({ at }: Name, seen = new Set<bigint>()): Promis
   return sizeBytes;
 }
 
-/** Gives a history root to this process's user alone, as `.safefile` is. */
+/** Makes a history root private to this process's user, like `.safefile`. */
 export async function closeToOthers(root: Volume): Promise<void> {
   const { at } = root.control(".");
   // EPERM is fine: a mount point may belong to root and be group-writable. The entries made in it are private.
@@ -34,7 +34,9 @@ export async function closeToOthers(root: Volume): Promise<void> {
 export class StoreCopy {
   files = 0;
   sizeBytes = 0;
-  /** The first copy of each file with several names, by the inode of its source. */
+  /**
+   * Maps the inode of a hard-linked source file to the path of its first copy. Further names are linked to that copy.
+   */
   private readonly firstCopies = new Map<bigint, Promise<string>>();
 
   /**
@@ -89,7 +91,8 @@ async function copyFile(source: string, target: string, { size, mtime }: BigIntS
     await fs.utimes(target, mtime, mtime);
     await flush(target);
   } catch (error) {
-    // After a failed flush, the cache would show the next run bytes that the disk lacks (I10).
+    // Remove the copy. After a failed fsync, the page cache may hold bytes that are not on the disk, and the next run
+    // would accept the file as complete (I10).
     await removeAll({ at: target }).catch(() => undefined);
     throw error;
   }

@@ -1,18 +1,21 @@
 import { lstatSync } from "node:fs";
 import path from "node:path";
 
-/** Identifies a volume's `.safefile` by stat alone, so that a client without access to it can recognize it. */
+/**
+ * Identifies a volume's `.safefile` by inode and birth time. A client can compare these with its own stat, even if it
+ * may not read the directory.
+ */
 export interface StoreMark {
   readonly inode: bigint;
   /** The birth time; undefined if the file system does not report it. */
   readonly createMs: number | undefined;
 }
 
-/** Read once at the start, so that the answer does not wait for a volume that hangs. */
+/** Call this once at startup and keep the result, so that later requests do not block on a hung volume. */
 export function storeMarkOf(root: string): StoreMark | undefined {
   const found = lstatSync(path.join(root, ".safefile"), { bigint: true, throwIfNoEntry: false });
   if (!found) return undefined;
-  // Without a time of birth, Node gives none or the change time.
+  // If the file system has no birth times, Node reports 0 or the ctime instead.
   const isBorn = found.birthtimeNs > 0n && found.birthtimeNs !== found.ctimeNs;
   return { inode: BigInt.asUintN(64, found.ino), createMs: isBorn ? Number(found.birthtimeMs) : undefined };
 }

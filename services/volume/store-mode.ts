@@ -1,7 +1,7 @@
 import { pool } from "./pool.js";
 import { succeeded, type Volume } from "./volume.js";
 
-/** The group's bits are also the mask of an ACL. */
+/** The permission bits of group and others. They cover ACL entries too, because the group bits are the ACL's mask. */
 const OF_OTHERS = 0o077;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * The names that any version gives to files below `.safefile/` (docs/internals/storage-format.md). All others are
- * foreign. A new kind of file needs a pattern here, or listings leave it out.
+ * The names that any version gives to files below `.safefile/` (docs/internals/storage-format.md). Any other name is
+ * *foreign*: another program has created it. A new kind of file needs a pattern here, or listings leave it out.
  */
 
 const ID = "[0-9A-Z]{26}";
@@ -11,7 +11,7 @@ const BATON = `\\d+(\\.(-|${OPERATION})){2}`;
 const DRAFT = `draft\\.${ID}`;
 const JOBS = "(captures|restores|tree-jobs)";
 
-/** Begins the name in `found/` of a foreign entry whose directory had to be removed. */
+/** The name prefix of a foreign entry that was moved to `found/`, so that its directory could be removed. */
 export const MOVED_FOREIGN = "foreign.";
 
 const TOP = [
@@ -19,7 +19,7 @@ const TOP = [
   "incarnations|members|generations|starts|locks|incidents|audit|redis|clock|mirror|reports|notified|reserve|lifted",
   `${JOBS}|found|server|rebuild|verification|repairing|repaired|outdated`,
   `format(\\.${ID})?|witness\\.\\d+|rebuilt\\.${ID}`,
-  // Names in a separate history root, which may be the top of a file system.
+  // These occur in a separate history root. That directory may be a mount point, hence `lost+found`.
   "volume|packed|lost\\+found|move\\.lock",
 ].join("|");
 
@@ -82,6 +82,6 @@ const RULES = [...FILTERED, ...UNFILTERED].map(([directory, own], at) => ({
   isFiltered: at < FILTERED.length,
 }));
 
-/** Undefined for a directory that may hold any name, such as a staged tree. */
+/** The rule for the names in a store directory. Undefined if any name is allowed there, as in a staged tree. */
 export const ruleOf = (controlPath: string | undefined): NameRule | undefined =>
   controlPath === undefined ? undefined : RULES.find(({ directory }) => directory.test(controlPath));

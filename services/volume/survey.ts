@@ -8,7 +8,10 @@ import { specialBitsOf, typeOfMode } from "./stat.js";
 import { releaseSync } from "./sync-calls.js";
 import type { Stat, Surveyed } from "./volume.js";
 
-/** A struct statx for each path, all zeros where the call failed; and each listing, joined by slashes. */
+/**
+ * The worker's reply. `stats` has one struct statx per path, all zeros if the stat failed. `lists` has one string per
+ * listed directory: its names, joined by slashes.
+ */
 export type PackedSurvey = readonly [stats: Uint8Array, lists: readonly (string | undefined)[]];
 
 /** The required statx mask: type, mode, links, owner, group, mtime, ctime, inode and size. */
@@ -16,7 +19,7 @@ const NEEDED = 0x3df;
 export const isComplete = (view: DataView, at: number): boolean => (view.getUint32(at, true) & NEEDED) === NEEDED;
 const scratch = new Uint8Array(STATX_BYTES);
 
-/** `Volume.survey`, on this thread. */
+/** Stats `paths` below `root`, then lists the directories `lists` below `control`, the descriptor of `.safefile`. */
 export function surveySync(
   root: number,
   control: number,
@@ -40,10 +43,11 @@ export function surveySync(
 }
 
 /**
- * The names in a control directory, joined by slashes; none if it is missing, and undefined after any other failure.
+ * The names in a directory of `.safefile`, joined by slashes. Returns "" if the directory is missing, and undefined
+ * after any other failure.
  */
 export function listSync(control: number, name: string): string | undefined {
-  // An exception for each missing directory would cost more than all the rest.
+  // Stat first: readdirSync throws for a missing directory, and an exception costs more than all other work here.
   if (statxSync(control, name, scratch) === "missing") return "";
   try {
     return fs.readdirSync(`/proc/self/fd/${control}/${name}`).join("/");
@@ -84,6 +88,6 @@ export function statAt(view: DataView, at: number): Stat {
 const timeAt = (view: DataView, at: number): bigint =>
   view.getBigInt64(at, true) * 1_000_000_000n + BigInt(view.getUint32(at + 8, true));
 
-/** makedev(3), for the kernel's 12 and 20 bits. */
+/** Combines a 12-bit major and a 20-bit minor device number, as makedev(3) does. */
 const deviceOf = (major: number, minor: number): bigint =>
   BigInt((minor >>> 8) * 2 ** 20 + major * 256 + (minor & 255));

@@ -16,18 +16,18 @@ const read = retryOnEstale(tracked((path: string) => readlink(onDisk(path), { en
 const lchown = tracked(atPath(promisify(fs.lchown)));
 const make = tracked((target: Uint8Array, path: string) => symlink(Buffer.from(target), onDisk(path)));
 
-/** `Volume.readLink`. The kernel answers EINVAL for what is no link. */
+/** Returns a link's target. Undefined if the path is missing or is not a symlink (EINVAL). */
 export const readLink = (path: string): Promise<Uint8Array | undefined> =>
   unless([...ABSENT_CODES, "EINVAL"], read(path));
 
-/** `Volume.makeLink`. */
+/** Creates a symlink with the given attributes, and returns its stat (`Volume.makeLink`). */
 export async function makeSymlink(
   path: string,
   target: Uint8Array,
   { owner, mtimeNs, systemXattrs = {} }: NewLink,
 ): Promise<Stat> {
   await make(target, path).catch(async (error: unknown) => {
-    // If an identical link exists, the call succeeded and was retransmitted after a lost reply.
+    // An NFS client retransmits a call whose reply was lost, and then gets EEXIST. So an identical link means success.
     const found = codeOf(error) === "EEXIST" && (await readLink(path));
     if (!found || !sameBytes(found, target)) throw error;
   });

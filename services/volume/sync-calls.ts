@@ -1,4 +1,4 @@
-/** Synchronous calls of the file system. The event loop makes none of them. */
+/** Synchronous file-system calls. They block, so they are meant for worker threads, not for the main event loop. */
 
 import { hash } from "node:crypto";
 import fs from "node:fs";
@@ -23,7 +23,7 @@ export function unlessCode<T>(codes: readonly string[], call: () => T): T | unde
   }
 }
 
-/** Runs a call whose failure may mean that written bytes are lost. */
+/** Runs a call whose failure may mean that written bytes are lost. Any error is rethrown as a DurabilityError. */
 export function durably(call: (fd: number) => void, fd: number): void {
   try {
     call(fd);
@@ -90,7 +90,8 @@ export function readAtSync(
 let scratch = Buffer.alloc(0);
 
 /**
- * Reads the first bytes of a file into a buffer that the next call overwrites. Only copies of it may leave this thread.
+ * Reads the first bytes of a file into a shared buffer, which the next call overwrites. Copy the result before sending
+ * it to another thread.
  */
 export function readScratchSync(fd: number, sizeBytes: number): Buffer {
   if (scratch.length < sizeBytes) scratch = Buffer.allocUnsafeSlow(sizeBytes);
@@ -117,7 +118,7 @@ export function writeContentSync(fd: number, bytes: Uint8Array, offset = 0): voi
   if (end < bytes.length) fs.ftruncateSync(fd, offset + bytes.length);
 }
 
-/** `FileCalls.fill`, on this thread. */
+/** Writes an empty file's content and attributes, and returns its stat and read-back digest (`FileCalls.fill`). */
 export function fillSync(fd: number, { bytes, mode, mtimeNs, owner }: FileFill): Inspected {
   writeContentSync(fd, bytes);
   beginWriteBackSync(fd);

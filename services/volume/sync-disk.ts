@@ -53,7 +53,7 @@ export class SyncLive implements DiskLive {
   }
 }
 
-/** The live directory that a job used last, with what the job has found out about it. */
+/** The cached parent directory of the most recent path: its descriptor, and the results of checks on it. */
 interface Parent {
   readonly path: string;
   readonly directory: number;
@@ -65,8 +65,8 @@ interface Parent {
 }
 
 /**
- * A local volume by synchronous calls, for one job of the volume's thread. The paths of a job are sorted, so it opens
- * and examines each of their directories about once.
+ * Synchronous access to a local volume, for one job (a batch of work) on the volume's worker thread. The last parent
+ * directory stays open. A job's paths are sorted, so each directory is opened and checked about once.
  */
 export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
   readonly kind = "local";
@@ -82,12 +82,15 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
     this.parent = undefined;
   }
 
-  /** A name in the history root comes as an absolute path. */
+  /** Resolves a name below `.safefile/`. A name in a separate history root is already absolute, and stays unchanged. */
   control(name: string): Name {
     return { at: name.startsWith("/proc/") ? name : `/proc/self/fd/${this.controlDirectory}/${name}` };
   }
 
-  /** The error gives no cause. The caller falls back to `Volume.locate`, which reports it. */
+  /**
+   * Opens a directory. The error need not say why that failed: the caller then falls back to `Volume.locate`, which
+   * reports the cause.
+   */
   private open(path: string): number {
     const directory = openBeneathSync(this.root, path || ".");
     if (directory === undefined) throw new Error("the directory cannot be opened");

@@ -1,3 +1,7 @@
+/**
+ * Runs quick file-system calls on one worker thread (kernel.ts), batched into messages. Slow calls use Node's thread
+ * pool instead. A *job* is a function that runs on the worker, and makes many calls in one round trip.
+ */
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
 import type { FileCalls, FileFill } from "./calls.js";
@@ -10,7 +14,10 @@ import { type PackedFound, unpackFound, unpackInspected, unpackStat } from "./st
 import { splitNames, unpackSurvey } from "./survey.js";
 import type { Inspected, Volume } from "./volume.js";
 
-/** Larger pieces go through the pool: other calls should not wait for them, and the thread needs a copy of them. */
+/**
+ * The largest read or write that the worker handles. A larger one uses Node's pool, because it would delay the other
+ * calls, and its bytes would have to be copied between the threads.
+ */
 const PIECE_BYTES_MAX = 64 * 1024;
 
 /**
@@ -22,7 +29,10 @@ const CALLS_MAX = 8;
 const MESSAGES_MAX = 8;
 const WEIGHT_MAX = 32;
 
-/** Compound calls, each of which replaces several round trips through the pool. */
+/**
+ * The calls that combine several system calls. They always use the worker, since the pool would need several round
+ * trips.
+ */
 const SEVERAL: ReadonlySet<SentCall[0]> = new Set([
   "fill",
   "statBeneath",
@@ -81,7 +91,7 @@ class CallThread {
   private worker: Worker | undefined;
   /** The messages that are not sent yet, the oldest first. */
   private readonly waiting: Message[] = [];
-  /** The buffers of the next call. */
+  /** The buffers that `own` has copied for the call being queued. `push` moves them into that call's message. */
   private readonly bytes: ArrayBuffer[] = [];
   /** The callers of each message under way, the oldest first. */
   private readonly sent: Waiting[][] = [];
@@ -116,7 +126,10 @@ class CallThread {
     return this.call("fill", fd, this.own(bytes), mode, mtimeNs, owner?.uid, owner?.gid);
   }
 
-  /** A copy to be transferred with the message. A part of a larger buffer would be sent with all of that buffer. */
+  /**
+   * Copies `bytes` into a buffer that is transferred with the message. Posting a view would clone its whole underlying
+   * buffer.
+   */
   private own(bytes: Uint8Array): Uint8Array {
     const own = new Uint8Array(bytes);
     this.bytes.push(own.buffer);
@@ -157,7 +170,7 @@ class CallThread {
     stallDetector.end();
     const callers = this.sent.shift() ?? [];
     if (this.waiting.length > 0) this.sendSoon();
-    // Only calls under way keep the process from ending.
+    // An idle worker must not keep the process alive.
     if (this.sent.length === 0) this.worker?.unref();
     for (const [at, answer] of answers.entries()) deliver(callers[at], answer);
   }
@@ -169,7 +182,7 @@ class CallThread {
       workerData: slots.memory,
     });
     worker.on("message", (answers: readonly KernelResult[]) => this.answered(answers));
-    // Thrown where nothing catches it: without its thread a replica cannot go on.
+    // Rethrow as an uncaught exception, which ends the process: a replica cannot work without this thread.
     worker.on("error", (error) => {
       throw error;
     });
@@ -188,13 +201,16 @@ export interface ThreadVolume {
   readonly onDurabilityError: OnDurabilityError;
 }
 
-/** The volumes that can run jobs on the thread. An unregistered wrapper gets no jobs, and so sees every call. */
+/**
+ * The volumes that can run jobs on the worker. A job bypasses the methods of `Volume`, so a wrapper that must intercept
+ * every call is not registered here.
+ */
 export const threadVolumes = new WeakMap<Volume, ThreadVolume>();
 
 /** Has the thread load the `JOBS` that a module exports. A job makes many calls in one round trip. */
 export const loadJobs = (module: URL): Promise<void> => calls.call("loadJobs", fileURLToPath(module));
 
-/** Each of the job's paths counts as a call of its message. */
+/** Runs a job on the worker. For the size of a batch, the job counts as `paths` calls. */
 export const sendJob = <T>(name: string, { root, control }: ThreadVolume, job: object, paths: number): Promise<T> =>
   calls.weighed(paths, ["job", name, root, control, job]);
 

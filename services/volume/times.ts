@@ -1,4 +1,7 @@
-/** Sets both times of an entry to the nanosecond. Node takes seconds as a double, which holds only microseconds. */
+/**
+ * Sets atime and mtime to the nanosecond, through libc. Node's own functions take seconds as a double, which is precise
+ * only to microseconds.
+ */
 import { callInPool, lastError, libc } from "./native.js";
 import { cString } from "./on-disk.js";
 
@@ -9,7 +12,7 @@ const NS = 1_000_000_000n;
 const AT_FDCWD = -100;
 const AT_SYMLINK_NOFOLLOW = 0x100;
 
-/** Two of struct timespec, whose nanoseconds count forward also before 1970. */
+/** Encodes a time as two struct timespec, for atime and mtime. `tv_nsec` must not be negative, even before 1970. */
 export function timesOf(timeNs: bigint): BigInt64Array {
   const nanos = ((timeNs % NS) + NS) % NS;
   const seconds = (timeNs - nanos) / NS;
@@ -25,7 +28,7 @@ export function setTimeSync(fd: number, timeNs: bigint): void {
   if (futimens(fd, timesOf(timeNs)) !== 0) throw lastError("futimens");
 }
 
-/** Follows no symbolic link in the last name. */
+/** Like `setTime`, by path. If the path is a symlink, it sets the times of the link itself. */
 export async function setTimeAt(path: string, timeNs: bigint): Promise<void> {
   await callInPool(utimensat, AT_FDCWD, cString(path), timesOf(timeNs), AT_SYMLINK_NOFOLLOW);
 }

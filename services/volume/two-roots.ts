@@ -1,3 +1,4 @@
+/** A volume has two *roots* if its history is stored outside the served tree: the tree, and the history root. */
 import { allOf } from "../model/each.js";
 import { isHistoryName, withinRoot } from "./history-root.js";
 import { threadVolumes } from "./thread.js";
@@ -23,7 +24,7 @@ const BY_NAME = [
 
 /**
  * Makes one volume of a tree and its history root. Each call goes to the root that holds its name, and each root may be
- * local or on a network. A flush of everything, or of the top directory, reaches both.
+ * local or on a network. `syncAll`, and an fsync of the store's top directory, apply to both roots.
  */
 export function joinRoots<Tree extends Volume>(roots: Roots & { readonly tree: Tree }): Tree {
   const { tree, history } = roots;

@@ -18,8 +18,8 @@ const unlink = promisify(fs.unlink);
 const readlink = promisify(fs.readlink);
 
 /**
- * An entry of a live directory by the bytes of its name, for names that are not valid paths. Its directory is held
- * open, so it never leads out of there (I12).
+ * A directory entry whose name is not a valid path, so it is addressed by the raw bytes of the name. The parent
+ * directory is held open, so another program cannot redirect the calls with a symlink (I12).
  */
 export class UnnamedEntry implements AsyncDisposable {
   private readonly directory: Name;
@@ -44,7 +44,7 @@ export class UnnamedEntry implements AsyncDisposable {
     name: Uint8Array,
     nextName: () => string,
   ): Promise<UnnamedEntry> {
-    // Any name will do, because only the directory is needed.
+    // `locate` opens the parent of a path. So pass a dummy name in `directory`.
     const live = await volume.locate((directory === "" ? "x" : `${directory}/x`) as FilePath);
     return new UnnamedEntry(volume, live, name, nextName);
   }
@@ -75,7 +75,7 @@ export class UnnamedEntry implements AsyncDisposable {
     }
   }
 
-  /** Moves it to `target`. A directory may take the place of an empty directory. */
+  /** Renames the entry to `target`. If the entry is a directory, it may replace an empty directory. */
   async rename(target: Name): Promise<void> {
     await stallDetector.watch(rename(this.at, onDisk(target.at)));
     await this.volume.syncDirectory(this.directory);

@@ -6,7 +6,7 @@ import { open, stat, unlink } from "node:fs/promises";
 import { ulid } from "ulid";
 import type { FileOwner } from "./volume.js";
 
-/** Global, because a process serves only one volume. */
+/** The mapped user, if there is one. It can be global, because a process serves only one volume. */
 let mapped: FileOwner | undefined;
 
 /** Undefined where the volume sees the process's own user. */
@@ -19,15 +19,16 @@ export const volumeUser = (): FileOwner => mapped ?? { uid: process.geteuid?.() 
 export async function learnUser(control: string, isPrivileged: boolean): Promise<void> {
   const uid = process.geteuid?.() ?? 0;
   const store = await stat(control);
-  // The fallback if no probe file can be created: an unprivileged process that can use a private store must be its
-  // owner. Root as the owner proves nothing, since it may be a stale cache entry (late-owners.ts).
+  // The mapped user is the owner of a newly created probe file. If no file can be created, guess the owner of
+  // `.safefile`: an unprivileged process that can use a private directory must own it. Never guess root, because a
+  // stale cache may wrongly show root as the owner (late-owners.ts).
   const guess = isPrivileged || store.uid === 0 || store.mode & 0o077 ? undefined : store;
   const seen = store.uid === uid ? store : await ownerOfNewFile(control).catch(() => guess);
   mapped = seen && seen.uid !== uid ? { uid: seen.uid, gid: seen.gid } : undefined;
 }
 
 async function ownerOfNewFile(control: string): Promise<FileOwner> {
-  // The probe is named like a temporary copy of the format file, which all versions ignore after a crash.
+  // Name the probe like a temporary copy of `.safefile/format`. If a crash leaves it behind, all versions ignore it.
   const probe = `${control}/format.${ulid()}`;
   try {
     await using file = await open(probe, "wx", 0o600);

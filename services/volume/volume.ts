@@ -12,20 +12,20 @@ import type { VolumeKind } from "./kind.js";
 /** A name that the calls below take. `at` is opaque outside this folder. */
 export interface Name {
   readonly at: string;
-  /** Set for a control name: its path below `.safefile/`. Its listings leave out foreign names (store-names.ts). */
+  /** Set for a control name: its path below `.safefile/`. Listings then omit other programs' files (store-names.ts). */
   readonly controlPath?: string;
 }
 
 /** A live name whose parent directory is held open, so that no other program can put a symlink in the way (I12). */
 export interface LiveName extends Name, AsyncDisposable {
   readonly path: FilePath;
-  /** Another name in the same directory. It is valid as long as this one. */
+  /** Another name in the same directory. It is valid until this `LiveName` is disposed. */
   beside(path: FilePath): Name & Pick<LiveName, "path">;
 }
 
 /**
- * Returns a name for which changes in a read-only directory fail, as they do with `isGuarded`. By default they override
- * the mode of such a directory if the service's user owns it (mode-overrides.ts).
+ * Returns a name whose changes fail in a read-only directory. The option `isGuarded` below has the same effect. By
+ * default, the service makes such a directory writable for a moment, if it owns it (mode-overrides.ts).
  */
 export const guarded = (live: LiveName): Name & Pick<LiveName, "path"> => ({ ...live });
 
@@ -40,7 +40,7 @@ export type DryRunCache = Map<string, Promise<void>>;
 /** An entry that a restore or a rollback brings back. Only such an entry may enter a directory with a project quota. */
 export interface RestoredEntry {
   readonly sizeBytes: number;
-  /** What the earlier entries of the operation leave of each project's quota. `dryRun` fills it. */
+  /** The bytes left in each project's quota after the operation's earlier entries. `dryRun` updates this map. */
   readonly quotas?: Map<number, number>;
 }
 
@@ -59,7 +59,7 @@ export interface LiveEntry {
   /** In its escaped form (model/spelling.ts). */
   readonly name: string;
   readonly type: EntryType;
-  /** The file system shows its snapshots here, so no path leads through it. */
+  /** Set for a directory that shows the file system's own snapshots. The service refuses paths through it. */
   readonly isSnapshots?: true;
 }
 
@@ -69,21 +69,21 @@ export interface FileOwner {
   readonly gid: number;
 }
 
-/** The beginning of the names of `FileMetadata.xattrs`. */
+/** The namespace prefix of user extended attributes. The keys of `FileMetadata.xattrs` omit it. */
 export const USER = "user.";
 /** The most that the API promises to keep, for all extended attributes of one file together. */
 export const XATTR_BYTES_MAX = 64 * 1024;
 
 /**
  * Attributes to set on a new file, as far as the file system and this process's rights allow. If the ACL cannot be set,
- * the mode is narrowed (`modeUnder`). If the owner cannot, privileges are dropped (`allowedForOwner`).
+ * the mode is narrowed (`modeUnder`). If the chown fails, setuid, setgid and capabilities are dropped.
  */
 export interface Attributes extends PartialMetadata {
   readonly mode: number;
   readonly mtimeNs: bigint;
-  /** `mtimeNs` only means "now", so `Handle.fill` may keep the time of its write if that is no earlier. */
+  /** True if `mtimeNs` is just the current time. `Handle.fill` may then keep a later mtime that its write has set. */
   readonly isNow?: boolean | undefined;
-  /** Throws XattrRefusedError for a `user.` attribute or an ACL that does not fit. */
+  /** If set, a `user.` attribute or ACL that cannot be stored throws XattrRefusedError, and is not just skipped. */
   readonly demandsXattrs?: boolean | undefined;
   /** If the group of `owner` cannot be set, narrow the group's rights (`withoutGroup`). */
   readonly isGroupBound?: boolean | undefined;
@@ -91,7 +91,7 @@ export interface Attributes extends PartialMetadata {
 
 export interface Stat {
   readonly type: EntryType;
-  /** 64 bits: never a JavaScript number, network file systems use them all. */
+  /** A bigint, because network file systems use all 64 bits. */
   readonly inode: bigint;
   readonly device: bigint;
   readonly sizeBytes: number;
@@ -121,7 +121,7 @@ export interface StatAndBytes {
 /** What `Volume.survey` found for one path. */
 export interface Surveyed {
   readonly stat: Stat;
-  /** The listing of the matching control directory; empty if that is missing. */
+  /** The listing of the control directory that was requested with this path; empty if that directory is missing. */
   readonly names: readonly string[];
 }
 
@@ -130,7 +130,7 @@ export interface Examined {
   readonly stat: Stat;
   /** Empty unless the entry is a plain file. */
   readonly extended: LiveAttributes;
-  /** For a plain file that has the size asked for and is still there. */
+  /** The digest. Set only for a plain file that has the requested size and could still be opened. */
   readonly sha256: Uint8Array | undefined;
 }
 
@@ -159,7 +159,7 @@ export interface Handle extends AsyncDisposable {
    * its data (I2). The device's cache is not flushed, so nothing is durable yet. Throws DurabilityError.
    */
   writeBack(): Promise<void>;
-  /** Begins to make the content durable, while the caller does something else. `writeBack` then waits for the end. */
+  /** Starts an fdatasync in the background. A later `writeBack` waits for its result. */
   beginSync(): void;
   /** Makes the content durable. Throws DurabilityError, after which nothing more may be acknowledged (I10). */
   sync(): Promise<void>;
@@ -178,13 +178,13 @@ export interface Capacity {
 /** The calls that preallocate the space reserve (reserve.ts). */
 export interface Space {
   capacity(): Promise<Capacity>;
-  /** The size of the blocks of a file; undefined when there is none. */
+  /** The bytes allocated to a file; undefined if the file does not exist. */
   heldBytes(name: Name): Promise<number | undefined>;
-  /** Makes a file unless it is there, and gives it blocks for `sizeBytes`. Its size stays. Throws ENOTSUP. */
+  /** Creates a file if needed, and preallocates `sizeBytes` without changing its size. May throw ENOTSUP. */
   allocate(name: Name, sizeBytes: number): Promise<void>;
   /** As `allocate`, by writing to the file. Every file system can do that. */
   occupy(name: Name, sizeBytes: number): Promise<void>;
-  /** A rename that replaces nothing. Throws EEXIST, or EINVAL where the file system has none. */
+  /** A rename with RENAME_NOREPLACE. Throws EEXIST, or EINVAL if the file system does not support that flag. */
   renameNew(source: Name, target: Name): Promise<void>;
 }
 
@@ -193,7 +193,7 @@ export interface Roots {
   readonly tree: Volume;
   /** Its control names lie directly in the history root, and it has no live files. */
   readonly history: Volume;
-  /** For messages. */
+  /** The path of the history root, for messages. */
   readonly historyPath: string;
   readonly isOneFileSystem: boolean;
 }
@@ -201,7 +201,7 @@ export interface Roots {
 export interface Volume {
   readonly roots?: Roots;
   readonly kind: VolumeKind;
-  /** Whether a host may go on finding a file by its old name while it uses the new one, as on GlusterFS. */
+  /** Whether a file's old name can stay in this host's cache after another host has renamed it, as on GlusterFS. */
   readonly keepsOldNames?: boolean;
   /** Whether new files get system attributes by themselves, as with SELinux and on NFS 4. */
   readonly assignsXattrs?: boolean;
@@ -212,32 +212,32 @@ export interface Volume {
   control(name: string): Name;
   /** Holds the parent directory of `path`. Throws ENOENT when there is none, NotPlainError for a symlink in the way. */
   locate(path: FilePath): Promise<LiveName>;
-  /** As `locate`, with what is there: undefined for nothing. */
+  /** Like `locate`, and also stats the entry. `stat` is undefined if the entry does not exist. */
   find(path: FilePath): Promise<{ live: LiveName; stat: Stat | undefined }>;
   /** Revalidates `path` in the caches of a network file system. Does nothing on a local volume. */
   refresh(path: FilePath): Promise<void>;
-  /** What is at `path`, undefined for nothing. Throws as `locate` does. */
+  /** Stats `path`; undefined if it does not exist. Throws as `locate` does. */
   peek(path: FilePath): Promise<Stat | undefined>;
   /**
-   * In one round trip: `peek` of each path, and after that `list` of the control directory at the same index of
-   * `lists`, if any. Where an answer is missing, for any reason, make the single calls.
+   * Stats each `paths[i]`, then lists each control directory `lists[i]`, all in one round trip to the worker thread.
+   * Any result may be undefined. The caller must then use `peek` and `list` for that path.
    */
   survey?(paths: readonly FilePath[], lists: readonly string[]): Promise<(Surveyed | undefined)[]>;
   /** `list` of control directories in one round trip; a missing one is empty. For an undefined result, call `list`. */
   listAll?(names: readonly string[]): Promise<(string[] | undefined)[]>;
   /**
-   * The plain file at `path` with its first bytes, up to `bytesMax`: open, stat and read in one round trip. Undefined
-   * when there is none, when it cannot be read, or when the single calls are as fast on this volume: make those then.
+   * Opens and stats a plain file, and reads up to `bytesMax`, in one round trip. Undefined after any failure, and on
+   * volumes where this saves nothing. The caller must then make the individual calls.
    */
   statAndRead(path: FilePath, bytesMax: number): Promise<StatAndBytes | undefined>;
-  /** What is at `path`, undefined for nothing; a plain file of `sizeBytes` with its digest. Throws as `locate` does. */
+  /** Like `peek`, with extended attributes. A plain file of exactly `sizeBytes` is also hashed. */
   examine(path: FilePath, sizeBytes: number): Promise<Examined | undefined>;
   /** As `locate`, after making the missing parents. Returns the directories made, deepest last. */
   locateWithParents(path: FilePath, isGuarded?: boolean): Promise<{ live: LiveName; made: FilePath[] }>;
   /**
-   * Throws the error that would keep a name at `path` from being made, replaced or removed until a person changes
-   * something: a missing right, an immutable file or directory, a mount, a quota, encryption. Changes nothing, and
-   * makes no name. Calls with the same `verdicts` may share cached results for a directory.
+   * Checks that `path` can be created, replaced or removed, and changes nothing. Throws for a lasting obstacle: a
+   * missing permission, an immutable entry, a mount, a quota or encryption. Calls that pass the same `verdicts` cache
+   * may share their results within a directory.
    */
   dryRun(path: FilePath, direction: Direction, options?: DryRunOptions): Promise<void>;
   /** Removes directories that `locateWithParents` made, as far as they are empty. */
@@ -245,7 +245,7 @@ export interface Volume {
   /** The entries of a live directory ("" is the root), unsorted, without `.safefile` and `lost+found`. */
   listLive(directory: FilePath | ""): Promise<LiveEntry[]>;
 
-  /** Creates a file that must not exist, with permission bits `mode` or for the service alone. Throws EEXIST. */
+  /** Creates a file that must not exist. `mode` defaults to 0600. Throws EEXIST. */
   create(name: Name, mode?: number): Promise<Handle>;
   /** Opens a plain file for reading and writing. Only for names that no other program knows. */
   openWrite(name: Name): Promise<Handle>;
@@ -271,7 +271,7 @@ export interface Volume {
   makeLink(name: Name, target: Uint8Array, attributes: NewLink): Promise<Stat>;
   /** The target of a symbolic link; undefined when nothing is there, or something else. */
   readLink(name: Name): Promise<Uint8Array | undefined>;
-  /** With permission bits `mode`, or for the service alone. */
+  /** Creates a directory. `mode` defaults to 0700. */
   makeDirectory(name: Name, mode?: number): Promise<void>;
   removeDirectory(name: Name): Promise<void>;
   /** Undefined if nothing has that name. `isSibling` skips revalidating a parent that the last `stat` has covered. */
@@ -279,8 +279,8 @@ export interface Volume {
   /** On a network volume: the server's current attributes of a file that is open for reading, if available. */
   statOpen?(live: LiveName, file: Handle): Promise<Stat | undefined>;
   /**
-   * Whether a single-use name is in its directory. Unlike `stat`, this never finds a name that another host has taken
-   * away: the cache of a network file system may show its file for a while.
+   * Whether a name exists, for names that are never reused. On a network volume this lists the parent directory,
+   * because `stat` may still find a cached file that another host has renamed or removed.
    */
   isThere(name: Name): Promise<boolean>;
   /** Entries of a control directory; undefined when it does not exist. */
@@ -291,7 +291,7 @@ export interface Volume {
   copyDurably(source: Name, target: Name, targetRoot?: Volume): Promise<void>;
   /** The extended attributes and the ACL of a plain file; none where the file system has none. */
   extended(name: Name): Promise<LiveAttributes>;
-  /** True if one call shows that `extended` would find nothing. */
+  /** A cheap check: true if `extended` would certainly find no attributes. */
   isBare?(name: Name): Promise<boolean>;
   /** Owner and ACLs of a live directory ("" is the root); undefined when it is not there. Throws as `locate` does. */
   rights(directory: FilePath | ""): Promise<DirectoryRights | undefined>;
@@ -311,14 +311,14 @@ export interface Volume {
   dateDirectory(directory: FilePath, mtimeNs: bigint): Promise<void>;
   /** Makes everything durable that was written so far, contents and names. Throws DurabilityError. */
   syncAll(): Promise<void>;
-  /** A volume without this keeps no reserve. */
+  /** The calls for free space and preallocation. A volume without this method keeps no space reserve. */
   space?(): Space;
   close(): Promise<void>;
 }
 
 /**
- * The code of a failed file-system call, such as "ENOENT"; undefined for other errors. It names the errnos that Node
- * only numbers, among them ESTALE and EDQUOT.
+ * The code of a failed file-system call, such as "ENOENT"; undefined for other errors. Errnos that Node reports only by
+ * number, such as ESTALE and EDQUOT, are translated to their names.
  */
 export const codeOf = (error: unknown): string | undefined =>
   error instanceof Error && "code" in error && typeof error.code === "string" ? errnoName(error.code) : undefined;
@@ -374,7 +374,7 @@ export class NotPlainError extends Error {
   }
 }
 
-/** The directory cannot be a volume; the sentence says why. */
+/** The directory cannot be a volume; the message says why. */
 export class VolumeRefusedError extends Error {}
 
 /** The history root cannot be used, or does not belong to the tree. The message says what to do. */

@@ -1,4 +1,7 @@
-/** Applies extended attributes and ACLs. The threads of a `Filler` follow the same order with synchronous calls. */
+/**
+ * Sets extended attributes and ACLs, and defines the order in which they must be set. The worker threads of the bulk
+ * writer (`Filler`) use the same order.
+ */
 
 import { dirname } from "node:path";
 import { hasEntries } from "../model/acl.js";
@@ -12,17 +15,23 @@ import { ACCESS_ACL_XATTR, DEFAULT_ACL_XATTR } from "./xattrs.js";
 /** A volume with fewer free blocks counts as full. */
 const BLOCKS_FREE_MIN = 16;
 const NOT_HELD = ["E2BIG", "ERANGE", "ENOTSUP", "EOPNOTSUPP"];
-/** Most system attributes need a capability. EINVAL answers a label or an id that this host does not know. */
+/**
+ * The errors for a system attribute that this process may not set. Most such attributes need a capability. EINVAL means
+ * that this host does not know a label or an id in the value.
+ */
 export const NOT_ALLOWED = ["EPERM", "EACCES", "EINVAL"];
 
 export type XattrWrite = readonly [name: string, value: Uint8Array];
 
-/** A write and chown(2) clear capabilities, and chmod(2) rewrites an NFSv4 ACL. */
+/**
+ * Whether an attribute must be set last. A write and chown(2) clear capabilities, and chmod(2) rewrites an NFSv4 ACL.
+ */
 const isLate = (name: string): boolean => isPrivilege(name) || name.startsWith(NFS4_ACL);
 
 /**
- * What is set before the owner and the mode. System attributes come first, so that no other takes their space. The
- * access ACL comes last: it may take the right to write from the owner, who needs that for `user.` attributes.
+ * The attributes to set before chown and chmod, in order. System attributes come first, because an inode has limited
+ * space for attributes. The access ACL comes last, because it may remove the owner's write permission, which setting
+ * `user.` attributes requires.
  */
 export function earlyWritesOf(wanted: PartialMetadata & { readonly defaultAcl?: Uint8Array }): XattrWrite[] {
   const { xattrs = NO_XATTRS, systemXattrs = NO_XATTRS, acl, defaultAcl } = wanted;
@@ -42,8 +51,8 @@ export const stepAttributesOf = (all: Attributes): Attributes =>
   hasOnlyModeAndOwner(all) && !all.isGroupBound ? { mode: all.mode, mtimeNs: all.mtimeNs, owner: all.owner } : all;
 
 /**
- * Sets what the file system and the rights of this process allow. Returns the names of the rest. Throws
- * XattrRefusedError as `Attributes.demandsXattrs` says.
+ * Sets the attributes, and returns the names of those that were refused. With `demandsXattrs`, a refused `user.`
+ * attribute or POSIX ACL throws XattrRefusedError instead.
  */
 export async function writeXattrs(
   holder: XattrHolder,

@@ -8,14 +8,14 @@ import { codeOf, USER, unless, XATTR_BYTES_MAX } from "./volume.js";
 
 export const ACCESS_ACL_XATTR = "system.posix_acl_access";
 export const DEFAULT_ACL_XATTR = "system.posix_acl_default";
-/** Each name that is stored begins with one of these. */
+/** The prefixes of all attribute names that a revision can store. */
 export const XATTR_NAMESPACES = [USER, "system.", "security.", "trusted."];
-/** Enough for a Windows ACL and an NFSv4 ACL, each of the largest size. */
+/** The size limit for a file's system attributes. It fits a Windows ACL and an NFSv4 ACL of the largest size. */
 const SYSTEM_BYTES_MAX = 3 * XATTR_BYTES_MAX;
 
-/** The file system has none, or the file or the attribute was removed after the listing. */
+/** Errors that mean "no attribute": the file system supports none, or the file or attribute was just removed. */
 const ABSENT = ["ENOTSUP", "EOPNOTSUPP", "ENOENT", "ENODATA"];
-/** An unreadable system attribute is skipped, so that the file itself can still be read. */
+/** The errors after which a system attribute is skipped, so that the file itself can still be read. */
 const UNREADABLE = [...ABSENT, "EACCES", "EPERM", "EINVAL", "EOVERFLOW", "E2BIG"];
 
 export interface FoundXattrs {

@@ -20,7 +20,7 @@ type CallName = keyof typeof calls;
 
 const ifPath = (value: unknown): unknown => (typeof value === "string" ? cString(value) : value);
 
-/** Negative after a failure. */
+/** Makes a libc call without throwing. The result is negative after a failure. */
 export const tryCall = (name: CallName, ...values: unknown[]): number => calls[name](...values.map(ifPath));
 
 export function call(name: CallName, ...values: unknown[]): number {

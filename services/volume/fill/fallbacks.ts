@@ -1,7 +1,8 @@
 import type { Answered, FillJob } from "./job.js";
 
 /**
- * A few steps fail in ordinary use, as for a path whose directory is gone. So many in a row point to a lasting cause.
+ * The number of consecutive failed steps that triggers a warning. A step is the work on one path. A few failures are
+ * normal, for example when a directory was removed, but this many point to a lasting cause.
  */
 const FAILED_STEPS_MIN = 100;
 /** The least time between two warnings. */
@@ -24,7 +25,8 @@ export class Fallbacks {
     const hasFailed = cause !== undefined && answers.every((answer) => answer === undefined);
     const count = hasFailed ? (this.failedSteps.get(to) ?? 0) + steps.length : 0;
     this.failedSteps.set(to, count);
-    // Without any answers the thread itself has failed, which is never ordinary.
+    // An empty `answers` means that the worker thread itself has failed. That is never normal, so warn without waiting
+    // for FAILED_STEPS_MIN.
     if ((count < FAILED_STEPS_MIN && answers.length > 0) || performance.now() < this.quietUntilMs) return;
     this.quietUntilMs = performance.now() + QUIET_MS;
     this.warn("files cannot be handled in bulk, so changes of whole trees are slower", `${to}: ${cause}`);

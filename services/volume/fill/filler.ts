@@ -26,7 +26,10 @@ import type {
   StageStep,
 } from "./job.js";
 
-/** More threads only contend for locks on a local file system. On a network volume they hide latency. */
+/**
+ * The most worker threads of a `Filler`. On a local file system, more threads would only contend for locks. On a
+ * network volume, many threads hide the latency.
+ */
 const THREADS_MAX = { local: 4, network: 16 };
 /** Jobs queued per thread, so that a thread does not idle while the event loop sends the next one. */
 const JOBS_AHEAD_MAX = 8;
@@ -84,7 +87,7 @@ export class Filler implements AsyncDisposable {
   }
 }
 
-/** A staged file as it read back. A hard link has no digest. */
+/** The result of reading a staged file back after it was written. A hard link has no digest. */
 export interface Made {
   readonly stat: Stat;
   readonly sha256?: Uint8Array | undefined;
@@ -100,7 +103,10 @@ export interface LiveProbe {
   readonly sha256: Uint8Array | undefined;
 }
 
-/** The event loop needs a core, too, and cannot keep more threads busy. */
+/**
+ * The worker threads that all `VolumeFiller`s share. There are at most two: the event loop needs a core of its own, and
+ * cannot produce work for more threads.
+ */
 const shared = threadsOf(availableParallelism() > 2 ? 2 : 1, JOBS_AHEAD_MAX);
 
 const fallbacks = new WeakMap<ThreadVolume, Fallbacks>();
@@ -125,7 +131,10 @@ export class VolumeFiller {
     this.directories = { root: volume.root, control: volume.control };
   }
 
-  /** Undefined for a network volume, where per-file calls run concurrently, and for a simulated or wrapped one. */
+  /**
+   * Returns undefined where bulk calls do not apply. A network volume makes its per-file calls concurrently instead. A
+   * simulated or wrapped volume must see each call, and so must work that uses the space reserve.
+   */
   static of(volume: Volume): VolumeFiller | undefined {
     const local = mayUseReserve() ? undefined : threadVolumes.get(volume);
     return local && new VolumeFiller(local);
@@ -143,7 +152,7 @@ export class VolumeFiller {
     );
   }
 
-  /** Makes nothing durable. The caller keeps the steps' `bytes`. */
+  /** Writes staged files, without an fsync. The steps' `bytes` are copied, so the caller can still use them. */
   async stage(given: readonly StageStep[]): Promise<(Made | undefined)[]> {
     const parts = given.flatMap((step) => (step.is === "file" ? step.bytes : []));
     const arena = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0));
@@ -161,7 +170,7 @@ export class VolumeFiller {
   async readBack(file: Handle, sizeBytes: number, listsChunks: boolean, signal: AbortSignal) {
     if (!(file instanceof PosixHandle)) return undefined;
     const cancelled = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-    // A dependent signal, because Node warns of more than ten listeners on one.
+    // Listen on a derived signal. Many files share `signal`, and Node warns if a signal has over ten listeners.
     using _listener = addAbortListener(AbortSignal.any([signal]), () => Atomics.store(cancelled, 0, 1));
     const step = { fd: file.fd, sizeBytes, listsChunks, cancelled };
     const [packed] = await this.run<PackedMade>({ to: "read back", steps: [step] });
@@ -176,7 +185,8 @@ export class VolumeFiller {
   /** Throws only DurabilityError: a fallback after a failed write-back would hide the data loss (I10). */
   private async run<Answer>(job: FillJob): Promise<(Answer | undefined)[]> {
     if (job.steps.length === 0) return [];
-    // A thread cannot start while the process has no descriptor or no memory left. The single calls may still work.
+    // A worker cannot start if the process is out of descriptors or memory. Return no answers then, so that the caller
+    // falls back to per-file calls, which may still work.
     const answered = await send<Answered<Answer>>(shared, job).catch(
       (error: unknown): Answered<Answer> => ({ answers: [], cause: String(error) }),
     );

@@ -39,14 +39,14 @@ export type FillStep = { readonly path: string } & (
       readonly attributes: Attributes;
       readonly isRead: boolean;
     }
-  /** Removes a file that cannot be finished. */
+  /** Removes a partly written file whose content cannot be completed. */
   | { readonly is: "nothing" }
 );
 
 /** The steps that stage a whole file. Their paths lie below `.safefile/`. */
 export type StageStep = FillStep & { readonly is: "file" | "copy" | "hard link"; readonly listsChunks?: boolean };
 
-/** A staged file as it read back. A hard link has no digest. */
+/** The result of reading a staged file back, as a tuple for transfer between threads. A hard link has no digest. */
 export type PackedMade = readonly [
   stat: PackedStat,
   sha256: string | undefined,
@@ -74,13 +74,18 @@ export interface Filled {
   readonly problems: FillProblem[];
   /** The number of entries whose owner this process was not allowed to set. */
   unowned: number;
-  /** Set when the job ended at a failure of the whole volume. An error would lose its code between threads. */
+  /**
+   * Set if a volume-wide error, such as ENOSPC, has ended the job. It is returned as data, because a thrown error would
+   * lose its `code` between threads.
+   */
   failure?: { readonly code: string; readonly path: string };
 }
 
 /**
- * Stats a path. With `direction`, it also does `Volume.dryRun`. A file of `sizeBytes` is hashed, unless it has the
- * ctime `ctimeNs`, extended attributes or an ACL.
+ * Stats a path. If `direction` is set, the step also checks that the path can be changed (`Volume.dryRun`).
+ *
+ * `sizeBytes` and `ctimeNs` are the expected values. A file with that size but another ctime may or may not have
+ * changed, so it is hashed. A file with extended attributes or an ACL is never hashed here.
  */
 export type ProbeStep = readonly [path: FilePath, direction: Direction | undefined, sizeBytes: number, ctimeNs: bigint];
 export type PackedProbe = readonly [stat: PackedStat | undefined, isChangeable: boolean, sha256: string | undefined];
@@ -89,14 +94,17 @@ export type PackedProbe = readonly [stat: PackedStat | undefined, isChangeable: 
 export interface Removal {
   readonly path: FilePath;
   readonly through: string;
-  /** The expected entry: an empty directory, or a file with this inode or this size and mtime. Others are kept. */
+  /**
+   * What the path is expected to hold: an empty directory, or a file. A file matches by its inode, or by its size and
+   * mtime together. An entry that does not match is not removed.
+   */
   readonly was: "directory" | { readonly sizeBytes: number; readonly mtimeNs: bigint; readonly inode?: bigint };
 }
 
 /** "taken": the entry was renamed into `.safefile/`, but could not be removed there. */
 export type Removed = "gone" | "taken";
 
-/** The result of a job on a volume that is served. */
+/** The result of every kind of job except "fill". These jobs run while replicas serve the volume. */
 export interface Answered<Answer> {
   /** One result per step. Undefined means that the caller must fall back to per-file calls. */
   readonly answers: (Answer | undefined)[];

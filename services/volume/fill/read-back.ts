@@ -1,4 +1,4 @@
-/** Reads back a large staged file, on a thread of the filler. */
+/** Reads back and hashes a large staged file, on a worker thread of the bulk writer (filler.ts). */
 import { createHash } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { ChunkLister } from "../../model/chunk-list.js";
@@ -6,10 +6,13 @@ import { packStat } from "../stat.js";
 import { readAtSync, statOfSync } from "../sync-calls.js";
 import type { Answered, PackedMade, ReadBackStep } from "./job.js";
 
-/** Holds four of the largest chunks. All jobs of the thread share it, so none keeps its bytes across an `await`. */
+/**
+ * The read buffer, with space for four content-defined chunks of the largest size. All jobs of this thread share the
+ * buffer, so a job must not rely on its bytes after an `await`.
+ */
 const window = Buffer.allocUnsafeSlow(1024 * 1024);
 
-/** The other jobs of the thread get a turn after each window. */
+/** Hashes the file, and lists its chunks if asked to. It yields after each read, so that other jobs can run. */
 export async function readBackFile({
   fd,
   sizeBytes,

@@ -23,7 +23,7 @@ import { readBackFile } from "./read-back.js";
 import { SyncLiveTree, statIn } from "./sync-live.js";
 
 const FICLONE = 0x40049409;
-/** For a smaller file, a reflink is slower than a copy. */
+/** A file above this size is copied by a reflink. For a smaller file, a plain copy is faster. */
 const CLONED_BYTES_MIN = 64 * 1024;
 const AT_SYMLINK_NOFOLLOW = 0x100;
 const AT_EMPTY_PATH = 0x1000;
@@ -38,7 +38,10 @@ const OF_ENTRY = ["ENAMETOOLONG", "EINVAL", "EILSEQ", "EFBIG", "EMLINK", "ENOENT
 /** Errors of an attribute that the file system does not take. ext4 says ENOSPC for one that is too large. */
 const OF_ATTRIBUTE = ["ENOTSUP", "EOPNOTSUPP", "E2BIG", "ERANGE", "ENOSPC", ...NOT_ALLOWED];
 const NO_ATTRIBUTE = ["ENODATA", "ENOTSUP", "EOPNOTSUPP"];
-/** A path that leaves the tree, or enters `.safefile`. The service has never accepted one. */
+/**
+ * Matches a path that leaves the tree or enters `.safefile`. This is only a safeguard: no version of the service has
+ * accepted such a path.
+ */
 const UNSAFE = new RegExp(`(^|/)\\.{0,2}(/|$)|^\\${CONTROL}(/|$)|\\0`);
 
 export function carryOut(job: FillJob): unknown {
@@ -102,7 +105,10 @@ class SyncFill {
     }
   }
 
-  /** Never replaces an entry: in a case-insensitive directory, that could be another file of the same transaction. */
+  /**
+   * Creates one staged entry, and fails if its name exists. In a case-insensitive directory, the existing entry could
+   * be another file of the same transaction, which must not be replaced.
+   */
   private stage(step: StageStep, live: SyncLiveTree): PackedMade {
     const [at, name] = this.locationOf(step);
     if (step.is === "hard link") call("linkat", live.parentOf(step.of).fd, baseNameOf(step.of), at, name, 0);
@@ -153,7 +159,7 @@ class SyncFill {
     return this.held.fd;
   }
 
-  /** For kernels without openat2, and to learn what is in the way. */
+  /** Opens a directory component by component. This works without openat2, and throws the errno of the obstacle. */
   private walk(path: string): number {
     let at = call("openat", this.root, ".", HOLD, 0);
     for (const name of path.split("/")) {
@@ -182,7 +188,8 @@ class SyncFill {
 
   private directory(at: number, name: string): void {
     const isNew = unlessCode(["EEXIST"], () => call("mkdirat", at, name, 0o700)) !== undefined;
-    // A new directory can inherit an ACL or a setgid bit only from the root. All other parents were cleared here.
+    // The code below clears inherited ACLs and setgid bits. A new directory needs that only directly below the root,
+    // because this method has already cleared every other parent.
     if (isNew && at !== this.root) return;
     const held = unlessCode(["ENOTDIR", "ELOOP"], () => call("openat", at, name, HOLD, 0));
     if (held === undefined) {
@@ -281,7 +288,7 @@ class SyncFill {
     } catch (error) {
       const code = codeOf(error) ?? "";
       if (!OF_ATTRIBUTE.includes(code)) throw error;
-      // A confined process may not set even the label that its files get anyway.
+      // A security module may forbid setting even the label that the file already has. Nothing is lost in that case.
       if (hasSystemXattr(tryXattrsOfSync(holder)?.extended.systemXattrs ?? NO_XATTRS, name, value)) return true;
       this.filled.problems.push({ path, lacks: "attribute", why: `the file system answers ${code} for ${name}` });
       return false;
@@ -299,7 +306,10 @@ class SyncFill {
   }
 }
 
-/** Sets the group early if it has more rights than others. Returns `wanted`, narrowed if the group cannot be set. */
+/**
+ * If `wanted` gives the group more rights than other users, this sets the file's group first. Returns the attributes to
+ * apply: `wanted`, or a copy without those extra rights if the group could not be set.
+ */
 function setGroup<Of extends Pick<Attributes, "mode" | "acl" | "owner">>(fd: number, wanted: Of): Of {
   if (!wanted.owner || !favoursGroup(wanted)) return wanted;
   const { gid } = wanted.owner;
@@ -323,7 +333,9 @@ function linked(at: number, name: string, { readBytes }: FillStep & { is: "hard 
   return [packStat(stat), undefined, bytes];
 }
 
-/** Shares blocks where the file system can. Another program may be appending to the source. */
+/**
+ * Copies by reflink where possible. Only `sizeBytes` are kept, since another program may be appending to the source.
+ */
 function copy(from: number, to: number, sizeBytes: number): void {
   if (sizeBytes > CLONED_BYTES_MIN && tryCall("ioctl", to, FICLONE, from) === 0) fs.ftruncateSync(to, sizeBytes);
   else writeContentSync(to, readScratchSync(from, sizeBytes));
@@ -333,7 +345,10 @@ const removeAcl = (fd: number, name: string): unknown => unlessCode(NO_ATTRIBUTE
 
 const closeDurably = (fd: number): void => durably(fs.closeSync, fd);
 
-/** A network file system may report a failed write only when the file is closed. */
+/**
+ * Runs `use`, then closes `fd`. An error of the close is thrown, because a network file system may report a failed
+ * write only then.
+ */
 function withOpen<T>(fd: number, use: (fd: number) => T, close: (fd: number) => void = fs.closeSync): T {
   let result: T;
   try {

@@ -1,6 +1,6 @@
 /**
- * The synchronous calls of a `Filler` on the live paths of a volume that is served. None follows a link or crosses a
- * mount (I12).
+ * The synchronous calls that the bulk writer's threads (filler.ts) make on users' files, while replicas serve the
+ * volume. No call follows a symlink or crosses a mount (I12).
  */
 import fs from "node:fs";
 import { baseNameOf, type FilePath, parentOf } from "../../model/path.js";
@@ -28,7 +28,10 @@ export function statIn(directory: number, name: string): Stat | undefined {
   return statAt(view, 0);
 }
 
-/** The live tree for one job. Its paths are sorted, so it opens and examines each of their directories about once. */
+/**
+ * Access to users' files during one job. The last parent directory stays open. A job's paths are sorted, so each
+ * directory is opened and checked about once.
+ */
 export class SyncLiveTree implements Disposable {
   /** The open parent directory. `verdicts` caches its `dryRun` results, keyed by `verdictKeyOf`. */
   private held: { readonly path: string; readonly fd: number; readonly verdicts: Map<string, boolean> } | undefined;

@@ -1,4 +1,4 @@
-/** The calls on a directory that is to become a volume. */
+/** Lists, creates and locks the target directory in which a volume is going to be rebuilt. */
 import { constants } from "node:fs";
 import { mkdir, readdir } from "node:fs/promises";
 import { lastError, libc } from "../native.js";
@@ -8,11 +8,11 @@ import { codeOf, type Name, succeeded, unless } from "../volume.js";
 const flock = libc.func("int flock(int fd, int operation)");
 const LOCK_AT_ONCE = 2 | 4;
 
-/** The names in `directory`, without what ext4 makes in the root of a file system. Undefined if it does not exist. */
+/** The names in `directory`, without ext4's `lost+found`. Undefined if the directory does not exist. */
 export const namesInTarget = async (directory: string): Promise<string[] | undefined> =>
   (await unless(["ENOENT"], readdir(directory)))?.filter((name) => name !== "lost+found").sort();
 
-/** Makes no parents: their absence points to a mistyped name, or to a missing mount. */
+/** Creates the directory, but not its parents: a missing parent points to a mistyped path or a missing mount. */
 export const makeTarget = (directory: string): Promise<boolean> => succeeded(mkdir(directory, 0o755), ["EEXIST"]);
 
 /** Locks a file until it is released or this process ends. Undefined while another process holds it. */

@@ -54,7 +54,7 @@ export class CallScanner implements Scanner {
     );
     await using live = first ? await slots.run(() => volume.locate(first)).catch(() => undefined) : undefined;
     if (!live) return names.map(() => undefined);
-    // Unlike `peek`, `stat` asks the server of an NFS volume.
+    // `stat` revalidates an NFS client's cache. The first call also covers the directory, so the others skip that.
     const stats = [await slots.run(() => volume.stat(live)).catch(() => undefined)];
     await eachOf(others, PARALLEL, async (path, at) => {
       stats[at + 1] = await slots.run(() => volume.stat(live.beside(path), true)).catch(() => undefined);

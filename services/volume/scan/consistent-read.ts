@@ -39,18 +39,21 @@ import { awaitWrites, openUntouched } from "./untouched.js";
 const CHUNK_BYTES = 512 * 1024;
 /** A long read stats the file at this interval, and gives up early if it can no longer be consistent. */
 const PART_BYTES = 64 * CHUNK_BYTES;
-/** Errors of a name that another program has removed or replaced between two calls. */
+/** The errors that occur when another program removes or replaces an entry between two calls. The read is retried. */
 const REPLACED = ["ENOENT", "ESTALE", "ENOTDIR", "ELOOP"];
 
 /** Takes the bytes of a file. A read that has to be repeated begins again at position 0. */
 export type Sink = (bytes: Uint8Array, position: number) => Promise<void> | void;
 
 export interface ConsistentReadOptions {
-  /** Whether a file of that size is read. */
+  /** Decides by a file's size whether to read its content. If not, only its attributes are returned. */
   readonly reads: (sizeBytes: number) => boolean;
   /** Receives the bytes. Its errors are rethrown, and never reported as an unreadable file. */
   readonly sink?: Sink | undefined;
-  /** A file with this ctime or a later one is read twice, because it could change again within the same clock tick. */
+  /**
+   * A file whose ctime is at or after this time is read twice. It could change again within the same clock tick, and
+   * its timestamps would not show that.
+   */
   readonly settledNs: bigint;
   /** Revalidates the caches of a network volume first. */
   readonly refreshes: boolean;
@@ -65,7 +68,7 @@ export interface ConsistentReadOptions {
 class SinkError extends Error {}
 
 async function statAnew(volume: Volume, live: LiveName): Promise<Stat | undefined> {
-  // A cache would hide that another host has begun to write.
+  // Revalidate first: on a network volume, cached attributes would hide that another host has begun to write.
   await volume.refresh(live.path);
   return await volume.stat(live);
 }
@@ -86,9 +89,9 @@ type Bytes = Pick<Content, "sha256" | "sizeBytes" | "body">;
 export interface ReadDestination {
   /** A content up to this size is returned inline. */
   readonly inlineBytesMax: number;
-  /** Whether the volume has the feature for `isUnsteady` and `hardLink`. */
+  /** Whether the volume's storage format can record `isUnsteady` and `hardLink`. */
   readonly isExact: boolean;
-  /** Reads a larger content. `read` is the number of the attempt. */
+  /** Reads and stores a content above `inlineBytesMax`. `read` is the number of the attempt. */
   large(read: number): Promise<Bytes>;
   /** Called with the content of each attempt that is discarded as inconsistent. */
   discard?(content: Content): Promise<unknown> | undefined;
@@ -136,7 +139,7 @@ async function readSmall(volume: Volume, live: LiveName, { sizeBytes }: Stat, { 
   return { sha256: hash("sha256", bytes, "buffer"), sizeBytes: bytes.length, body: { inline: Buffer.from(bytes) } };
 }
 
-/** The result is a state that the entry has had, unless it is marked `isUnsteady`. */
+/** Reads an entry for a capture. The entry really had the returned state, unless that is marked `isUnsteady`. */
 export async function readConsistently(
   volume: Volume,
   path: FilePath,
@@ -216,8 +219,8 @@ async function readFile(
   // A stat by descriptor saves a round trip per path component. A rename or replacement still shows in the ctime.
   const statNow = async () => (await volume.statOpen?.(live, file)) ?? (await statAnew(volume, live));
   const mayCount = async () => isUnchangedOrGrown(stat, await statNow());
-  // Waiting for a write in progress costs a round trip on a network volume. Skip it there for a small file with an old
-  // ctime: a write of so few bytes has long finished.
+  // Whether to wait for a write(2) in progress before reading. On a network volume that costs a round trip, so it is
+  // skipped there for a small file with an old ctime. A write of so few bytes has long finished.
   const awaits = volume.kind === "local" || isYoung || stat.sizeBytes > CHUNK_BYTES;
   const digest = async (sizeBytes: number, to: Sink | undefined, goesOn: typeof mayCount | undefined) => {
     if (awaits && file instanceof PosixHandle) await awaitWrites(file.fd);
@@ -243,7 +246,7 @@ async function readFile(
 export async function openLive(volume: Volume, live: LiveName, isYoung: boolean): Promise<Handle> {
   const local = threadVolumes.get(volume);
   if (local) return new PosixHandle(pool, await openUntouched(live.at), local.onDurabilityError, true);
-  // The cache of a network volume may hold older pages of a file that has just changed.
+  // Bypass the page cache for a file that has just changed: on a network volume, the cached pages may be stale.
   return await (isYoung ? volume.openFollowed(live) : volume.openRead(live));
 }
 

@@ -3,15 +3,20 @@ import { baseNameOf, type FilePath, parentOf } from "../../model/path.js";
 import { pool } from "../pool.js";
 import { codeOf, unless, type Volume } from "../volume.js";
 
-/** The client's copy of a file's attributes lasts for up to two ticks of its clock, which counts seconds. */
+/**
+ * How long to wait for the GlusterFS client to drop a stale name. It caches a file's attributes for up to two seconds.
+ */
 const FORGET_MS_MAX = 3_000;
 const FORGET_STEP_MS = 20;
 
 /**
- * Detects stale names that a rename on another host has left in this host's cache (`Volume.keepsOldNames`). The
- * GlusterFS client answers a lookup from its cache while the inode's attributes are fresh, and each use of the new name
- * refreshes them. Listings are correct, so a name that stat finds but no listing has is suspect. Listings are cached:
- * use one instance per piece of work.
+ * Detects a file's old name that stays in this host's cache after another host has renamed the file.
+ *
+ * The GlusterFS client answers lookups from its cache while the inode's attributes are fresh. Each use of the new name
+ * refreshes those attributes, and so keeps the old name alive. Directory listings are correct, though. So a name is
+ * suspect if stat finds it and its directory does not list it.
+ *
+ * An instance caches its listings, so use a new instance for each task.
  */
 export class OldNames {
   private readonly listings = new Map<string, Promise<ReadonlySet<string> | undefined>>();
@@ -23,7 +28,7 @@ export class OldNames {
     return (await this.unlisted(path)) !== undefined;
   }
 
-  /** For a path that a stat has found. Returns true if the name was stale, and has now been evicted from the cache. */
+  /** Checks a path that a stat has found. Returns true if the name was stale, and is now evicted from the cache. */
   async drop(path: FilePath): Promise<boolean> {
     const old = await this.unlisted(path);
     if (old === undefined) return false;
@@ -43,15 +48,19 @@ export class OldNames {
   }
 
   /**
-   * Forces a lookup that bypasses the kernel's cache, by using the name as the target of link(2). No link is created,
-   * because the source is a directory. Once the lookup reaches the server, kernel and client drop a stale name.
+   * Whether `path` exists, by a lookup that bypasses the kernel's cache. link(2) makes such a lookup for its target,
+   * and fails with EEXIST if the target exists. No link is ever created, because the source is a directory. Once the
+   * lookup reaches the server, the kernel and the client drop a stale name.
    */
   private async isFound(path: FilePath): Promise<boolean> {
     await using live = await unless(["ENOENT", "ENOTDIR"], this.volume.locate(path));
     return live !== undefined && (await pool.link(this.volume.control("").at, live.at).catch(codeOf)) === "EEXIST";
   }
 
-  /** Undefined for a directory that cannot be listed. That proves nothing, and the walk reports it. */
+  /**
+   * The cached listing of a directory. Undefined if the listing fails. No name in the directory then counts as stale,
+   * and the caller's tree walk reports the error.
+   */
   private namesIn(directory: FilePath | ""): Promise<ReadonlySet<string> | undefined> {
     const listing =
       this.listings.get(directory) ??

@@ -14,10 +14,10 @@ export const READS_MAX = 3;
 /** A listing includes the stats of this many names, so most directories take one round trip. */
 export const STATS_MAX = 512;
 
-/** The file system has said that nothing has the name, or that no directory leads to it. */
+/** The path certainly does not exist: its entry or one of its parent directories is missing. */
 export interface Missing {
   readonly is: "missing";
-  /** The change time of the nearest entry above it. The name was gone by then. */
+  /** The ctime of the nearest ancestor that exists. The path has been missing at least since then. */
   readonly sinceNs: bigint;
 }
 
@@ -46,7 +46,10 @@ export interface ScannedEntry {
   readonly sha256?: Uint8Array | undefined;
   /** The content of a file, if that was asked for, or the target of a link. */
   readonly bytes?: Uint8Array | undefined;
-  /** The exception, which only `ConsistentReadOptions.allowsFuzzyRead` allows: the file changed while it was read. */
+  /**
+   * Set if the file changed while it was read, so this state is not consistent. That is possible only with
+   * `ConsistentReadOptions.allowsFuzzyRead`.
+   */
   readonly isUnsteady?: true | undefined;
 }
 
@@ -55,8 +58,8 @@ export type ProbeResult = Missing | ScanObstacle | ScannedEntry;
 export interface ListedDirectory {
   readonly is: "directory";
   /**
-   * The escaped names (model/spelling.ts), sorted, as latin1 with one character per byte, each followed by a slash. A
-   * single string is smaller and faster than an array.
+   * All names, sorted, each followed by a slash. A single string is smaller and faster than an array. The names are
+   * escaped (model/spelling.ts), and each byte of their UTF-8 is one latin1 character.
    */
   readonly names: string;
   /** The stats of the first STATS_MAX names, as `Scanner.stats` returns them. */
@@ -65,13 +68,16 @@ export interface ListedDirectory {
 
 export interface ProbeRequest {
   readonly path: FilePath;
-  /** A file up to this size is read. -1 for none. */
+  /** The content of a file up to this size is returned. With -1, no content is returned. */
   readonly bytesMax: number;
   /** A file of exactly this size is hashed, unless it exceeds PROBE_BYTES_MAX. */
   readonly digestAt: number;
-  /** Its size when it was listed. */
+  /** The file's size when its directory was listed. */
   readonly sizeBytes: number;
-  /** Whether a cache could show an older state than the path's newest revision. */
+  /**
+   * Whether the path has revisions. If so, network caches are revalidated first, because they could show a state older
+   * than the newest revision.
+   */
   readonly hasHistory: boolean;
 }
 
@@ -84,11 +90,11 @@ export const needsRead = ({ bytesMax, digestAt }: ProbeRequest, sizeBytes: numbe
 export interface Scanner {
   /** The entries of a directory; "" is the root. */
   list(directory: string): Promise<ListedDirectory | Missing | ScanObstacle>;
-  /** The attributes of names in a directory. Undefined for a mount, and after any failure: `probe` has the reason. */
+  /** Stats names in a directory. A result is undefined for a mount point or a failure; `probe` returns the reason. */
   stats(directory: string, names: readonly string[]): Promise<(Stat | undefined)[]>;
   /**
    * Stats sorted paths, and reads them as requested. A file whose ctime is `settledNs` or later could change again
-   * within the same clock tick, so it is read twice.
+   * within the same clock tick, without a new timestamp, so it is read twice.
    */
   probe(wanted: readonly ProbeRequest[], settledNs: bigint): Promise<ProbeResult[]>;
 }
@@ -99,7 +105,7 @@ export const isUnchanged = (before: Stat, after: Stat | undefined): boolean =>
   before.mtimeNs === after.mtimeNs &&
   before.sizeBytes === after.sizeBytes;
 
-/** Whether the file may only have been appended to. A second read with the same digest shows that. */
+/** Whether the same inode has become larger. To confirm a pure append, the caller hashes the original range again. */
 export const hasGrown = (before: Stat, after: Stat | undefined): boolean =>
   before.inode === after?.inode && before.sizeBytes < after.sizeBytes;
 
@@ -116,6 +122,6 @@ export const textOfSpelling = (name: string): string =>
 
 export const joinNames = (names: readonly string[]): string => (names.length > 0 ? `${names.join("/")}/` : "");
 
-/** Entries of the root that are no files of users, as in `Volume.listLive`. */
+/** Whether `name` is one of the entries in the root that are not users' files. Listings omit them. */
 export const isOwnName = (directory: string, name: string): boolean =>
   directory === "" && (name === ".safefile" || name === "lost+found");

@@ -1,4 +1,6 @@
-/** The work of `ThreadScanner`, by synchronous calls. Only its threads run this. */
+/**
+ * Lists, stats and reads files with synchronous calls. This code runs only on the worker threads of `ThreadScanner`.
+ */
 
 import { createHash, hash } from "node:crypto";
 import fs from "node:fs";
@@ -84,7 +86,7 @@ export function listDirectory(root: number, path: string) {
   const directory = openDirectory(root, path);
   if (typeof directory !== "number") return directory;
   try {
-    // A listing during a rename may have a name twice.
+    // Drop duplicates: a listing that runs during a rename may return a name twice.
     const names = namesSync(directory)
       .map(keyOfName)
       .sort()
@@ -145,7 +147,7 @@ export function probeEntries(
   return probed;
 }
 
-/** Errors of a name that another program has removed or replaced between two calls. */
+/** The errors that occur when another program removes or replaces an entry between two calls. The read is retried. */
 const REPLACED = ["ENOENT", "ELOOP", "ENOTDIR", "ENXIO", "EINVAL", "ENODATA"];
 
 function probeOne(directory: number, wanted: ProbeRequest, settledNs: bigint, arena: Arena): ProbeResult {
@@ -165,7 +167,10 @@ function probeOne(directory: number, wanted: ProbeRequest, settledNs: bigint, ar
   return { is: "changing" };
 }
 
-/** A subvolume of btrfs is no mount, but has a device of its own. */
+/**
+ * Whether the entry is a btrfs subvolume named `.snapshot` or `.snapshots`. A subvolume is not a mount point, so it is
+ * recognized by its different device number.
+ */
 const isSnapshots = (directory: number, name: string, { type, device }: Stat): boolean =>
   type === "directory" && hasSnapshotsName(name) && device !== statSync(directory, "")?.device;
 
@@ -189,7 +194,8 @@ function readOpen(
   try {
     const found = hasXattrsSync(fd) ? xattrsOfSync(fd) : NONE_FOUND;
     if (stat.type === "directory") {
-      // Do not compare a directory's times: they change with every entry, which needs no new revision.
+      // Compare only inode, type and mode. A directory's times change whenever an entry is added or removed, and that
+      // does not count as a change of the directory itself.
       const now = fs.fstatSync(fd);
       const rights = toRights(now, found);
       const isSame =
@@ -214,10 +220,10 @@ function readOpen(
   }
 }
 
-/** For bytes that are only digested. */
+/** A reused read buffer for contents that are hashed but not returned. */
 const piece = Buffer.allocUnsafeSlow(256 * 1024);
 
-/** Reads a file into `into`, or piece by piece. Returns "" if it ends early. */
+/** Returns a file's SHA-256, or "" if the file is shorter than `sizeBytes`. If `into` is given, it gets the content. */
 function digestOf(fd: number, sizeBytes: number, into = piece.subarray(0, sizeBytes) as Buffer): string {
   awaitWritesSync(fd);
   const digest = sizeBytes > into.length ? createHash("sha256") : undefined;

@@ -8,7 +8,7 @@ import type { ListedDirectory, Missing, ProbeRequest, ProbeResult, Scanner, Scan
 import type { listDirectory } from "./sync-scan.js";
 import type { ScanJob } from "./worker.js";
 
-/** One reads files while the other lists directories, or waits for the disk. */
+/** The number of worker threads. One can read files while the other lists directories or waits for the disk. */
 const THREADS_MAX = 2;
 /** Jobs queued per thread, so that a thread does not idle while the event loop sends the next one. */
 const JOBS_AHEAD_MAX = 16;
@@ -47,8 +47,8 @@ export class ThreadScanner implements Scanner {
   async probe(wanted: readonly ProbeRequest[], settledNs: bigint): Promise<ProbeResult[]> {
     const probed: ProbeResult[] = [];
     let pending = [...wanted.keys()];
-    // Retry files under a kernel lease (kernel-lease.ts) from here, so that the threads stay free for other jobs, and
-    // all leases are broken in parallel.
+    // A file cannot be opened while Samba or an NFS server holds a kernel lease on it (kernel-lease.ts). Retry such
+    // files here, not in the worker. The threads then stay free for other jobs, and all leases are broken in parallel.
     await until(LEASE_BREAK, async () => {
       const some = pending.map((at) => wanted[at]!);
       const found = await run<ProbeResult[]>({ to: "look", root: this.root, wanted: some, settledNs });

@@ -7,7 +7,10 @@ import { pool } from "../pool.js";
 import { codeOf } from "../volume.js";
 
 const openat = libc.func("int openat(int at, const char *path, int flags)");
-/** glibc has a function for this call only since version 2.30. All 64-bit ports since arm64 share their numbers. */
+/**
+ * The system call number of getdents64, for which glibc has no wrapper before 2.30. It is 61 on arm64 and on all newer
+ * 64-bit architectures.
+ */
 const GETDENTS64 = ({ x64: 217, ppc64: 202, s390x: 220 } as Record<string, number>)[process.arch] ?? 61;
 const getdents = libc.func("long syscall(long number, int fd, _Out_ uint8_t *entries, size_t size)");
 const lseek = libc.func("int64_t lseek(int fd, int64_t offset, int whence)");
@@ -33,9 +36,11 @@ export const openUntouched = (path: string): Promise<number> =>
   });
 
 /**
- * Waits for a write(2) that is under way. That call sets the file's times first and copies its bytes afterwards, so
- * equal times around a read do not prove that the read met no write. ext4, btrfs and tmpfs take the inode's lock for
- * SEEK_DATA, and XFS takes it for every read. The result of the seek does not matter.
+ * Waits for a write(2) that is in progress. A write sets the file's times first and copies its bytes afterwards. So a
+ * read can overlap a write even if the times before and after the read are equal.
+ *
+ * A write holds the inode's lock. On ext4, btrfs and tmpfs, SEEK_DATA takes that lock, and so blocks until the write
+ * ends. XFS takes the lock for every read anyway. The result of the seek does not matter.
  */
 export const awaitWritesSync = (fd: number): void => void lseek(fd, 0, SEEK_DATA);
 

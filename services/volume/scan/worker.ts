@@ -13,7 +13,8 @@ export type ScanJob =
       readonly settledNs: bigint;
     };
 
-// No caller sees the stack of an error from here, and to record one costs several times the call.
+// Turn off stack traces on this thread. No caller sees them, and capturing one costs several times as much as the
+// failed system call.
 Error.stackTraceLimit = 0;
 
 const DIGEST_BYTES = 32;

@@ -1,3 +1,7 @@
+/**
+ * The memory accounting of a `Spill`: a group of lists and maps that share a memory limit, and overflow into compressed
+ * pages.
+ */
 import { yieldIfDue } from "../../model/event-loop.js";
 import { SPILL_LIMITS } from "./limits.js";
 import type { PageFile } from "./page-file.js";
@@ -11,7 +15,9 @@ const REPORTED_BYTES = 64 * 1024;
 export interface Resident {
   heldBytes: number;
   usedAt: number;
-  /** Runs within `BufferPool.exclusive`, and calls `release` before its first `await`. */
+  /**
+   * Writes the values out. It runs within `BufferPool.exclusive`, and must call `BufferPool.release` before it awaits.
+   */
   evict(): Promise<void>;
 }
 

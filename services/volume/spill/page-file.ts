@@ -9,14 +9,17 @@ import { IV_BYTES, TemporaryFile } from "./temporary-file.js";
 
 const MIB = 1024 * 1024;
 const ZSTD = { params: { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 } };
-/** The file grows by this much between two checks of the free space. */
+/** The temporary file for pages grows by this much between two checks of the volume's free space. */
 const GROWTH_BYTES = 4 * MIB;
-/** The file grows only while `bytes` plus `factor` times its size are free. The job's real output needs that space. */
+/**
+ * The temporary file grows only while the free space is at least `bytes + factor * fileSize`. That space is left for
+ * the real output of the job that uses the file.
+ */
 const LEFT_FREE = { bytes: 64 * MIB, factor: 4 };
-/** Slots are multiples of this, so that a freed one fits later pages. */
+/** A page's region in the file (its slot) is rounded up to a multiple of this, so that later pages can reuse it. */
 const SLOT_BYTES = 1024;
 
-/** A compressed value: its bytes, or where the file has them. */
+/** A compressed value: either its bytes in memory, or its position in the temporary file. */
 export type SpillPage = Uint8Array | { readonly at: number; readonly sizeBytes: number };
 
 const slotBytesOf = (sizeBytes: number): number => SLOT_BYTES * Math.ceil((IV_BYTES + sizeBytes) / SLOT_BYTES);

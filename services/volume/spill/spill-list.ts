@@ -12,11 +12,12 @@ export type Compare<Item> = (one: Item, other: Item) => number;
 const SLICE_ITEMS = 16;
 
 /**
- * A list of any length, which is filled first and can then be read any number of times. With `compare` it reads in
- * that order, and equal items in the order of their arrival: an external merge sort.
+ * A list that overflows to disk. It is filled first, and can then be read any number of times. With `compare`, it is
+ * read in sorted order, by a stable external merge sort.
  *
- * Invariant: the items are those of `runs`, then those of `tail`. Each run is sorted, and has only items that arrived
- * before those of the next. Items that arrive in order extend the last run, and so need no merge.
+ * Invariant: the list consists of `runs` (written pages), followed by `tail` (items in memory). Each run is sorted, and
+ * all its items were pushed before those of the next run. Items that are pushed in sorted order extend the last run,
+ * and so need no merge.
  */
 export class SpillList<Item> implements AsyncIterable<Item>, Disposable {
   length = 0;
@@ -111,7 +112,7 @@ export class SpillList<Item> implements AsyncIterable<Item>, Disposable {
   /** A stable k-way merge of `runs`. Yields a batch whenever an input page is exhausted. */
   private async *merged(runs: readonly SpillPage[][]): AsyncGenerator<Item[]> {
     type Cursor = { readonly run: number; readonly page: number; readonly items: Item[]; at: number };
-    /** In descending order, so that the last one has the next item. */
+    /** One cursor per run, in descending order of their current items. So `pop` returns the cursor to read next. */
     const cursors: Cursor[] = [];
     const follows = (one: Cursor, other: Cursor) =>
       (this.compare?.(one.items[one.at]!, other.items[other.at]!) || one.run - other.run) > 0;

@@ -7,14 +7,17 @@ import type { SpillPage } from "./page-file.js";
 import { SpillList } from "./spill-list.js";
 import { weightOf } from "./weight.js";
 
-/** What a `Map` takes for an entry, beside key and value. */
+/** The estimated memory overhead of a `Map` entry, in addition to its key and value. */
 const ENTRY_BYTES = 32;
 
 const bytesOf = (key: string, value: unknown): number =>
   value === undefined ? 0 : ENTRY_BYTES + weightOf(key) + weightOf(value);
 const byKey = (one: readonly [string, unknown], other: readonly [string, unknown]) => byText(one[0], other[0]);
 
-/** The entries from `firstKey` up to the next leaf's. `page` is a clean copy of them, which any change discards. */
+/**
+ * A B+ tree leaf, with the keys from `firstKey` up to the next leaf's `firstKey`. `page` is a compressed copy of the
+ * entries, written at eviction. Any change discards that copy.
+ */
 class Leaf<Key extends string, Value> implements Resident {
   heldBytes = 0;
   usedAt = 0;
@@ -67,9 +70,9 @@ class Leaf<Key extends string, Value> implements Resident {
 }
 
 /**
- * A map of any size: a B+ tree of two levels, whose root stays in memory with one key for some hundred entries. A key
- * near a recent one is found in memory, as in a walk of a directory tree. Any other key may cost a page read. Calls may
- * overlap.
+ * A map that overflows to disk: a B+ tree of two levels. The root stays in memory, and has one key per leaf of a few
+ * hundred entries. Recently used leaves stay in memory too, so nearby keys are cheap, as in a walk of a directory tree.
+ * Any other key may cost a page read. Concurrent calls are safe.
  */
 export class SpillMap<Key extends string, Value> implements AsyncIterable<[Key, Value]>, Disposable {
   size = 0;
@@ -87,7 +90,10 @@ export class SpillMap<Key extends string, Value> implements AsyncIterable<[Key, 
     return this.withLeaf(key, ({ entries }) => entries!.has(key));
   }
 
-  /** Replaces a value atomically, and returns the old one. Undefined stands for no entry. Values must not change. */
+  /**
+   * Replaces a value atomically, and returns the old one. Undefined stands for no entry. A stored value must not be
+   * mutated.
+   */
   update(key: Key, change: (old: Value | undefined) => Value | undefined): Promise<Value | undefined> {
     return this.withLeaf(key, (leaf) => {
       const old = leaf.entries!.get(key);
@@ -149,7 +155,10 @@ export class SpillMap<Key extends string, Value> implements AsyncIterable<[Key, 
     return result;
   }
 
-  /** Another call may split the leaf once it is loaded, so the key is looked up again. Both halves are in memory. */
+  /**
+   * Loads the leaf of `key`, and runs `act` on it. Another call may split the leaf before this one resumes, so the key
+   * is looked up again. No second load is needed, because a split leaves both halves in memory.
+   */
   private async withLoaded<Result>(key: string, act: (leaf: Leaf<Key, Value>) => Result): Promise<Result> {
     const leaf = this.leaves[this.indexOf(key)]!;
     if (!leaf.entries) await leaf.load();

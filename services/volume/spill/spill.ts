@@ -8,8 +8,9 @@ import { SpillMap, SpillSet } from "./spill-map.js";
 export type { SpillList, SpillMap, SpillSet };
 
 /**
- * Makes the lists, maps and sets of one piece of work whose size grows with a directory tree. They share a fixed amount
- * of memory (limits.ts), and what exceeds it goes into compressed pages. Small work never encodes or writes anything.
+ * Creates lists, maps and sets that overflow to disk, for a job whose data grows with a directory tree. These
+ * collections share a fixed amount of memory (limits.ts), and what exceeds it goes into compressed pages. Small work
+ * never encodes or writes anything.
  *
  * Values are plain data, as `v8.serialize` takes it. Disposing of the spill invalidates all its collections. Disposing
  * of a collection earlier frees its pages for reuse.
@@ -48,7 +49,7 @@ export class Spill implements AsyncDisposable {
     return new SpillSet(this.pool);
   }
 
-  /** The set of all that `pick` returns. */
+  /** Calls `pick` for each item, and collects all returned values in one set. */
   async setOf<Item, Key extends string>(items: Items<Item>, pick: (item: Item) => readonly Key[]) {
     const set = this.set<Key>();
     for await (const item of items) for (const key of pick(item)) await set.add(key);

@@ -6,15 +6,22 @@ import { stallDetector } from "../stall-detector.js";
 import type { Name, Volume } from "../volume.js";
 
 const CIPHER = "aes-256-ctr";
-/** Each write takes this much more than its bytes. */
+/** The size of the initialization vector that is stored in front of each encrypted write. */
 export const IV_BYTES = 16;
-/** No job leaves its file untouched for so long. An earlier removal would give ESTALE to the host that has it open. */
+/**
+ * A temporary file that is unchanged for this long counts as left by a crash. The age is generous, because removing a
+ * file that another host still has open would give that host ESTALE.
+ */
 const ORPHAN_AGE_MS = 7 * 24 * 3_600_000;
 
 /**
- * An unlinked file beside the history. It is encrypted with a key that only this process has, because it holds paths
- * that encrypted packs or a purge must hide, and NFS keeps such a file under a hidden name if its host crashes.
- * Unlike a `Handle`, it never ends the replica: no promise depends on its bytes.
+ * An unlinked scratch file on the history's file system.
+ *
+ * It is encrypted with a key that exists only in this process. The file holds paths, which must stay secret if packs
+ * are encrypted or the paths are purged. And it can outlive the process: NFS keeps it under a hidden name after a
+ * crash.
+ *
+ * An I/O error here never stops the replica, because no durability guarantee depends on these bytes.
  */
 export class TemporaryFile implements AsyncDisposable {
   private readonly key = randomBytes(32);
@@ -27,7 +34,7 @@ export class TemporaryFile implements AsyncDisposable {
     // Without O_DSYNC, a full network volume reports ENOSPC only after the caller has dropped the bytes.
     const flags = constants.O_RDWR | (historyOf(volume).kind === "network" ? constants.O_DSYNC : 0);
     const file = new TemporaryFile(await stallDetector.watch(open(name.at, flags)));
-    // A name that stays is removed later, as an orphan.
+    // A failed unlink is harmless: the file is removed later as an orphan (`isOrphan`).
     await volume.unlink(name).catch(() => undefined);
     return file;
   }
