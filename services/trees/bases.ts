@@ -1,3 +1,8 @@
+/**
+ * Finds the base of each path in a large transaction: its state before the change. That state consists of the live
+ * (user-visible) entry and the head, the newest revision in the history. A real transaction has first claimed its
+ * trees, which keeps other writers out. A validate-only transaction has not.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { ChangedMeanwhileError } from "../errors/index.js";
 import type { PackedBody } from "../history/packs/pack.js";
@@ -14,7 +19,7 @@ import { readAnyway } from "../volume/scan/consistent-read.js";
 import { type Direction, type DryRunCache, type RestoredEntry, type Stat, unless } from "../volume/volume.js";
 import type { TreeDependencies } from "./dependencies.js";
 
-/** Up to this size a content is read at once, and stays in memory until it is packed. */
+/** The largest content that is read in one piece and kept in memory until it is written to a pack (a history file). */
 export const BUFFERED_BYTES_MAX = 64 * 1024;
 const SETTLE_STEP_MS = 20;
 /** Placeholder for `Content.body`. A pack records the location of the bytes itself. */
@@ -23,9 +28,11 @@ export const NO_BODY = { object: "" };
 /** A path before the transaction. */
 export interface TreeBase {
   readonly path: FilePath;
-  /** Undefined for a path without a history. */
+  /** The path's row in the head tables, which index the packs. Undefined without a history, or without a claim. */
   readonly entry: HeadEntry | undefined;
-  /** The newest change. Under a claim it is set only for a file or link whose record is readable. */
+  /**
+   * The record of the head. If the trees are claimed, it is loaded only for a file or link, and only if it is readable.
+   */
   readonly head: (Head & { readonly body?: PackedBody }) | undefined;
   readonly stat: Stat | undefined;
   /** Whether the live entry still matches the newest revision (the head). */
@@ -66,7 +73,10 @@ function isProven(entry: HeadEntry | undefined, { change: { content } }: Head, s
   return sameMetadata(content, metadataOf(stat, NO_ATTRIBUTES));
 }
 
-/** A path to prefetch. `direction` is the argument of the `dryRun` that will follow for it. */
+/**
+ * A path to prefetch. `direction` says whether an entry will be renamed into or out of the path, so that the permission
+ * for that can be checked in advance.
+ */
 export interface Coming {
   readonly path: FilePath;
   readonly direction?: Direction;
@@ -114,7 +124,7 @@ export class Bases {
     for (const each of all) ahead.set(each.path, each);
   }
 
-  /** As `Volume.dryRun`. */
+  /** Checks that the service may change `path` (`Volume.dryRun`), unless `prefetch` has already shown that. */
   dryRun(path: FilePath, direction: Direction, restoredEntry?: RestoredEntry): Promise<void> | undefined {
     const ahead = this.ahead.get(path);
     if (ahead?.direction === direction && ahead.probe?.isChangeable) return undefined;
@@ -122,8 +132,9 @@ export class Bases {
   }
 
   /**
-   * `isMissing` skips the stat of a path whose directory does not exist. `etag` is the one that the client expects: it
-   * may show that another replica has already seen the file as externally modified. Throws NotPlainError.
+   * Determines the base of `path`. `isMissing` says that the parent directory does not exist, which saves the stat.
+   * `etag` is the client's precondition. If it is the etag of an externally modified file, another replica has seen a
+   * modification, so the file is compared more strictly. Throws NotPlainError.
    */
   async of(path: FilePath, isMissing = false, etag?: string): Promise<TreeBase> {
     const { volume, heads, limits } = this.dependencies;
@@ -148,7 +159,7 @@ export class Bases {
       const isHead = hadContent
         ? Boolean(live && head && (await heads.isLive(head, live, stat, stat && etag === outsideEtagOf(stat))))
         : isStillEmpty(stat);
-      // The cache of a network volume may show what was there before.
+      // A network volume's cache may be stale. Unless the file matches the head, refresh the cache and check again.
       const isSure = volume.kind === "local" || (isHead && hadContent);
       const isOld = !isSure && !isHead && head && performance.now() < untilMs && (await heads.isFromBefore(head, stat));
       if (isSure || (attempts > 1 && !isOld)) return { path, entry, head, stat, isHead };

@@ -1,3 +1,8 @@
+/**
+ * Commits a large transaction. The transaction has written its revisions into packs, and a head table that maps each
+ * path to its newest revision. These files are drafts until the manifest, the volume's list of history files, names
+ * them. The transaction's claim is the manifest entry that reserves its trees.
+ */
 import { BackupVersionError, LockFencedError } from "../errors/index.js";
 import { treesFreed, withDue } from "../history/manifest/due.js";
 import type { ListedPack, ListedTable, Manifest } from "../history/manifest/manifest.js";
@@ -25,7 +30,10 @@ export interface Ready {
   readonly timeMs: number;
   readonly deltaBases: readonly RevisionId[];
   readonly intents: readonly TreeIntent[];
-  /** A retention policy moves with its tree. Only an administrator's move may thereby weaken the target's retention. */
+  /**
+   * Whether the caller is an administrator. A moved tree takes its retention policy along, and only an administrator
+   * may weaken the retention at the target that way.
+   */
   readonly isByAdministrator: boolean;
 }
 
@@ -67,15 +75,18 @@ export class LargeCommit {
         policies,
       };
       this.isOffered = true;
-      // The head entries' retention deadlines come from the manifest `first`. If retention has been relaxed since, mark
-      // the trees for a new retention scan.
+      // The head table's expiry times were computed from the manifest `first`. If revisions may now expire earlier,
+      // mark the trees for a new retention scan.
       const due = treesFreed(first, now).length > 0 ? claim.trees : [];
       return withDue(withClaim(next, operation, { ...claim, state: "committed", pages }), due);
     };
     await manifests.update(commit);
   }
 
-  /** Unlinks the draft names of the packs and the head table. Leftovers are removed when this incarnation is closed. */
+  /**
+   * Unlinks the draft names of the packs and the head table. Leftovers are removed by the cleanup after this process
+   * has ended.
+   */
   async removeDrafts(): Promise<void> {
     const { packs, table } = this.ready;
     for (const { name } of table ? [...packs, table] : packs) await this.unlink(name).catch(() => undefined);
@@ -95,8 +106,9 @@ export class LargeCommit {
   }
 
   /**
-   * Throws if a delta base is gone. A pack rewrite that commits after this transaction sees its deltas and preserves
-   * them, but an earlier rewrite may have removed a base (H15).
+   * Throws if a revision that the transaction uses as a delta base is gone. Retention cannot see the transaction's
+   * deltas before the commit, so it may have removed a base meanwhile. After the commit, it preserves the bytes that
+   * they need (H15).
    */
   private async checkDeltaBases(now: Manifest): Promise<void> {
     const { first, deltaBases } = this.ready;
@@ -111,8 +123,8 @@ export class LargeCommit {
   private async link(generation: number): Promise<{ packs: ListedPack[]; heads: ListedTable[] }> {
     const { volume, archive } = this.dependencies;
     const { packs, table, timeMs } = this.ready;
-    // Flush the manifest first. After a power cut, a pack named after a later generation would look like a lost
-    // manifest.
+    // The final names contain the manifest's generation, so make that manifest durable first. Otherwise a power cut
+    // could leave a pack that is newer than the manifest, which would be reported as a lost manifest.
     await archive.manifests.durable();
     const files = [
       ...packs.map((draft) => [draft.name, stampedName(draft.name, generation, timeMs)] as const),

@@ -9,15 +9,18 @@ import type { TreeIntents } from "./intents.js";
 
 const ROUNDS_MAX = 4;
 const PARALLEL = 16;
-/** Paths that are hashed in one turn of the event loop. */
+/** How many paths are hashed in one turn of the event loop. */
 const HASHED_MAX = 5_000;
-/** Paths per index lookup. Redis serves no other client during one. */
+/** How many paths one index lookup covers. The number is limited because a lookup blocks Redis for other clients. */
 const HINTS_MAX = 500;
 
 /**
- * Makes all paths of a transaction cold, that is, without a baton (ownership record). For a path that has one, it waits
- * until all replicas' earlier changes are packed, so that they precede the transaction's (H12), and retires the baton.
- * The transaction must hold its claim already, so that a writer that creates a baton later sees the claim.
+ * Makes all paths of a large transaction cold, which means that they have no baton (per-path ownership record). Before
+ * a baton is removed, the path's earlier changes are compacted from the journals into packs. They then precede the
+ * transaction's changes in the history (H12).
+ *
+ * The transaction must already have reserved its trees by a claim in the manifest. A writer that creates a new baton
+ * afterwards then sees the claim.
  */
 export async function cool(dependencies: TreeDependencies, intents: TreeIntents, signal: AbortSignal): Promise<void> {
   const { volume, batons, fence, history } = dependencies;
@@ -52,8 +55,8 @@ export async function cool(dependencies: TreeDependencies, intents: TreeIntents,
 }
 
 /**
- * Recreates the lost batons of paths that have unpacked changes, which only the index reveals. Otherwise the
- * transaction would build on a stale head and fork the path's history.
+ * Recreates lost batons. A path that has lost its baton looks cold, but the Redis index may show a change that is not
+ * packed yet. Without the repair, the transaction would build on an outdated revision and fork the history.
  */
 async function repairLostBatons(
   { index, batons, archive }: TreeDependencies,

@@ -2,7 +2,10 @@ import { forEachInSlices } from "../model/event-loop.js";
 import type { LargeChange } from "../model/large-change.js";
 import { type FilePath, treesAbove } from "../model/path.js";
 
-/** The list of trees goes to every lock server and into every update of the manifest, so it must stay short. */
+/**
+ * The maximum number of subtrees that a large transaction locks. The list must stay short, because it is sent to every
+ * lock server and is rewritten with every update of the manifest.
+ */
 const TREES_MAX = 64;
 
 function topOf(path: string, names: number): string {
@@ -14,10 +17,7 @@ function topOf(path: string, names: number): string {
   return path.slice(0, Math.max(0, end));
 }
 
-/**
- * The deepest subtrees, at most `TREES_MAX`, that cover all paths. A transaction leases and claims these. "" is the
- * root.
- */
+/** The deepest subtrees, at most `TREES_MAX`, that together contain all paths. "" is the root. */
 async function coverOf(paths: Iterable<FilePath>): Promise<(FilePath | "")[]> {
   let best = new Set<string>();
   let names = Number.POSITIVE_INFINITY;
@@ -31,7 +31,7 @@ async function coverOf(paths: Iterable<FilePath>): Promise<(FilePath | "")[]> {
   return [...best].filter((tree) => !treesAbove(tree).some((above) => best.has(above))).sort() as FilePath[];
 }
 
-/** The trees of a transaction: all, and those in which it changes nothing. */
+/** The subtrees that a transaction must lock (`all`), and the subset that it only reads (`read`). */
 export async function treesOf(change: LargeChange): Promise<Record<"all" | "read", (FilePath | "")[]>> {
   const all = await coverOf(pathsOf(change, true));
   const read = new Set(all);

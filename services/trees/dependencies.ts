@@ -24,7 +24,7 @@ export interface TreeDependencies extends HistoryDependencies {
   readonly clock: Clock;
   readonly observer: Observer;
   readonly pipeline: Pick<Pipeline, "wasUsedWithin">;
-  /** Undefined without content rules. */
+  /** Checks new file contents against the configured rules. Undefined if there are no rules. */
   readonly contents: Contents | undefined;
   /** The paths of a tree that have revisions. */
   managedIn(tree: FilePath): AsyncIterable<FilePath>;

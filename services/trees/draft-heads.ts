@@ -1,3 +1,7 @@
+/**
+ * Builds the head table of a large transaction: a sorted file with one row per changed path, which describes the path's
+ * newest revision.
+ */
 import { byKey, fromRow, type HeadRow, toRow } from "../history/heads/entry.js";
 import { mergeSorted } from "../history/heads/merged.js";
 import { TableReader } from "../history/heads/table-reader.js";
@@ -6,7 +10,7 @@ import type { Throttle } from "../history/packs/throttle.js";
 import { DRAFT, discard, newTable, type TableDependencies } from "../history/writers/new-table.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 
-/** Fewer rows are not worth a file. */
+/** The minimum number of buffered rows that `spill` writes to a temporary table. */
 const SPILLED_ROWS_MIN = 4_000;
 const ROWS_AT_ONCE = 500;
 const SLAB_BYTES = 64 * 1024;
@@ -35,7 +39,7 @@ export class DraftHeads implements AsyncDisposable {
       this.spilled.push(await newTable(this.dependencies, DRAFT, this.take(), this.throttle));
   }
 
-  /** Makes one table of all entries, which are dated `timeMs`. */
+  /** Merges all entries into one table, and sets their timestamps to `timeMs`. */
   table(timeMs: number): Promise<ListedTable> {
     const reader = new TableReader(this.dependencies.archive.packs.fresh());
     const sources = [...this.spilled.map((table) => reader.scan(table, { leavesAheadMax: 2 })), this.take()];
@@ -50,7 +54,7 @@ export class DraftHeads implements AsyncDisposable {
     while (rows.length > 0) yield rows.splice(0, ROWS_AT_ONCE);
   }
 
-  /** Deletes the temporary tables. Leftovers are removed when this incarnation is closed. */
+  /** Deletes the temporary tables. Leftovers are removed by the cleanup after this process has ended. */
   async [Symbol.asyncDispose](): Promise<void> {
     await discard(this.dependencies, this.spilled).catch(() => undefined);
   }

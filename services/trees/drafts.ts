@@ -1,3 +1,8 @@
+/**
+ * Writes the history files of a large transaction. Packs hold its changes and contents, and a head table maps each path
+ * to its new revision. The packs also hold the receipt, a summary of all changes that is split into numbered parts.
+ * Part 0 is written last, and has the request id and the totals.
+ */
 import { packBytesOf } from "../history/compaction/step-size.js";
 import type { ListedPack, ListedTable } from "../history/manifest/manifest.js";
 import type { Throttle } from "../history/packs/throttle.js";
@@ -11,7 +16,10 @@ import type { HeadEntry } from "../storage/journal/packed.js";
 import type { TreeDependencies } from "./dependencies.js";
 import { DraftHeads } from "./draft-heads.js";
 
-/** Bounds memory: a pack's indexes are in memory while it is written, and its records during each later rewrite. */
+/**
+ * The maximum number of changes in one pack. It bounds memory: a pack's indexes are in memory while it is written, and
+ * its records during each later rewrite.
+ */
 const CHANGES_MAX = 8_000;
 const CONTENT_BYTES_MAX = 512 * 1024 * 1024;
 
@@ -71,7 +79,10 @@ export class Drafts implements AsyncDisposable {
     this.sizeBytes += change.content?.sizeBytes ?? 0;
   }
 
-  /** Ends the last pack. Returns part 0 of the receipt, which lies in that pack, with all changes if they are few. */
+  /**
+   * Finishes the last pack, and returns part 0 of the receipt. If the transaction has at most `PART_CHANGES_MAX`
+   * changes, the returned record lists all of them.
+   */
   async end(): Promise<OperationRecord> {
     await (this.open ?? this.packFor(0));
     const { changeCount, sizeBytes, trees } = this;
@@ -83,8 +94,8 @@ export class Drafts implements AsyncDisposable {
   }
 
   /**
-   * Writes the head table; undefined without changes. Its entries get the commit time `timeMs`, which the changes get
-   * from the names of their packs.
+   * Writes the head table, with the commit time `timeMs` in each entry; undefined if nothing has changed. The packs
+   * were written before that time was known, so they get it through their final file names.
    */
   async table(timeMs: number): Promise<ListedTable | undefined> {
     return this.changeCount > 0 ? await this.heads.table(timeMs) : undefined;

@@ -1,3 +1,7 @@
+/**
+ * The main loop of a large transaction. Each intent (the requested change of one path) is checked, its new file is
+ * staged under a temporary name, and its revision is written into a pack of the history.
+ */
 import { type MoveTarget, type Rename, seenOf } from "../history/claims/work-dir.js";
 import { eachOf } from "../model/each.js";
 import { sortedInSlices } from "../model/event-loop.js";
@@ -17,7 +21,10 @@ import type { TargetDirectories, WorkDir } from "./target-directories.js";
 export const PATHS_PARALLEL = 32;
 /** How many paths are checked in one batch, and how many of them do I/O concurrently. */
 const PACE = { paths: 128, parallel: PATHS_PARALLEL };
-/** Smaller batches while other changes run, since each of their steps queues behind a batch in the event loop. */
+/**
+ * The pace while ordinary writes are running. Each step of such a write waits in the event loop for the current batch,
+ * so smaller batches keep its latency low.
+ */
 const PACE_BESIDE_OTHERS = { paths: 16, parallel: 4 };
 const OTHERS_MS = 1_000;
 /**
@@ -38,7 +45,9 @@ export class Execution {
    * Moved files that could not be hard-linked and were staged as copies, each with its target and its original inode.
    */
   readonly copied: Identified[] = [];
-  /** Moved files that are copied because other hosts could otherwise still find them by their old names (GlusterFS). */
+  /**
+   * Moved files that are copied on purpose. On GlusterFS, other hosts could still find a renamed file by its old name.
+   */
   readonly forOldNames: Identified[] = [];
   private readonly directories = { clear: [] as Rename[], gone: [] as Rename[] };
 
@@ -91,13 +100,19 @@ export class Execution {
     for (const step of await sortedInSlices(this.steps.targetDirs.late, deepestFirst)) await plan.add("rights", step);
   }
 
-  /** A network volume keeps the full pace: its paths wait for the server, and leave the event loop free. */
+  /**
+   * The pace for the next batch. A network volume never slows down: its batches mostly wait for the server, and so do
+   * not block the event loop.
+   */
   private get pace(): typeof PACE {
     const { volume, pipeline } = this.dependencies;
     return volume.kind === "local" && pipeline.wasUsedWithin(OTHERS_MS) ? PACE_BESIDE_OTHERS : PACE;
   }
 
-  /** Undefined for an intent that needs no change of its own. */
+  /**
+   * Checks a batch, and reads the live files that the history lacks. An entry of the result is undefined if its intent
+   * needs no separate change, as for the source of a move.
+   */
   private async survey(batch: readonly TreeIntent[], parallel: number): Promise<(Found | undefined)[]> {
     const { bases, survey, staging } = this.steps;
     const lacking = (of: TreeBase | undefined) =>
@@ -128,7 +143,10 @@ export class Execution {
     }
   }
 
-  /** Starts staging a trip now, and packs it after the previous trip (`before`). `packed` never settles before that. */
+  /**
+   * Starts staging a trip now, and packs it once the previous trip is packed (`before`). Even if staging fails, the
+   * returned `packed` settles only after `before`.
+   */
   private carry(trip: readonly (Found | undefined)[], parallel: number, before: Promise<void>) {
     const { staging, packing } = this.steps;
     const held = new AsyncDisposableStack();
@@ -151,7 +169,7 @@ export class Execution {
     }
   }
 
-  /** Plans what becomes of the source of a move. Returns what its target will hold in the end. */
+  /** Plans the removal or rename of a move's source. Returns the entry that the move's target will finally hold. */
   private async planMove(
     unit: Unit,
     base: TreeBase,
@@ -163,7 +181,9 @@ export class Execution {
     const isCopy = staged && holding && !staged.isLinked && stat?.type === "file";
     const staysCopy = unit.keepsOldName === true;
     if (isCopy) (staysCopy ? this.forOldNames : this.copied).push({ path: target, inode: stat.inode });
-    // Publication normally renames the source over its staged copy. It cannot if the source must be removed first.
+    // If a moved file was staged as a copy, publication normally renames the source over the copy to preserve the
+    // inode. The source is just deleted if no copy was staged, if the copy is meant to stay, or if the source blocks
+    // another change and must be removed first.
     if (!isCopy || staysCopy || this.intents.isInTheWay(base.path)) {
       await this.planRemoval(base, { isLinked: staged?.isLinked === true });
       return staged;

@@ -1,3 +1,7 @@
+/**
+ * Expands the delete, move or copy of a whole directory tree (`whole`) into intents, each of which is the change of one
+ * path. Special files (sockets, pipes and devices) have no history, and are listed separately.
+ */
 import { AlreadyExistsError, ArgumentInvalidError, PathInvalidError, PathNotFoundError } from "../errors/index.js";
 import { eachOf } from "../model/each.js";
 import { forEachInSlices } from "../model/event-loop.js";
@@ -40,7 +44,7 @@ export const specialIn = ({ path: top, target }: SpecialFile, path: FilePath): S
 
 export const skipped = (path: FilePath): string => `${path} is a socket, pipe or device, and was not copied`;
 
-/** The intent at the target for one entry of a moved or copied tree. `mode` is that of a directory. */
+/** The intent that creates one entry of a moved or copied tree at its target. `mode` is used only for directories. */
 export function arrivalOf(whole: Between, { path: from, type }: WalkedEntry, mode: number | undefined): TreeIntent {
   const isTop = from === whole.path;
   const path = targetIn(whole, from);
@@ -67,8 +71,8 @@ export function arrivalOf(whole: Between, { path: from, type }: WalkedEntry, mod
 }
 
 /**
- * The deletion or move of a directory: as an ordinary operation if `entries` has all of it, or else as a large
- * transaction.
+ * Builds the request that deletes or moves a directory. If `entries` lists the whole tree, the result is an ordinary
+ * operation. If it is "large", the result is a large transaction, which lists the tree later.
  */
 export function changeOfTree(
   whole: SubtreeIntent & { readonly action: "delete" | "move" },
@@ -86,8 +90,8 @@ export function changeOfTree(
 }
 
 /**
- * The intents of `change`, and one for each entry of the trees that it deletes, moves or copies. The caller holds their
- * lease.
+ * Returns the explicit intents of `change`, plus intents for every entry of the trees that it deletes, moves or copies.
+ * The caller holds the lease on those trees.
  */
 export async function expand(
   volume: Volume,
@@ -141,7 +145,7 @@ export async function expand(
       await forEachInSlices(await entriesIn(volume, path), (entry) => {
         if (whole.action === "delete" && named.has(entry.path)) return;
         if (entry.type !== "directory") return addEntry(whole, entry);
-        // Charge the directory to the path limit now, so that `below` stays bounded.
+        // Count the directory towards the transaction's path limit already now, so that the list `below` stays bounded.
         load.add(entry.path);
         below.push({ whole, entry });
       });

@@ -1,8 +1,10 @@
 import type { Volume } from "../volume/volume.js";
 
-/** Bounds the duration of one flush, because the fsyncs of other writers wait for it. */
+/**
+ * How many written bytes trigger a flush. This keeps each flush short, since the fsyncs of other writers wait for it.
+ */
 export const UNFLUSHED_BYTES_MAX = 8 * 1024 * 1024;
-/** Even the smallest file dirties one block. */
+/** The minimum size that a file counts as, because even the smallest file dirties one block. */
 const FILE_BYTES_MIN = 4096;
 
 /**
@@ -26,7 +28,10 @@ export class Flushes {
     await before;
   }
 
-  /** Throws if any flush has failed. A later flush may succeed although the data is lost (I10). */
+  /**
+   * Waits for all flushes, and throws if any has failed. The caller cannot rely on its own final flush for that, which
+   * may succeed although an earlier one has lost data (I10).
+   */
   end(): Promise<void> {
     return this.flushed;
   }

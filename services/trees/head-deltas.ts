@@ -12,7 +12,7 @@ import type { HeadEntry } from "../storage/journal/packed.js";
 import { digested } from "../storage/objects/store.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 
-/** Whether to try storing a content of this size as a delta against the head that it replaces. */
+/** Whether to try storing a content of this size as a delta against `head`, the path's newest revision. */
 export const canBeDeltaBase = (head: HeadEntry | undefined, sizeBytes: number): boolean =>
   head?.type === "file" && Math.min(head.sizeBytes, sizeBytes) > WHOLE_BYTES_MAX;
 
@@ -24,13 +24,16 @@ export class HeadDeltas {
 
   constructor(
     private readonly archive: Archive,
-    /** Collects the delta bases that are not heads. Retention may remove those, so the commit checks them again. */
+    /**
+     * An output list for older revisions that the new deltas reference. Retention never removes a head, but may remove
+     * these, so the commit checks that they still exist.
+     */
     private readonly uncertain: RevisionId[],
   ) {
     this.deltaBases = new PackedDeltaBases(archive);
   }
 
-  /** Undefined for a content that has to be stored whole. */
+  /** Adds `content` to `pack` as a delta against `head`. Returns undefined if the caller has to store it in full. */
   async add(
     pack: NewPack,
     id: RevisionId,

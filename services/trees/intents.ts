@@ -10,7 +10,7 @@ export const makesEntry = ({ source, kind }: TreeIntent): boolean => source !== 
 
 /** The changes of a transaction, sorted by path, so a directory comes before all that is in it. */
 export class TreeIntents {
-  /** The last answer of `isInTheWay`, which holds for all entries of a directory. */
+  /** Caches the last result of `isInTheWay`, which is the same for all entries of one directory. */
   private inTheWay: { readonly parent: string; readonly is: boolean } | undefined;
 
   private constructor(
@@ -20,7 +20,8 @@ export class TreeIntents {
   ) {}
 
   /**
-   * Throws INVALID_ARGUMENT if two intents change the same path, or one creates a path below a future non-directory.
+   * Sorts and checks the intents. Throws INVALID_ARGUMENT if two change the same path, or if one creates an entry below
+   * a path that will not be a directory after the transaction.
    */
   static async of(
     unsorted: readonly TreeIntent[],
@@ -57,7 +58,7 @@ export class TreeIntents {
     return this.inTheWay.is;
   }
 
-  /** Every path that must not change until the commit. Some may come twice. */
+  /** Yields every path that the transaction changes, copies from or checks. The result may contain duplicates. */
   *paths(): Generator<FilePath> {
     for (const { path, source } of this.all) {
       yield path;

@@ -1,3 +1,8 @@
+/**
+ * A large transaction changes many paths atomically, without the journal. It writes its revisions directly into packs,
+ * with a head table that lists each path's head (newest revision). It commits by adding those files to the manifest,
+ * the volume's list of history files.
+ */
 import { DrainingError, LockFencedError, OutcomeUnknownError } from "../errors/index.js";
 import { DIRECTORIES, PlanWriter, TREES, workDirOf } from "../history/claims/work-dir.js";
 import { claimOf } from "../history/manifest/tree-claim.js";
@@ -71,13 +76,15 @@ export class LargeAttempt {
   async claim(): Promise<void> {
     const { claims, volume, incarnation } = this.dependencies;
     if (!(await claims.make(this.operation.id, this.trees, this.change.yields))) throw this.fencedError();
-    // Recovery removes a dead incarnation's staging directory before it looks for claims. So either recovery sees this
-    // claim, or this check fails.
+    // Check that this replica has not been declared dead, or nobody might clean up the claim. Recovery removes a dead
+    // replica's staging directory before it looks for claims. So either recovery sees the claim, or this check fails.
     if (!(await volume.isThere(volume.control(stagingOf(incarnation.id))))) throw new DrainingError();
     await this.assertHeld();
   }
 
-  /** Stages and packs all changes. `cool` must have retired the batons of their paths after `claim`. */
+  /**
+   * Stages and packs all changes. Between `claim` and this call, the caller must remove the paths' batons with `cool`.
+   */
   async execute(intents: TreeIntents): Promise<void> {
     const { dependencies, operation, change } = this;
     const { volume, archive, clock } = dependencies;
@@ -85,7 +92,7 @@ export class LargeAttempt {
     annotateStage({ "safefile.paths": intents.all.length });
     const { manifest } = await archive.manifests.current();
     const home = workDirOf(id);
-    // The flush before the commit makes these durable.
+    // These directories need no fsync here, because `syncAll` below runs before the commit.
     await succeeded(volume.makeDirectory(volume.control(TREES)), ["EEXIST"]);
     for (const name of [home, ...DIRECTORIES.map((each) => `${home}/${each}`)])
       await volume.makeDirectory(volume.control(name));
@@ -125,7 +132,8 @@ export class LargeAttempt {
     // Make the staged files, the plan and the removal of retired batons durable before the commit.
     await staging.flushes.end();
     await volume.syncAll();
-    // The time of the commit, not of the start: a restore to a time in between must not contain the change.
+    // Date the revisions at the commit, not at the start. Otherwise a restore to a time in between would include
+    // changes that were not visible yet.
     const timeMs = timeAfter(await clock.nowMs(), [packing.newestMs]);
     this.receipt = { ...receipt, timeMs };
     const table = await drafts.table(timeMs);
@@ -134,7 +142,9 @@ export class LargeAttempt {
     this.committing = new LargeCommit(dependencies, { ...ready, deltaBases: packing.uncertain, intents: intents.all });
   }
 
-  /** The last point at which the caller's deadline or a lost lease can abort the transaction. */
+  /**
+   * Commits the transaction. The last point at which the caller's deadline or a lost lease can abort the transaction.
+   */
   async commit(): Promise<OperationRecord> {
     await this.assertHeld();
     await this.committing?.run();

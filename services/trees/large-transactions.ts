@@ -1,3 +1,8 @@
+/**
+ * Large transactions change whole trees atomically. Ordinary changes go through the write pipeline, and take a baton
+ * (ownership record) for each path. A large transaction instead reserves its trees by a claim, an entry in the volume's
+ * manifest. After its commit it is published, which renames its files into the user-visible tree.
+ */
 import { permitOf } from "../access/shares.js";
 import { IndexUnavailableError, NotPublishedError, RequestIdReusedError } from "../errors/index.js";
 import { isClosed } from "../history/coordination/members.js";
@@ -42,13 +47,14 @@ import { Staging } from "./staging.js";
 import { TreeSurvey } from "./survey.js";
 import { TargetDirectories } from "./target-directories.js";
 
-/** Bounds read amplification: each transaction adds a head table, and a lookup may have to search them all. */
+/**
+ * The number of head tables (indexes of each path's newest revision) above which a transaction first waits for a
+ * compaction. Each transaction adds a table, and a lookup may have to search them all.
+ */
 const TABLES_MAX = 32;
 const RULES_PARALLEL = 4;
 
-/**
- * Runs changes of up to 250,000 paths, beside the pipeline and without batons (docs/internals/large-transactions.md).
- */
+/** Runs transactions of up to 250,000 paths (docs/internals/large-transactions.md). */
 export class LargeTransactions {
   readonly loads = new Loads();
   private readonly running = new Set<OperationId>();
@@ -63,7 +69,9 @@ export class LargeTransactions {
     return this.running.size;
   }
 
-  /** False while the volume has an older format. The first large transaction upgrades it. */
+  /**
+   * Whether the volume's format supports large transactions. If not, the first large transaction upgrades the volume.
+   */
   async isReady(): Promise<boolean> {
     const { cold } = this.dependencies.batons;
     await cold.waiting();
@@ -97,8 +105,8 @@ export class LargeTransactions {
   }
 
   /**
-   * A retried move or delete of a large directory finds the directory gone, so the ordinary pipeline replays its
-   * receipt. This completes the publication of the original transaction before the retry returns.
+   * Completes the publication of a large transaction whose retry went through the ordinary pipeline. That happens when
+   * a move or delete of a large directory is retried: the directory is gone, so the request no longer looks large.
    */
   private withPublication(finished: Finished): Finished | Promise<Finished> {
     const { receipt } = finished;
@@ -174,7 +182,7 @@ export class LargeTransactions {
     };
   }
 
-  /** Does what needs no lease. Returns the receipt of an earlier run of the request. */
+  /** Runs the checks that need no lease. If the request has already committed, returns its original receipt. */
   private async validate(operation: Operation, change: LargeChange): Promise<Receipt | undefined> {
     const { history, archive, contents } = this.dependencies;
     const { signal } = operation;
@@ -188,7 +196,8 @@ export class LargeTransactions {
       const read = async function* () {
         yield* change.read?.(source) ?? [];
       };
-      // `isStable` is false because the bytes are verified against this digest only later, when the file is staged.
+      // `isStable: false` keeps the result from being cached under `sha256`. The bytes are verified against that digest
+      // only later, when the file is staged.
       await contents?.rules.at(path)?.check({ sha256, sizeBytes, isStable: false, read }, operation);
     });
     if ((archive.manifests.known.manifest.heads?.length ?? 0) > TABLES_MAX) {
@@ -240,7 +249,8 @@ export class LargeTransactions {
     const { index, archive, journals } = this.dependencies;
     if (!request.isRepeatable) return undefined;
     const generation = await archive.refresh();
-    // The first `cover` may join a running call that began with an older manifest, so a second one may be needed.
+    // `cover` loads the request ids of packed operations into the index, and returns the manifest generation that it
+    // has reached. The first call may join a running load of an older generation, so a second may be needed.
     if (index.coverage.isBounded && (await index.coverage.cover()) < generation) await index.coverage.cover();
     const { earlier, covered = -1 } = await index.lookUp(ownedId(request.identity, request.requestId), []);
     const record = earlier && (await journals.find(earlier));
@@ -286,7 +296,8 @@ export class LargeTransactions {
   }
 
   /**
-   * Indexes the request id in Redis, and notifies watchers: of each change if there are few, and otherwise of a gap.
+   * Indexes the request id in Redis, and notifies watchers. Up to `NAMED_CHANGES_MAX` changes are sent to them one by
+   * one. With more, they get a gap notification, which says that events were omitted.
    */
   private async announce(claim: TreeClaim): Promise<void> {
     const { index, claims, archive } = this.dependencies;
@@ -302,8 +313,9 @@ export class LargeTransactions {
   }
 
   /**
-   * Stops or publishes the claims whose transactions no longer run. Throws UnpublishedError. Calls `onPublished` for
-   * each transaction that this replica failed to publish earlier and that is no longer pending.
+   * Cleans up the claims of transactions that no longer run: publishes the committed ones, and aborts the others.
+   * Throws UnpublishedError. Calls `onPublished` when a publication that had failed on this replica is no longer
+   * pending.
    */
   async resolveAbandoned(onPublished: (operation: OperationId) => void): Promise<void> {
     const { claims, incarnation, volume, archive } = this.dependencies;

@@ -1,3 +1,7 @@
+/**
+ * Limits the memory of large transactions. Memory is measured in paths, and all transactions of a replica share a
+ * quota.
+ */
 import { drawFor } from "../access/call-memory.js";
 import { type Permit, Shares } from "../access/shares.js";
 import { TreeLimitError } from "../errors/index.js";
@@ -5,7 +9,7 @@ import { type Load, TREE_NAMES_MAX, TREE_PATHS_MAX } from "../model/large-change
 
 /** The fixed overhead of a transaction (buffers and open files), expressed as a number of paths. */
 const OWN_PATHS = 500;
-/** So many characters take about the memory of one more path. */
+/** How many characters of names and attributes count as one path, because they take about the same memory. */
 const CHARACTERS_IN_PATH = TREE_NAMES_MAX / TREE_PATHS_MAX;
 
 export const pathLimitError = (field: string): TreeLimitError =>

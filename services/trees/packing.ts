@@ -1,3 +1,8 @@
+/**
+ * Writes the revisions of a large transaction into packs, the files of the history. A unit is the checked change of one
+ * path; for a move it includes the source. A path's head is its newest revision. An external change is a live state
+ * that another program made, which is saved as a revision before it is replaced.
+ */
 import { ChangedMeanwhileError } from "../errors/index.js";
 import type { Manifest } from "../history/manifest/manifest.js";
 import { isPackDamage } from "../history/packs/failures.js";
@@ -25,7 +30,7 @@ import type { FileSource } from "./sources.js";
 import type { StagedEntry } from "./staging.js";
 import { asIntent, type CheckedPath, type Unit } from "./survey.js";
 
-/** A unit whose files are staged. */
+/** A unit with its new file, which has been staged under a temporary name. */
 export interface StagedUnit {
   readonly unit: Unit;
   readonly staged: StagedEntry | undefined;
@@ -39,12 +44,17 @@ interface Kept {
   readonly body: AddedBody;
 }
 
-/** The revision that holds what the path has now. */
+/**
+ * The revision number of the path's current state: the head's number, plus one if an external change is saved first.
+ */
 const revisionOf = (base: TreeBase): number => (base.entry?.revision ?? 0) + Number(isExternal(base));
 
 /** Puts the changes of a transaction into its packs. Calls of `add` must not overlap. */
 export class Packing {
-  /** The delta bases that retention may remove before the commit. All other bases are heads, which it keeps (H3). */
+  /**
+   * The delta bases that are not heads. Retention keeps heads (H3), but may remove these, so the commit checks them
+   * again.
+   */
   readonly uncertain: RevisionId[] = [];
   /** The latest timestamp of the replaced heads, ignoring those that lie implausibly far in the future. */
   newestMs = 0;
@@ -63,7 +73,10 @@ export class Packing {
     this.headDeltas = new HeadDeltas(dependencies.archive, this.uncertain);
   }
 
-  /** A packed revision with the same bytes as the new file, which can then be stored as a reference to it. */
+  /**
+   * Finds a packed revision with the same bytes as the new file. The new revision can then reference those bytes
+   * instead of storing them again.
+   */
   async deltaBaseOf({ origin, base }: Unit, given: FileSource): Promise<RevisionId | undefined> {
     const { sha256, sizeBytes = 0, earlier, earlierBody } = given;
     if (!sha256 || sizeBytes < DELTA_CONTENT_BYTES_MIN) return undefined;
@@ -208,7 +221,8 @@ export class Packing {
     const change: PathChange = {
       path,
       kind: directoryBefore ? "REMOVE_DIRECTORY" : intent.kind,
-      // The fencing token must not exceed `epochFloor`, because the path's next baton starts just above that.
+      // The epoch is the path's fencing token. The path's next ordinary writer starts just above `epochFloor`, so this
+      // change must not use a higher value.
       epoch: this.manifest.epochFloor ?? 0,
       baseOperation: entry?.operation ?? NO_OPERATION,
       baseRevision: entry?.revision ?? 0,

@@ -1,3 +1,7 @@
+/**
+ * Finds the bytes and attributes for the new files of a large transaction. They come from the client's upload, from a
+ * live file, or from a revision in the history. A `Unit` is the change of one path.
+ */
 import { RevisionCorruptError } from "../errors/index.js";
 import type { PackedBody } from "../history/packs/pack.js";
 import type { Content } from "../model/content.js";
@@ -68,7 +72,10 @@ export class ContentSources {
     return found;
   }
 
-  /** `holding` is the content of the live file `origin`, and `sent` the bytes that `sentFor` has read. */
+  /**
+   * The source of one unit's new file. `holding` is the content of `origin`, the live file that is moved or copied.
+   * `sent` is the unit's uploaded content, if `sentFor` has already read it.
+   */
   async of({ intent, base, origin }: Unit, holding: CurrentFile | undefined, sent?: Uint8Array): Promise<FileSource> {
     const { source } = intent;
     if (origin && holding) {
@@ -97,8 +104,8 @@ export class ContentSources {
   }
 
   /**
-   * Reads one record, which gives the content, its location and the delta base. If the revision is the path's head, as
-   * when a lost file is restored, that record is already loaded.
+   * The source for a file that is restored from a revision. One record supplies both the content and its location in a
+   * pack. For the path's newest revision, as when a lost file is restored, `base` already has that record.
    */
   private async revision(base: TreeBase, source: Source & { from: "revision" }): Promise<FileSource> {
     const { operation, path, revision } = source;
@@ -149,8 +156,9 @@ async function* ofRevision(chunks: AsyncIterable<Uint8Array>, id: Omit<RevisionI
 const joined = (parts: readonly Uint8Array[]): Uint8Array => (parts.length === 1 ? parts[0]! : Buffer.concat(parts));
 
 /**
- * Copies chunks of `sizeBytes` in total into one buffer, which `held` frees. Keeping the chunks until their batch is
- * packed would promote them to V8's old generation. The staged file's digest detects a source of the wrong size.
+ * Copies chunks of `sizeBytes` in total into one buffer, which is freed when `held` is disposed of. Keeping the chunks
+ * themselves would promote them to V8's old generation, where they are collected late. The size is not checked here,
+ * because the new file's digest is verified later.
  */
 async function inOneBuffer(chunks: ByteChunks, sizeBytes: number, held?: AsyncDisposableStack): Promise<Uint8Array> {
   let all: Uint8Array | undefined;
@@ -171,8 +179,8 @@ async function inOneBuffer(chunks: ByteChunks, sizeBytes: number, held?: AsyncDi
 }
 
 /**
- * Returns `given` with its content loaded into `bytes`. If that exceeds `bytesMax`, `bytes` stays unset, and `read`
- * yields the chunks that were already consumed and then the rest.
+ * Returns `given` with its content loaded into `bytes`. A content above `bytesMax` is not loaded. The result's `read`
+ * then still yields the whole content, including any chunks that this function has consumed.
  */
 export async function gathered(given: FileSource, bytesMax: number, held?: AsyncDisposableStack): Promise<FileSource> {
   const { readUndigested, sizeBytes = Infinity } = given;

@@ -1,3 +1,7 @@
+/**
+ * Stages the new files of a large transaction: creates them under temporary names, from which they are renamed into
+ * place after the commit. A `Unit` is the change of one path. Packs are the files of the history.
+ */
 import assert from "node:assert/strict";
 import { createHash, hash } from "node:crypto";
 import { ChangedMeanwhileError, ChecksumMismatchError } from "../errors/index.js";
@@ -34,19 +38,19 @@ import type { TargetDirectories } from "./target-directories.js";
 /** Up to this size, a file is sent to the worker thread (`VolumeFiller`) in one piece. A larger one is streamed. */
 const WHOLE_BYTES_MAX = 1024 * 1024;
 /**
- * What a streamed file counts towards its batch: about one pack block. With many more concurrent streams, they would
- * evict each other's blocks from the cache.
+ * The size that a streamed file counts as in a batch, about one pack block. It limits the concurrent streams, which
+ * would otherwise evict each other's blocks from the cache.
  */
 const STREAMED_BYTES = 512 * 1024;
 
 /** The new file or link of one path. */
 export interface StagedEntry extends Pick<Stat, "inode" | "mtimeNs"> {
   readonly content: Content;
-  /** Its ctime, if publication will not change that. */
+  /** The staged file's ctime. Set only if the file will still have this ctime at its final path. */
   readonly ctimeNs?: bigint | undefined;
   /** The target will be the moved inode itself: it is hard-linked now, or renamed over its staged copy later. */
   readonly isLinked?: true;
-  /** A packed revision with its bytes. */
+  /** A packed revision with the same bytes, which the new revision can reference. */
   readonly deltaBase?: RevisionId | undefined;
   readonly chunkList?: ChunkList | undefined;
   read(): ByteChunks;
@@ -68,7 +72,7 @@ interface Planned extends StagingRequest {
   readonly name: string;
   readonly given: FileSource;
   readonly deltaBase: RevisionId | undefined;
-  /** True inside a new directory: renaming a file changes its ctime, but renaming its directory does not. */
+  /** Whether the ctime survives publication. It does inside a new directory, since only the directory is renamed. */
   readonly keepsCtime: boolean;
   /** The attributes to set. Undefined for a moved file, which is staged as a hard link. */
   readonly wanted: Wanted | undefined;
@@ -79,7 +83,7 @@ interface Planned extends StagingRequest {
  *
  * On a local volume, the round trip to a thread costs more than a system call, so `VolumeFiller` stages many files per
  * round trip. Invariant: a step of the filler that meets anything unusual leaves nothing behind, and is repeated by
- * individual calls of `Volume`. Only those can wait for a file server with many files at once, stream a large file, use
+ * individual calls of `Volume`. Only those calls can run concurrently against a file server, stream a large file, use
  * reserved space, override the mode of a read-only directory or explain an error. This class chooses the attributes and
  * verifies the result for both methods.
  */
@@ -267,8 +271,7 @@ export class Staging {
     const { bytes, sha256, inspected } = await this.fill(file, handle, wanted);
     const read = () => readHandle(handle, 0, inspected.stat.sizeBytes);
     const entry = await this.entryOf({ ...file, wanted, given: { ...given, sha256 } }, { ...inspected, bytes }, read);
-    // On a local volume, one syncfs precedes the commit. Flush large files early, so that it does not stall other
-    // fsyncs.
+    // Flush large files now. Otherwise the syncfs before the commit would take long, and stall other writers' fsyncs.
     const { sizeBytes } = inspected.stat;
     if (!bytes && this.filler && sizeBytes <= UNFLUSHED_BYTES_MAX) await this.flushes.add([sizeBytes]);
     else if (!bytes || volume.kind === "network") await handle.sync();
@@ -276,7 +279,7 @@ export class Staging {
     return entry;
   }
 
-  /** `bytes` is the whole of a small content. `sha256` is the digest that the file must have. */
+  /** Writes the staged file and reads it back. Returns the expected `sha256`, and `bytes` if the content is small. */
   private async fill(
     file: Planned,
     handle: Handle,
@@ -291,7 +294,7 @@ export class Staging {
     if (given.live && given.sha256 && (given.sizeBytes ?? 0) > BUFFERED_BYTES_MAX) {
       await using live = await volume.locate(given.live);
       await cancellable(signal, () => handle.copyFrom(live));
-      // Another program may have appended to the source since it was hashed.
+      // Cut off anything that another program has appended to the source since it was hashed.
       await handle.truncate(given.sizeBytes ?? 0);
       await handle.setAttributes(wanted);
       return { sha256: given.sha256, inspected: await inspect(given.sizeBytes ?? 0) };
@@ -340,7 +343,7 @@ export class Staging {
     const read = async function* () {
       yield* chunks();
     };
-    // Another program can still write into a file that moves.
+    // Do not cache the result by digest for a moved file, because another program can still write to it.
     const isStable = intent.source?.from !== "path" && !this.operation.validateOnly;
     await rules?.check({ sha256, sizeBytes, isStable, read }, this.operation);
   }
@@ -350,7 +353,7 @@ export class Staging {
     const { intent } = unit;
     const name = volume.control(staged);
     await this.checkLink(unit, target);
-    // A link that replaces another one keeps the system attributes of that.
+    // If a symlink is replaced, pass a source without xattrs, so that `makeLink` copies them from the old link.
     const source = attributes ?? (unit.base.stat?.type === "symlink" ? { systemXattrs: undefined } : undefined);
     const made = await this.targetDirs.permissions.makeLink(asIntent(intent), name, target, source, this.mtimeOf(unit));
     if (made.isUnowned) this.targetDirs.unowned.add(intent.path);

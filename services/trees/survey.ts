@@ -1,3 +1,7 @@
+/**
+ * Checks the paths of a large transaction before their files are written. An intent is the requested change of one
+ * path, and its base is the path's current state. A directory's rights are its owner, ACLs and other attributes.
+ */
 import {
   ChangedMeanwhileError,
   DirectoryNotEmptyError,
@@ -23,19 +27,24 @@ import type { TargetDirectories, TargetDirectory } from "./target-directories.js
 export interface CheckedPath {
   readonly intent: TreeIntent;
   readonly base: TreeBase;
-  /** The directory that is there now, if the change removes or replaces it, or gives it other rights. */
+  /**
+   * The mode and rights of the existing directory at the path. Set only if the change removes, replaces or modifies it.
+   */
   readonly directoryBefore: { readonly mode: number; readonly rights: DirectoryRights } | undefined;
 }
 
-/** A change, with the other path that it takes its content from. */
+/** A checked change of one path. For a move or copy, it includes the source path. */
 export interface Unit extends CheckedPath {
-  /** For a directory: what it will be. */
+  /** If the change makes a directory: its mode and rights after the transaction. */
   readonly targetDir: TargetDirectory | undefined;
   /** The source of a move, which this unit removes. */
   readonly moved: CheckedPath | undefined;
   /** The live file or link whose content the path gets. */
   readonly origin: TreeBase | undefined;
-  /** The moved file must be copied: if it kept its inode, other hosts could still find it by its old name. */
+  /**
+   * True if the moved file must be copied. On some network file systems, other hosts' caches would still find a renamed
+   * inode by its old name.
+   */
   readonly keepsOldName?: boolean;
 }
 
@@ -74,7 +83,9 @@ export class TreeSurvey {
     await this.bases.prefetch(coming, parallel);
   }
 
-  /** Undefined where nothing is to be done for this intent. */
+  /**
+   * Checks one intent. Undefined if it changes nothing, or is the source of a move, which the target's unit handles.
+   */
   async unitOf(intent: TreeIntent): Promise<Unit | undefined> {
     if (intent.isMovedAway) return undefined;
     if (!makesEntry(intent))
@@ -104,8 +115,9 @@ export class TreeSurvey {
   }
 
   /**
-   * What `dryRun` needs to check a restored file against a project quota. New directories are refused below such a
-   * quota, since their files are not counted here; a restore then creates them outside a transaction.
+   * The data with which `dryRun` checks that a restored file fits into its directory's project quota. Undefined for
+   * other intents. Files inside new directories are not counted here, so `dryRun` refuses a new directory below such a
+   * quota. A restore then creates that directory outside a transaction.
    */
   private restoredEntryOf({ kind, source }: TreeIntent): RestoredEntry | undefined {
     if (kind !== "RESTORE" || source?.from !== "revision") return undefined;
@@ -125,7 +137,8 @@ export class TreeSurvey {
     const stat = await peekAnew(this.volume, path);
     if (!stat) return undefined;
     if (stat.type !== "other") throw new ChangedMeanwhileError({ path });
-    // The special file would have to be moved before its target directory is published.
+    // Refuse the move if a file replaces a directory above the special file. The special file would have to leave
+    // first, when its target directory does not exist yet.
     if (target && this.intents.isInTheWay(path)) throw new PathNotPlainError({ path, what: stat.type });
     await this.bases.dryRun(path, "out");
     return stat;
@@ -152,7 +165,7 @@ export class TreeSurvey {
     return { intent, base, directoryBefore: type === "directory" ? await this.emptied(intent, base) : undefined };
   }
 
-  /** Checks what a file or link replaces. */
+  /** Checks that the existing entry may be replaced by a file or link. For a directory, returns its mode and rights. */
   private async replaced(intent: TreeIntent, base: TreeBase): Promise<CheckedPath["directoryBefore"]> {
     const type = base.stat?.type ?? "other";
     if (!intent.replacesType || type === "other") checkType(asIntent(intent), { type });

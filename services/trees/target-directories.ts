@@ -1,3 +1,7 @@
+/**
+ * The directories into which a large transaction writes. New entries are first staged under temporary names. After the
+ * commit they are published by a stored plan of renames. A directory's rights are its owner, ACLs and other attributes.
+ */
 import { AlreadyExistsError } from "../errors/index.js";
 import type { ObservedEntry, PlanWriter } from "../history/claims/work-dir.js";
 import { type DirectoryRights, hasEntries, NO_ACL, withMode } from "../model/acl.js";
@@ -15,7 +19,7 @@ import { pathLimitError } from "./loads.js";
 
 /** A directory as it will be after the transaction. */
 export interface TargetDirectory {
-  /** Its name below `.safefile/` if it is new; undefined if it exists. */
+  /** The staged path of a new directory, relative to `.safefile/`. Undefined for an existing directory. */
   readonly staged: string | undefined;
   readonly mode: number;
   readonly rights: DirectoryRights;
@@ -29,7 +33,7 @@ export interface WorkDir {
   nextName(): number;
 }
 
-/** The service must be able to fill a staged directory, rename it, and remove it. */
+/** The owner's rwx bits. Every staged directory has them, so that the service can fill, rename and remove it. */
 const OWN_BITS = 0o700;
 
 /**
@@ -60,7 +64,7 @@ export class TargetDirectories {
     this.permissions = new FilePermissions(Object.create(volume, { rights: { value: rights } }));
   }
 
-  /** "" is the root. Missing parents are made. */
+  /** Returns the directory, and stages it and its parents if they do not exist. "" is the volume's root. */
   of(directory: string): Promise<TargetDirectory> {
     let targetDir = this.known.get(directory);
     if (!targetDir) {
@@ -71,7 +75,10 @@ export class TargetDirectories {
     return targetDir;
   }
 
-  /** The staged name for a new entry at `path`, which replaces what was `seen` there. */
+  /**
+   * Returns the name under which to stage a new entry for `path`. Unless the parent is staged, too, this adds a rename
+   * to the plan. `seen` identifies the existing entry that the rename is expected to replace.
+   */
   async nameFor(path: FilePath, seen: ObservedEntry): Promise<string> {
     const { staged } = await this.of(parentOf(path));
     if (staged !== undefined) return `${staged}/${baseNameOf(path)}`;

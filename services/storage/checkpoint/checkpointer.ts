@@ -1,3 +1,7 @@
+/**
+ * A checkpoint is a small file that names a position in a replica's journal (its write-ahead log). Crash recovery,
+ * called replay, starts to read the journal at that position.
+ */
 import { Serial } from "../../model/serial.js";
 import type { Journals } from "../journal/journals.js";
 import type { OpenOperations } from "../journal/open-operations.js";
@@ -21,8 +25,8 @@ export interface CheckpointLimits {
  */
 export class Checkpointer {
   /**
-   * The newest barrier that a checkpoint has acknowledged. A barrier is a number in the manifest that asks every
-   * replica to finish and checkpoint the work that it has begun.
+   * The newest barrier that a checkpoint has acknowledged. A barrier is a number in the manifest, the volume's shared
+   * metadata file. Raising the number asks every replica to finish and checkpoint the work that it has begun.
    */
   barrier = 0;
   private acknowledged = { barrier: 0, sequence: 0 };
@@ -66,27 +70,30 @@ export class Checkpointer {
     this.dueMs = performance.now() + checkpointMs;
   }
 
-  /** Writes the last checkpoint; a `final` one, if everything is resolved, leaves nothing for a replay to read. */
+  /**
+   * Writes a checkpoint at shutdown. If `which` is "final" and every operation is resolved, the checkpoint is marked as
+   * final, which tells a replay that this journal has nothing left to recover.
+   */
   async stop(which: "next" | "final"): Promise<void> {
     await this.run(which).catch(this.onError);
   }
 
-  /** Writes a checkpoint if anything is new, after the one under way. */
+  /** Waits for any checkpoint write in progress, and then writes a new checkpoint if anything has changed. */
   run(which: "next" | "final" = "next"): Promise<void> {
     return this.writes.run(() => this.write(which));
   }
 
   private async write(which: "next" | "final"): Promise<void> {
-    // These are read in one tick, so that they fit together: no operation up to `at` is open, and `aborted` names every
-    // abort record up to there.
+    // Read these values without an `await` in between, so that they are consistent. Every operation up to `at` is
+    // resolved. `aborted` lists the operations of other replicas that this journal has aborted up to there.
     const at = this.openOperations.end;
     const aborted = this.journals.foreignAborts;
     const { instant } = this;
     const isFinal = which === "final" && at.sequence === this.writer.end.sequence;
     const { barrier } = at.sequence >= this.acknowledged.sequence ? this.acknowledged : this;
     if (at.sequence <= this.last.sequence && !isFinal && barrier === this.barrier) return;
-    // What resolved the operations must be durable before the checkpoint declares them resolved. If the flush fails,
-    // nobody knows what is durable, and no checkpoint is written (I10).
+    // The renames that published or aborted the operations must be durable before the checkpoint declares them
+    // resolved. If this flush fails, their durability is unknown, so no checkpoint is written (I10).
     await this.checkpoints.syncNames();
     const foreignAborts = await this.checkpoints.stillNeeded(aborted);
     await this.checkpoints.write(this.journals.incarnation, { at, isFinal, foreignAborts, barrier, instant });

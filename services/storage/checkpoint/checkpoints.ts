@@ -1,3 +1,8 @@
+/**
+ * Each incarnation (one run of a replica process) has a journal and a checkpoint file. The checkpoint names the journal
+ * position up to which every operation is resolved, that is, durably published or aborted. A final checkpoint also says
+ * that the incarnation has ended.
+ */
 import { type IncarnationId, incarnationBytes, type OperationId, partsOf } from "../../model/operation.js";
 import { renameOnce } from "../../volume/repeats.js";
 import { orFromReserve } from "../../volume/reserve-use.js";
@@ -10,9 +15,9 @@ import { type Checkpoint, decodeCheckpoint, encodeCheckpoint } from "../journal/
 import { checkpointDraftName, checkpointName } from "../protocol/names.js";
 
 /**
- * Reads and writes the files that say up to where a journal is resolved (storage.proto, Checkpoint). A missing or
- * damaged one, or one of another incarnation, counts as none: reading that journal from its start, or from
- * the mark up to which it is packed, is always right.
+ * Reads and writes checkpoint files (`Checkpoint` in storage.proto). A file that is damaged or carries the wrong
+ * incarnation id is treated as missing. That is safe: without a checkpoint, recovery reads every record of the journal
+ * that compaction has not yet moved into packs.
  */
 export class Checkpoints {
   private drafts = 0;
@@ -68,17 +73,17 @@ export class Checkpoints {
    * durable.
    *
    * The temporary file has a single-use name in this replica's staging directory. A replica that declares this one dead
-   * removes that directory before it writes the final checkpoint, so a late rename fails with ENOENT. The final
-   * checkpoint must not be overwritten by an older one: after seeing it, other replicas drop aborts that a replay from
-   * the older one would need.
+   * removes that directory before it writes the final checkpoint, so a late rename fails with ENOENT. This keeps an
+   * older checkpoint from overwriting the final checkpoint. Other replicas forget their aborts of this incarnation's
+   * operations once they see the final checkpoint, and recovery from an older position would need those aborts.
    */
   async write(incarnation: IncarnationId, checkpoint: Checkpoint): Promise<void> {
     // A checkpoint beyond the end of its journal is the evidence that records are lost. Replacing it with an earlier
     // one would hide the loss (I19).
     const found = incarnation === this.own ? undefined : await this.readFile(incarnation);
     if (found && found.at.sequence > checkpoint.at.sequence && !(await this.isReached(incarnation, found.at))) return;
-    // Compaction cannot free records after the checkpoint, so on a full volume this write may use the reserved space
-    // (I20).
+    // Compaction can free only records before the checkpoint. So advancing the checkpoint helps to free space, and on a
+    // full volume this write may use the reserved space (I20).
     await orFromReserve(() => this.replace(incarnation, checkpoint));
   }
 
@@ -110,27 +115,28 @@ export class Checkpoints {
 
   /** Makes durable what was done so far, so that a checkpoint may cover it. Throws DurabilityError (I10). */
   async syncNames(): Promise<void> {
-    // A file server persists every directory operation that it acknowledges, and contents were fsynced before
-    // publication.
+    // A network volume needs no flush here. Its server persists every directory operation that it acknowledges, and
+    // file contents were fsynced before they were published.
     if (this.volume.kind === "local") await this.volume.syncAll();
   }
 
   /**
-   * Makes the journal of a dead incarnation durable up to `at`. It may have been killed before its flush, and a cache
-   * then shows records that a power cut takes away. On a local volume `syncNames` covers them. Throws DurabilityError
-   * (I10).
+   * Makes the journal of a dead incarnation durable up to `at`. The process may have been killed between a write and
+   * its fsync, so readable records may exist only in a cache. A local volume is skipped, because `syncNames` flushes
+   * its whole file system. Throws DurabilityError (I10).
    */
   async syncJournal(incarnation: IncarnationId, at: Mark): Promise<void> {
     if (this.volume.kind === "local") return;
-    // A writer begins a segment only when the one before is durable.
+    // Only the last segment needs an fsync: a writer starts a new segment only when the previous one is durable.
     const segment = this.volume.control(segmentName(incarnation, at.segment));
     await using handle = await unless(["ENOENT"], this.volume.openRead(segment));
     await handle?.sync();
   }
 
   /**
-   * The aborts that a checkpoint still has to name: those of incarnations without a final checkpoint, whose journals
-   * may be read again from before the aborted records.
+   * Filters `aborted` to the operations that a new checkpoint must still list as aborted. An operation stays on the
+   * list until its own incarnation has a final checkpoint. Until then, recovery may read the operation's record again,
+   * and without the abort would treat it as committed.
    */
   async stillNeeded(aborted: readonly OperationId[]): Promise<OperationId[]> {
     const over = new Map<IncarnationId, boolean>();

@@ -8,13 +8,14 @@ import { decodeOperation } from "./record.js";
 import { type RecordLocation, Table } from "./table.js";
 
 /**
- * Finds records in the journal of another incarnation. Most records that are looked for are new, so it reads the newest
- * segment first and follows what is appended. It goes back segment by segment only for a record that it has not found.
+ * Finds records in the journal of another incarnation (one run of a replica process). Most lookups are for recent
+ * records, so this class reads the newest segment file first and then tails the journal. It reads older segments,
+ * newest first, only until the wanted record is found.
  */
 export class Followed {
   private readonly table = new Table();
   private reader: JournalReader | undefined;
-  /** Reads on past damage at which `reader` is blocked; created when damage is first met. */
+  /** A second reader, which skips damaged records. It is created when `reader` first stops at a damaged record. */
   private salvager: JournalReader | undefined;
   /** The lowest segment whose records are in the table; 0 before the first search. */
   private first = 0;
@@ -26,7 +27,7 @@ export class Followed {
     private readonly volume: Volume,
     private readonly incarnation: IncarnationId,
     private readonly recordBytesMax: number,
-    /** The segments before this one are packed. */
+    /** The first segment to search. Compaction has moved the records of earlier segments into packs. */
     readonly lowest = 1,
   ) {}
 
@@ -50,7 +51,7 @@ export class Followed {
     if (this.table.get(sequence)) return this.table.get(sequence);
     await this.readOn();
     while (!this.table.get(sequence) && this.first > this.lowest) {
-      // `salvaging`, because one damaged record must not hide the valid ones of its segment.
+      // The mode "salvaging" skips damaged records, so that they do not hide the valid records of the segment.
       await this.fill(this.readerOf(this.first - 1, "salvaging", true));
       this.first -= 1;
     }
@@ -65,7 +66,8 @@ export class Followed {
       this.first = this.followedFrom;
       this.reader = this.readerOf(this.first, "following", false);
     }
-    // Damage at the end of a segment shows only when the next segment begins: as a gap in the sequence.
+    // Damage at the end of a segment looks like the normal end. The reader throws only in the next segment, where it
+    // finds a gap in the sequence numbers. The salvager then has to continue.
     const isGap = await this.fill(this.reader).then(() => false, isCorrupt);
     if (!isGap && !this.reader.isBlocked) return;
     this.salvager ??= this.readerOf(this.followedFrom, "salvaging", false);

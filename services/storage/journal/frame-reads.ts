@@ -34,7 +34,8 @@ export class FrameReads {
    * shared read buffer, if the requested payloads fill at least half of that buffer.
    */
   at(at: Position, mayShare = false): Promise<Frame> {
-    // Called from a microtask, `nextTick` runs after all other microtasks, so their requests join this batch.
+    // The first request of a batch schedules the read. When `nextTick` is called from a microtask, its callback runs
+    // after all other pending microtasks, so the requests that those make join this batch.
     if (this.wanted.length === 0) process.nextTick(() => this.readAll());
     return new Promise((resolve) => this.wanted.push({ at, mayShare, resolve }));
   }
@@ -50,8 +51,8 @@ export class FrameReads {
     const { incarnation, segment, offset: from } = (run[0] as PendingRead).at;
     const spanBytes = (run.at(-1) as PendingRead).at.offset - from;
     const name = volume.control(segmentName(incarnation, segment));
-    // The last frame is taken to be about as long as the others. A frame that is not read whole is read again by
-    // itself, which also reports what is wrong.
+    // The length of the last frame is unknown, so estimate it from the spacing of the others. Any frame that cannot be
+    // decoded from this read is fetched separately by `readFrameAt`, which throws if it is corrupt.
     const sizeBytes = spanBytes + Math.ceil((2 * spanBytes) / run.length);
     const piece = spanBytes > 0 ? await volume.readPiece(name, sizeBytes, from).catch(() => undefined) : undefined;
     const bytes = piece && Buffer.from(piece.buffer, piece.byteOffset, piece.length);

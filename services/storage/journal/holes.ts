@@ -27,7 +27,10 @@ export class Holes {
     return segments.filter((segment) => segment >= first).sort((left, right) => left - right);
   }
 
-  /** Whether a segment is missing between `segment` and the last one. A reader takes that for the journal's end. */
+  /**
+   * Whether the segment numbers after `segment` have a gap. This check is needed because a sequential reader mistakes a
+   * missing segment for the end of the journal.
+   */
   async lacksSegment(incarnation: IncarnationId, segment: number): Promise<boolean> {
     return (await this.segmentsOf(incarnation, segment + 1)).some((each, at) => each !== segment + 1 + at);
   }
@@ -57,7 +60,8 @@ export class Holes {
         const at = found - ID_AT;
         if (at >= WINDOW_BYTES && !isLast) break;
         const frame = decodeFrame(bytes, at, id, recordBytesMax);
-        // A frame with an earlier sequence is user data: a stored file that contains a copy of this journal.
+        // Skip a valid frame with an earlier sequence. It is user data inside a record: someone has stored a copy of
+        // this journal as a file.
         if (typeof frame === "object" && frame.sequence > sequence)
           return { sequence: frame.sequence - 1, segment, offset: offset + at };
       }

@@ -1,3 +1,7 @@
+/**
+ * Each incarnation (one run of a replica process) writes its own journal of operation records. Compaction later moves
+ * the records into packs, immutable files that are listed in the volume's manifest.
+ */
 import { Cache } from "../../memory/cache.js";
 import { CACHES } from "../../memory/consumers.js";
 import { type IncarnationId, type OperationId, operationId, partsOf } from "../../model/operation.js";
@@ -20,7 +24,7 @@ import { Table } from "./table.js";
 import { Unpacked } from "./unpacked.js";
 import type { Appended, JournalWriter } from "./writer.js";
 
-/** The change of a path by an operation. A known `revision` spares a search in packs. */
+/** Identifies the change of one path by one operation. `revision` is optional, and speeds up the lookup in packs. */
 export interface ChangeKey {
   readonly operation: OperationId;
   readonly path: FilePath;
@@ -29,7 +33,9 @@ export interface ChangeKey {
 
 export interface JournalsLimits {
   readonly recordBytesMax: number;
-  /** How much memory decoded records may take, so that the base of a busy path is not read again. */
+  /**
+   * The memory limit of the cache of decoded records. The cache saves rereading a path's newest record at each change.
+   */
   readonly recordsCachedBytesMax: number;
 }
 
@@ -86,8 +92,9 @@ export class Journals {
    * none. Rejects as JournalWriter.append does.
    */
   async append(...records: readonly OperationRecord[]): Promise<Appended> {
-    // A snapshot's consistent cut is pending. If it has been marked meanwhile, this refresh of the manifest records the
-    // end of the journal before the new records are appended, so they fall after the cut (H17).
+    // A snapshot is about to fix its consistent cut, the position in each journal up to which it includes changes. If
+    // the manifest shows that the cut has been fixed, the refresh notes this journal's current end as its position. The
+    // new records then fall after the cut (H17).
     if (this.packed.isCutPending) await this.packed.refresh();
     const payloads = records.map(encodeInPieces);
     const positions = await Promise.all(payloads.map((payload) => this.writer.append(FrameType.operation, payload)));
@@ -99,11 +106,12 @@ export class Journals {
   }
 
   /**
-   * Resolves when the abort of `operation` is durable: from then on no replay can bring the operation back. Of a group,
-   * `operation` is the leader, and `followers` are the others in their order.
+   * Resolves when the abort of `operation` is durable, so that crash recovery can no longer redo the operation. For a
+   * group commit, `operation` is the leader, and `followers` are the other members, oldest first.
    */
   async abort(operation: OperationId, reason: string, followers: readonly OperationId[] = []): Promise<void> {
-    // The newest first: if a power cut tears the aborts, no record is left without its base.
+    // Abort the newest member first, which is the leader. Each member builds on the previous one. If a power cut keeps
+    // only the first few aborts, no remaining record then builds on an aborted one.
     const all = [operation, ...followers.toReversed()];
     // Remember the abort before it is durable, so that every checkpoint past the abort record lists it. This is safe,
     // because the operation is already fenced and can never commit.
@@ -115,8 +123,9 @@ export class Journals {
   }
 
   /**
-   * Throws ENOSPC as long as a replica that found its volume full has no file in `incarnations/`. A replay would take a
-   * journal without that file for one from before a power cut.
+   * Throws ENOSPC if this replica started on a full volume and could not yet create its identity file in
+   * `incarnations/`. No journal may be created before that file, because recovery would mistake the journal for a
+   * leftover from before a power cut.
    */
   private async assertKnown(): Promise<void> {
     if (this.writer.end.sequence === 0 && !(await statMember(this.volume, this.incarnation)))
@@ -150,8 +159,8 @@ export class Journals {
   }
 
   /**
-   * The record of `operation`; undefined when no journal or pack holds one. Of a packed record it is the part that
-   * `Packed.find` describes. Throws JournalCorruptError or HistoryDamagedError.
+   * The record of `operation`; undefined if no journal or pack holds it. A record from a pack is reduced to the change
+   * of `path`, or has no file contents if `path` is omitted. Throws JournalCorruptError or HistoryDamagedError.
    */
   async find(operation: OperationId, path?: FilePath, revision?: number): Promise<OperationRecord | undefined> {
     const cached = this.cached(operation, path);
@@ -171,7 +180,8 @@ export class Journals {
         const record = mark?.isFinal ? undefined : await this.findInJournal(operation);
         if (!record && packed) throw packed;
         if (record) return record;
-        // A capture adds a pack without advancing a journal's mark, so `mayHave` is checked again, too.
+        // Trust the miss only if the record cannot have reached a pack meanwhile. A capture (a backup of an existing
+        // tree) adds packs without advancing any journal's mark, so `mayHave` is checked again, too.
         if (!(await this.scans.hasMoved(incarnation, mark)) && (mayBePacked || !this.packed.mayHave(operation)))
           return undefined;
       } catch (error) {
@@ -181,8 +191,8 @@ export class Journals {
   }
 
   /**
-   * As `find`, for a pass over many paths. What it reads from journals stays only in `passing`, so a caller must not
-   * keep these records. Undefined also where a record cannot be read: `find` then reports the cause.
+   * Batch form of `find`, for tree scans. Records from journals share large read buffers and are cached only in
+   * `passing`, so the caller must not keep them. An unreadable record yields undefined; call `find` to get its error.
    */
   async findAll(wanted: readonly ChangeKey[]): Promise<(OperationRecord | undefined)[]> {
     const reads = new Map<OperationId, Promise<OperationRecord | undefined>>();
@@ -251,7 +261,10 @@ export class Journals {
     return !record?.requestId && this.packed.mayHave(operation) ? "expired" : record;
   }
 
-  /** Undefined when no journal has the record, or its segment may be gone. */
+  /**
+   * The position of the operation's record. Undefined if no journal has it, or if compaction may have removed its
+   * segment.
+   */
   private async positionOf(operation: OperationId): Promise<Position | undefined> {
     const { incarnation, sequence } = partsOf(operation);
     const isOwn = incarnation === this.incarnation;
@@ -263,7 +276,7 @@ export class Journals {
   private async findInJournal(operation: OperationId): Promise<OperationRecord | undefined> {
     const at = await this.positionOf(operation);
     if (!at) return undefined;
-    // The paths of a transaction are often asked for at the same time.
+    // Concurrent lookups share one read, because the paths of a transaction are often looked up together.
     let reading = this.reading.get(operation);
     if (!reading) {
       reading = this.readRecord(operation, at).finally(() => this.reading.delete(operation));

@@ -40,7 +40,9 @@ export const isMember = (volume: Volume, incarnation: IncarnationId): Promise<bo
 export const touchMember = (volume: Volume, incarnation: IncarnationId): Promise<boolean> =>
   atMember(volume, incarnation, (name) => succeeded(volume.touch(name), ["ENOENT"]));
 
-/** The incarnations that are not closed, oldest first. */
+/**
+ * The incarnations that still have a member file, oldest first. They are running, or are dead and not yet recovered.
+ */
 export async function membersOf(volume: Volume): Promise<IncarnationId[]> {
   const lists = [];
   for (const each of MEMBER_DIRECTORIES) lists.push(await volume.list(volume.control(each)));

@@ -1,10 +1,15 @@
 import type { Appended, JournalEnd } from "./writer.js";
 
-/** One operation from before its record is handed to the journal until it is resolved. */
+/**
+ * Tracks one open operation: from just before its record is appended to the journal until it is published or aborted.
+ */
 export interface OpenOperation {
   /** Reports that the record is durable at the given position. */
   journaled(appended: Appended): void;
-  /** The operation is resolved: published with its batons released, or durably aborted with its batons released. */
+  /**
+   * Reports that the operation is published or durably aborted, and has released its batons (per-path ownership
+   * records).
+   */
   close(): void;
 }
 
@@ -17,9 +22,12 @@ export class OpenOperations {
 
   constructor(private readonly writer: { readonly end: JournalEnd }) {}
 
-  /** Call this before the record is appended: it may be durable some time before the writer says where it is. */
+  /**
+   * Opens an operation. Call this before appending its record. The journal's end may pass the record before `journaled`
+   * is called, and a checkpoint in between must not cover the record.
+   */
   begin(): OpenOperation {
-    // The record will come after everything that is durable at this moment.
+    // The record's position is not known yet. Use the journal's current end as a lower bound.
     const mark = { before: this.writer.end };
     this.open.add(mark);
     return {

@@ -1,10 +1,17 @@
+/**
+ * The read interface to packs: immutable files into which compaction moves committed journal records. The manifest
+ * lists the current packs, and its generation number grows with each update. A path's head is its newest revision.
+ */
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Capability } from "../../old-formats/capabilities.js";
 import type { Checkpoint } from "./record.js";
 
-/** Consecutive revisions of a path that retention has removed. All revisions before a gap are packed (H11). */
+/**
+ * A range of consecutive revisions of a path that retention has removed. The remaining older revisions are all in
+ * packs, never only in a journal (H11).
+ */
 export interface Gap {
   readonly first: number;
   readonly last: number;
@@ -49,19 +56,22 @@ export interface HeadEntry extends PackedHead {
   readonly sha256: Uint8Array;
   readonly inode: bigint;
   readonly mtimeNs: bigint;
-  /** 0 if unknown, as it is for a file that the service has written. */
+  /** The file's ctime, or 0 if unknown. It is usually unknown for a file that the service itself has written. */
   readonly ctimeNs: bigint;
   readonly timeMs: number;
-  /** The time of the outside change that this change found; otherwise `timeMs`. */
+  /**
+   * If this change first saved another program's modification as a revision, the time of that revision. Otherwise
+   * `timeMs`.
+   */
   readonly firstTimeMs: number;
-  /** Nothing of the path can expire before this time. */
+  /** The earliest time at which retention could remove a revision of this path. */
   readonly dueMs: number;
   /**
    * `ctimeNs` was recorded by version 0.4.0 or older, so an unchanged ctime does not prove that the system xattrs are
    * stored.
    */
   readonly mayLackXattrs?: true | undefined;
-  /** Its content has `hardLink`. */
+  /** The file was recorded as one of several hard links to an inode (`Content.hardLink`). */
   readonly isLinked?: true | undefined;
   /** The content comes from a fuzzy read: the file changed while it was read. */
   readonly isUnsteady?: true | undefined;
@@ -77,8 +87,8 @@ export interface Packed {
   /** Whether the volume's format supports `capability`, as of the last refresh. */
   allows(capability: Capability): boolean;
   /**
-   * Whether the last refresh found a snapshot's consistent cut that is announced but not yet marked. While this is
-   * true, every journal append must refresh first.
+   * Whether the last refresh found that a snapshot is about to fix its consistent cut across all journals. While this
+   * is true, every journal append must refresh first, to learn whether its record falls after the cut.
    */
   readonly isCutPending: boolean;
   /** The generation of the manifest at the last refresh. */
@@ -95,21 +105,25 @@ export interface Packed {
   /** False if `operation` was certainly not packed at the last refresh. */
   mayHave(operation: OperationId): boolean;
   /**
-   * With `path`, the record reduced to that path; a known `revision` spares a search. Without it, the receipt: the
-   * record without bodies, or only its time, paths and revisions once its request id has expired.
+   * Finds the packed record of `operation`. With `path`, the result holds only the change of that path, and `revision`
+   * speeds up the lookup. Without `path`, the result is the receipt. Once its request id has expired, a receipt keeps
+   * only the time, the paths and the revision numbers.
    */
   find(operation: OperationId, path?: FilePath, revision?: number): Promise<OperationRecord | undefined>;
   /** All parts of the receipt of `operation`, in any order. Only a large transaction has more than one. */
   partsOf(operation: OperationId): AsyncIterable<OperationRecord>;
-  /** Part 0 of each large transaction with a valid request id that may have committed after `generation`. */
+  /**
+   * Yields the main receipt (part 0) of each large transaction that may have committed after manifest `generation`.
+   * Skips transactions whose request id has expired.
+   */
   largeSince(generation: number): AsyncIterable<OperationRecord>;
   /** The record that made `revision`, reduced to `path`. */
   at(path: FilePath, revision: number): Promise<OperationRecord | undefined>;
   /** The newest packed revision of `path` as of the last refresh; undefined if it has none. */
   headOf(path: FilePath): Promise<HeadEntry | undefined>;
   /**
-   * The number of the newest revision of `path` that the manifest of `generation` had; 0 for none. It may be a removed
-   * or a lost one. The last refresh must have found that generation or a later one.
+   * The newest revision number that `path` had in manifest `generation`; 0 for none. That revision may since have been
+   * removed or lost. The cached manifest must be at least as new as `generation`.
    */
   revisionAt(path: FilePath, generation: number): Promise<number>;
   /**
@@ -118,8 +132,8 @@ export interface Packed {
    */
   headsIn(tree: string, after?: string): AsyncIterable<HeadEntry>;
   /**
-   * Searches the undamaged parts of the packs for revisions of `path` below `revision`. Returns the newest record, and
-   * as `covered` the highest revision that a pack's revision ranges include.
+   * Searches the undamaged parts of the packs for revisions of `path` below `revision`. `record` is the newest readable
+   * one. `covered` is the highest revision number that the packs' revision ranges list, readable or not.
    */
   below(path: FilePath, revision: number): Promise<{ record: OperationRecord | undefined; covered: number }>;
   /**
@@ -127,15 +141,21 @@ export interface Packed {
    */
   gapsOf(path: FilePath, freshness?: "known"): Promise<readonly Gap[]>;
   /**
-   * The time bounds of the path's revision ranges, newest first, as of the last refresh. Only paths with many revisions
-   * in one pack have any.
+   * The time bounds of the path's revision ranges, newest first, as of the last refresh. A pack stores these bounds
+   * only for paths of which it holds many revisions.
    */
   periodsOf(path: FilePath): Promise<RevisionPeriod[]>;
-  /** The receipts of the records after `sequence` in a journal, in any order. Skips damage, as `records` does. */
+  /**
+   * The receipts of the packed records that followed `sequence` in the journal of `incarnation`, in any order. Skips
+   * damaged parts of packs.
+   */
   since(incarnation: IncarnationId, sequence: number): AsyncIterable<PackedReceipt>;
-  /** What the index needs: a record for each kept change, and one without changes for each valid request id. */
+  /**
+   * Yields the records from which the Redis index is rebuilt: one per retained change, and one with empty `changes` per
+   * unexpired request id.
+   */
   records(): AsyncIterable<OperationRecord>;
-  /** A record for each kept change, those of the packs with the newest changes first. */
+  /** Yields one record per retained change. Starts with the packs that hold the newest changes. */
   newest(): AsyncIterable<OperationRecord>;
   /** A record without changes for each request id since `timeMs`. Reads only the packs that have such ids. */
   requests(timeMs: number): AsyncIterable<OperationRecord>;
@@ -173,7 +193,7 @@ export class HistoryDamagedError extends Error {
   override readonly name = "HistoryDamagedError";
 }
 
-/** The `dueMs` of a path of which nothing can expire until it changes. */
+/** The value of `HeadEntry.dueMs` if retention can remove no revision of the path until the path changes again. */
 export const NEVER_MS = Number.MAX_SAFE_INTEGER;
 
 export function ignoreDamagedPack(error: unknown): undefined {

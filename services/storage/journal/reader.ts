@@ -1,3 +1,8 @@
+/**
+ * Reads a journal (write-ahead log), which is a series of segment files. Each record is stored as a checksummed frame.
+ * The frame header has the record's sequence number, and a durable sequence: the last record that had been fsynced when
+ * the frame was written.
+ */
 import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
 import { type Handle, unless, type Volume } from "../../volume/volume.js";
@@ -7,14 +12,14 @@ import { JOURNAL_START, type Mark, type Position, segmentName } from "./position
 /**
  * What a reader does where no valid record follows:
  *
- *     strict       searches the rest of the segment for a sign that there was one, and throws if it finds any
+ *     strict       throws if a later frame of the segment shows that a record was durable here; otherwise stops
  *     following    stops, and tries again at the next call: a writer may be about to write it
  *     salvaging    skips the record if later records show that it is damaged
  */
 export type ReadMode = "strict" | "following" | "salvaging";
 
 const WINDOW_BYTES = 1024 * 1024;
-/** What `readFrameAt` reads at first: most records are shorter. */
+/** The size of the first read in `readFrameAt`. Most records fit, and need no second read. */
 const FIRST_PIECE_BYTES = 8 * 1024;
 
 /** Which part of a journal to read; all of it by default. */
@@ -23,7 +28,7 @@ export interface JournalRange {
   readonly from?: Omit<Mark, "sequence"> & { readonly sequence: number | undefined };
   /** Whether to end with the segment in which the reading begins. */
   readonly isOneSegment?: boolean;
-  /** How much to read at once: less where hardly any record is expected. */
+  /** The size of the window, the buffer that one read fills. Callers that expect few records choose a small one. */
   readonly windowBytes?: number;
 }
 
@@ -85,7 +90,8 @@ export class JournalReader {
       if (this.span.isOneSegment) return;
       const next = this.volume.control(segmentName(this.incarnation, this.segment + 1));
       if (!(await this.volume.stat(next))) return;
-      // The writer begins a segment only after the last batch of this one is durable, so read this one once more.
+      // The next segment exists, so the current one is complete. Read it once more before moving on: its last batch may
+      // have been written since the read above.
       const last = await this.readWindow(windowBytes);
       if (last.length > 0) {
         yield last;
@@ -98,7 +104,9 @@ export class JournalReader {
     }
   }
 
-  /** The valid records before damage are returned first. The next call meets the damage again. */
+  /**
+   * Reads one window of records. If it meets damage after valid records, it returns those, and the next call throws.
+   */
   private async readWindow(windowBytes: number): Promise<LocatedFrame[]> {
     const frames: LocatedFrame[] = [];
     try {
@@ -130,8 +138,8 @@ export class JournalReader {
         if (this.reading === "strict" && !(await this.isTornTail(open, this.offset + at, before)))
           return await this.readWindow(windowBytes); // the writer has completed it meanwhile
         const next = this.reading === "strict" ? undefined : this.behindDamage(bytes, at, before);
-        // The frame that proves a damaged record durable comes after that record's whole batch, which may exceed the
-        // window.
+        // Only a frame of a later batch can prove that the invalid record was durable. That frame may lie beyond the
+        // window, so retry with a larger window.
         const isOpen = this.reading !== "strict" && !next && at === 0 && bytes.length === windowBytes;
         if (isOpen && this.seemsWritten(bytes)) return await this.readWindow(windowBytes * 2);
         this.isBlocked = next !== undefined;
@@ -161,9 +169,9 @@ export class JournalReader {
   }
 
   /**
-   * Whether there is only a torn tail at `from`. False if the record due there has been written since the last read;
-   * throws if a later record says that it was durable. Valid records alone prove nothing: of a batch that was never
-   * flushed, any pages may have reached the disk.
+   * Returns true if the invalid bytes at `from` are a torn tail, which means that no later frame declares the missing
+   * record durable. If a frame does, the record is read again. Returns false if a concurrent writer has completed it
+   * meanwhile, and otherwise throws JournalCorruptError.
    */
   private async isTornTail(handle: Handle, from: number, sequence: number): Promise<boolean> {
     for (let offset = from, isEnd = false; !isEnd; offset += WINDOW_BYTES) {
@@ -191,7 +199,8 @@ export class JournalReader {
     let first: [at: number, sequence: number] | undefined;
     for (let found = bytes.indexOf(this.id, at); found !== -1; found = bytes.indexOf(this.id, found + 1)) {
       const frame = found - 24 > at && decodeFrame(bytes, found - 24, this.id, this.recordBytesMax);
-      // A frame with an earlier sequence is user data: a stored file that contains a copy of this journal.
+      // Skip a valid frame with an earlier sequence. It is user data inside a record: someone has stored a copy of this
+      // journal as a file.
       if (typeof frame !== "object" || frame.sequence <= sequence) continue;
       first ??= [found - 24, frame.sequence - 1];
       if (frame.durableSequence > sequence) return first;
@@ -237,7 +246,8 @@ export async function readFrameAt(volume: Volume, position: Position, recordByte
   };
   const start = await read(FIRST_PIECE_BYTES);
   let frame = decodeFrame(start, 0, id, recordBytesMax);
-  // The header of a longer record says how much to read. After fewer bytes than asked for, the segment has ended.
+  // The record is longer than the first read, so read again with the length from its header. A short first read means
+  // that the segment has ended, and a second read would not help.
   if (frame === "short" && start.length === FIRST_PIECE_BYTES)
     frame = decodeFrame(await read(frameBytesAt(start, 0)), 0, id, recordBytesMax);
   if (typeof frame !== "object") throw new JournalCorruptError(position, "no valid record there");

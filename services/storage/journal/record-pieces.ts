@@ -6,7 +6,7 @@ import type { OperationRecord, PathChange } from "../../model/record.js";
 import { bytesIn, type Payload } from "./frame.js";
 import { encodeChange, encodeContent, encodeOperation } from "./record.js";
 
-/** Smaller contents are cheaper to copy than to write as a separate buffer. */
+/** The minimum size of a file content that is written as a separate buffer. Smaller contents are cheaper to copy. */
 const PIECE_BYTES_MIN = 4096;
 
 const largeIn = (content: Content | undefined): Uint8Array | undefined =>

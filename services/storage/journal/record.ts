@@ -1,3 +1,7 @@
+/**
+ * Converts journal records and checkpoints between their in-memory types and the protobuf messages of storage.proto.
+ * Each journal belongs to one incarnation (one run of a replica process).
+ */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import * as stored from "../../gen/safefile/storage/v1/storage_pb.js";
 import { type DirectoryRights, NO_ACL } from "../../model/acl.js";
@@ -26,13 +30,13 @@ export interface Checkpoint {
   readonly isFinal: boolean;
   readonly foreignAborts: readonly OperationId[];
   /**
-   * The newest barrier (a number in the manifest) that is acknowledged: all operations that the incarnation began
-   * before seeing it have ended, and their records precede `at`.
+   * The newest barrier that this checkpoint acknowledges. A barrier is a numbered request to all replicas to finish the
+   * work that they have begun. The records of that work all precede `at`.
    */
   readonly barrier?: number;
   /**
-   * The newest consistent cut that the incarnation has seen marked, and the sequence of its last durable record at that
-   * time (history/snapshots/consistent-cuts.ts).
+   * This journal's part of the newest consistent cut of a snapshot. `id` names the cut. `sequence` is the last durable
+   * record when the incarnation saw the cut take effect (history/snapshots/consistent-cuts.ts).
    */
   readonly instant?: { readonly id: number; readonly sequence: number } | undefined;
 }
@@ -67,8 +71,8 @@ const encodeSystemXattrs = (values: Xattrs | undefined): stored.SystemXattrs | u
   values && { $typeName: "safefile.storage.v1.SystemXattrs", values };
 
 /**
- * Copies the values, because a view would keep the whole record in memory, and on some hosts every file has a security
- * label.
+ * Copies the values, because a view into the decoded buffer would keep the whole record in memory. On hosts where every
+ * file has a security label, that would affect every record.
  */
 function decodeSystemXattrs(found: stored.SystemXattrs | undefined): Xattrs | undefined {
   if (!found || !hasAnyXattr(found.values)) return found && NO_XATTRS;
@@ -106,7 +110,8 @@ function decodeAcl(acl: Uint8Array): Uint8Array | undefined {
 }
 
 /**
- * `of` identifies the revision, which a delta body needs. It is omitted for external changes, which are never deltas.
+ * Decodes where a content's bytes are stored. `of` returns the id of the content's revision, which only a delta needs.
+ * Callers omit `of` for contents that other programs wrote, since a record never holds those as deltas.
  */
 function decodeBody({ body, loan, blockBytes, blockCrc32c }: stored.Content, of?: () => RevisionId): Content["body"] {
   if (body.case === "inline") return { inline: body.value };
@@ -291,7 +296,10 @@ export const rightsToText = (rights: DirectoryRights): string =>
 export const rightsFromText = (text: string): DirectoryRights =>
   decodeRights(fromBinary(stored.DirectoryRightsSchema, Buffer.from(text, "base64")));
 
-/** The payload of an OPERATION frame. Its messages are literals, because `create` takes as long as the encoding. */
+/**
+ * Encodes the payload of an operation frame. The messages are built as object literals, because the protobuf library's
+ * `create` would take as long as the encoding itself.
+ */
 export const encodeOperation = (record: OperationRecord): Uint8Array =>
   toWire(stored.OperationRecordSchema, {
     $typeName: "safefile.storage.v1.OperationRecord",

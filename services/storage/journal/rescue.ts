@@ -6,9 +6,11 @@ import { journalDirectory, segmentName } from "./position.js";
 const PIECE_BYTES = 1024 * 1024;
 
 /**
- * Recreates a journal segment that was unlinked or replaced while open: durably copies its first `sizeBytes` to a new
- * file at its path, and returns that file (I19). Returns undefined if the incarnation was declared dead. Its journal
- * may then have been packed and removed, and none of its operations can commit.
+ * Recreates a journal segment that was unlinked or replaced while open (I19). Durably copies the first `sizeBytes` of
+ * the open file `nameless` to a new file at the segment's path, and returns the new file.
+ *
+ * Returns undefined if other replicas have declared this process dead. They may then have removed the journal on
+ * purpose, and the process can commit nothing more.
  */
 export async function rescueSegment(
   volume: Volume,
@@ -16,7 +18,8 @@ export async function rescueSegment(
   nameless: Handle,
   sizeBytes: number,
 ): Promise<Handle | undefined> {
-  // A replica that declares this one dead removes the staging directory, and with it this temporary file.
+  // Build the copy in the staging directory. A replica that declares this one dead removes that directory, so a process
+  // that counts as dead cannot bring its journal back.
   const draft = volume.control(`staging/${incarnation}/journal`);
   await succeeded(volume.unlink(draft), ["ENOENT"]);
   const copy = await unless(["ENOENT"], volume.create(draft));

@@ -42,9 +42,9 @@ export class Scans {
   }
 
   /**
-   * Every record of one journal that is not packed, in the order written, after the checkpoint `from` if given. Damaged
-   * records are skipped, which leaves a gap in the sequence. After a final checkpoint it reads in small windows: hardly
-   * anything follows there, and no acknowledged change does.
+   * Yields the records of one journal that are not yet packed, in write order, starting after the checkpoint `from` if
+   * given. Damaged records are skipped, which leaves a gap in the sequence numbers. A final checkpoint means that the
+   * journal's writer has ended. No acknowledged change can follow it, so small reads suffice there.
    */
   scan(incarnation: IncarnationId, from?: Checkpoint): AsyncGenerator<Scanned> {
     const span = { from: from?.at ?? JOURNAL_START, ...(from?.isFinal ? { windowBytes: FINAL_WINDOW_BYTES } : {}) };
@@ -65,7 +65,8 @@ export class Scans {
       if (scanned.sequence > sequence + 1) break;
       from = scanned.next;
       if (scanned.sequence <= sequence) continue;
-      // Strict reading begins after the first wanted record: the one before it may be damaged.
+      // Switch to the "strict" mode, which reports damage, only after the first wanted record. Damage before that
+      // record does not concern the caller.
       yield scanned;
       break;
     }
@@ -74,8 +75,8 @@ export class Scans {
   }
 
   /**
-   * Whether the first record of a segment is not after `sequence`. False for a damaged one: then reading begins a
-   * segment earlier, and meets the damage.
+   * Whether the first record of a segment has a sequence of at most `sequence`. False if that record is damaged, so
+   * that the caller starts one segment earlier and detects the damage while reading on.
    */
   private async beginsBy(incarnation: IncarnationId, segment: number, sequence: number): Promise<boolean> {
     const at = { incarnation, segment, offset: 0 };
@@ -88,7 +89,7 @@ export class Scans {
     return first !== undefined && first.sequence <= sequence;
   }
 
-  /** The segments before this one may be gone. */
+  /** The first segment that is not completely packed. Compaction may have removed all earlier segments. */
   firstSegmentOf(incarnation: IncarnationId): number {
     const mark = this.packed.markOf(incarnation);
     return mark?.isFinal ? Number.POSITIVE_INFINITY : (mark?.at.segment ?? 1);
@@ -117,7 +118,8 @@ export class Scans {
         const isHole = error instanceof JournalCorruptError;
         const behind = isHole && reading === "strict" ? await this.holes.behind(incarnation, from) : undefined;
         if (await this.hasMoved(incarnation, mark)) continue;
-        // If the frame at the failed position is valid, this version does not understand it, and a retry would loop.
+        // `behind` is the next valid frame. If that is the frame that has just failed, it is intact, but this version
+        // cannot interpret it. Resuming there would loop forever, so throw.
         const isStuck =
           behind?.segment === from.segment && behind.offset === from.offset && behind.sequence === from.sequence;
         if (!isHole || isStuck) throw error;

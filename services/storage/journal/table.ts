@@ -5,7 +5,7 @@ export type RecordLocation = Omit<Position, "incarnation">;
 
 const PAGE_ENTRIES = 4096;
 
-/** Where the records of one incarnation are, by the sequence of their operations: 8 bytes each. */
+/** Maps the sequence numbers of one journal's operations to the locations of their records. An entry takes 8 bytes. */
 export class Table {
   /**
    * Pairs of segment and offset; segment 0 means no record. Pages are allocated on demand, because many operations

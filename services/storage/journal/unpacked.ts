@@ -5,7 +5,7 @@ import { coalesced } from "../../model/serial.js";
 import { JOURNAL_START, type Mark } from "./position.js";
 import type { Scans } from "./scans.js";
 
-/** The change of a path in a journal. It need not have committed. */
+/** A change of one path whose record is still in a journal, not yet compacted into a pack. It may be uncommitted. */
 export interface UnpackedChange extends Pick<PathChange, "epoch" | "revision" | "baseOperation" | "baseRevision"> {
   readonly operation: OperationId;
   readonly timeMs: number;
@@ -24,11 +24,14 @@ const isAborted = ({ operation, decider }: UnpackedChange, aborted: ReadonlySet<
   aborted.has(operation) || aborted.has(decider);
 
 /**
- * Finds the records of a path in the journals. Usually each record leads to the one before it; this is for paths whose
- * chain is broken. It reads all that is not packed once, and then only what is appended.
+ * Finds the records of a path by scanning the journals. Normally no scan is needed, because each record points to the
+ * path's previous record. This class is the fallback when that chain is broken. The first call reads all unpacked
+ * records, and later calls read only new ones.
  */
 export class Unpacked {
-  /** Weak, because it may be large and is rarely needed. */
+  /**
+   * The cached result of the scans so far. The reference is weak, because the result may be large and is rarely needed.
+   */
   private survey: WeakRef<Survey> | undefined;
   /** Concurrent callers share the next scan, not the running one, so each sees all records written before its call. */
   private readonly current = coalesced(() => this.readOn());

@@ -30,10 +30,10 @@ export interface JournalEnd extends Mark {
   readonly bytes: number;
 }
 
-/** How much is zeroed at a time on a full volume. */
+/** The preallocation step on a full volume, where `growBytes` would not fit. */
 const LITTLE_BYTES = 32 * 1024;
 
-/** Whether a record may use the space that is kept for a full volume. */
+/** Whether a record may use the segment's last `reserveBytes`, which are kept free for a full volume. */
 type Space = "ordinary" | "reserve";
 
 interface Waiting {
@@ -42,15 +42,18 @@ interface Waiting {
   /** The size of the frame, including its header. */
   readonly sizeBytes: number;
   readonly space: Space;
-  /** Whether the record belongs to work that frees space, and so may use the volume's reserved space (I20). */
+  /**
+   * Whether the record belongs to work that frees space, such as a delete. Such work may draw on the volume-wide space
+   * reserve, which is separate from the segment's `reserveBytes` (I20).
+   */
   readonly isFreeing: boolean;
   readonly done: (appended: Appended) => void;
   readonly failed: (error: unknown) => void;
 }
 
 /**
- * The write-ahead log of this incarnation, with a single writer and group commit. A record that arrives while no flush
- * is running is flushed at once; all that arrive meanwhile share the next fdatasync.
+ * The write-ahead log of this incarnation (one run of a replica process), with a single writer and group commit. A
+ * record that arrives while no flush is running is flushed at once; all that arrive meanwhile share the next fdatasync.
  *
  * Invariant: `append` resolves only when the record is durable, and reports a full volume only if no part of the record
  * remains. Space is preallocated with zeros, so most flushes need not update the file size, and ENOSPC occurs before
@@ -71,7 +74,7 @@ export class JournalWriter {
   private failure: unknown;
   private closing = false;
   private sealed = 0;
-  /** Whether the batch at hand was to begin a new segment. */
+  /** Whether `seal` has asked for the current batch to start a new segment. */
   private isSealing = false;
   private sequence = 0;
   private durableSequence = 0;
@@ -101,8 +104,9 @@ export class JournalWriter {
   }
 
   /**
-   * On a full or read-only volume, the journal is created by the first append that finds space. It is never created
-   * before `incarnations/<id>`, which identifies its process, or while `beforeBegin` fails.
+   * Opens the writer and tries to create the journal. On a full or read-only volume, a later append creates it instead.
+   * The journal must not exist before the process's identity file, `incarnations/<id>`. `beforeBegin` runs before each
+   * attempt to create the journal, and can prevent it by throwing.
    */
   static async open(
     volume: Volume,
@@ -135,8 +139,8 @@ export class JournalWriter {
   }
 
   /**
-   * Resolves when the record is durable (I1). Rejects with ENOSPC, EDQUOT or EROFS when nothing of it was written.
-   * Rejects with DurabilityError when that is uncertain, and from then on for every record.
+   * Resolves when the record is durable (I1). Rejects with ENOSPC, EDQUOT or EROFS if no part of the record is in the
+   * journal. Rejects with DurabilityError if the record may or may not be there; all later appends then fail, too.
    */
   append(type: FrameType, payload: Payload, space: Space = "ordinary"): Promise<Appended> {
     if (this.failure) return Promise.reject(this.failure);
@@ -156,7 +160,10 @@ export class JournalWriter {
     this.sealed = this.segment;
   }
 
-  /** Recreates the open segment if it was unlinked. For an idle journal: each flush checks this, too. */
+  /**
+   * Recreates the open segment if it was unlinked. Every flush makes the same check, so only an idle journal needs
+   * this.
+   */
   keepName(): Promise<void> {
     if (!this.handle || this.closing || this.failure) return Promise.resolve();
     const check = Promise.withResolvers<void>();
@@ -207,7 +214,7 @@ export class JournalWriter {
     const wantedBytes = sizeBytes + this.limits.reserveBytes;
     this.isSealing = this.sealed === this.segment && this.offset > 0;
     const isSealed = this.isSealing || this.offset + sizeBytes > this.limits.segmentBytesMax;
-    // Tried once: on a full volume, later records may still fit into this segment.
+    // Try a requested rotation only once. If it fails on a full volume, later records may still fit into this segment.
     this.sealed = 0;
     if (this.offset > 0 && isSealed) {
       await this.rescueIfNameless();
@@ -223,7 +230,10 @@ export class JournalWriter {
     return batch.filter((each) => (each.space === "reserve" ? this.handle : hasSpace && each.isFreeing));
   }
 
-  /** Zeroes only what is needed: in this segment if the volume allows, or else in a new one from its reserve. */
+  /**
+   * Preallocates in small steps on a full volume. Tries the current segment first, and then a new segment that draws on
+   * the volume-wide reserve. Returns whether either has worked.
+   */
   private async preallocateMinimum(sizeBytes: number): Promise<boolean> {
     const wantedBytes = sizeBytes + this.limits.reserveBytes;
     const done = (call: Promise<void>): Promise<boolean> =>
@@ -259,7 +269,8 @@ export class JournalWriter {
       if (isFull(error) && (await this.takeBack())) throw error;
       throw this.fail(error);
     }
-    // The stat runs concurrently with the fsync. A failed stat proves no loss, and the next heartbeat repeats it.
+    // Check during the fsync that the segment is still linked. An error of the check does not show that the segment is
+    // gone, so ignore it. The replica's next heartbeat checks again.
     const hasName = this.hasName().catch(() => true);
     try {
       await this.open.sync();

@@ -1,17 +1,21 @@
-/** Checksums of the blocks of an object, with which a range is checked without a read of the whole. */
+/**
+ * Per-block checksums of a stored file content. They let a reader verify a byte range without reading the whole
+ * content.
+ */
 import { crc32c } from "@node-rs/crc32";
 import type { BlockSums } from "../../model/content.js";
 import { spend } from "../../model/spent-buffers.js";
 
-/** `readHandle` reads this much at once, so no chunk spans two blocks. */
+/** The smallest block size. It equals the chunk size of `readHandle`, so that no chunk spans two blocks. */
 const BLOCK_BYTES_MIN = 256 * 1024;
-/** A reader keeps a block in memory until it is checked. */
+/** The largest block size. It bounds memory, because a reader buffers each block until it is verified. */
 const BLOCK_BYTES_MAX = 16 * 1024 * 1024;
 /** The maximum number of checksums (4 bytes each) over all contents of one record. */
 const SUMS_MAX = 16_384;
 
 /**
- * The checksums of `chunks` for a record with `paths` paths. Undefined for one block, and where too many are needed.
+ * Computes the block checksums of `chunks`. `paths` is the number of paths in the journal record, which share
+ * `SUMS_MAX` equally. Undefined if the content fits into one block, or would need blocks above the largest size.
  */
 export async function blockSumsOf(
   chunks: AsyncIterable<Uint8Array>,

@@ -1,3 +1,8 @@
+/**
+ * Reads contents that journal records store as deltas. A delta is a list of runs, each either a byte range of its base
+ * revision or literal bytes. The base may be a delta itself, which forms a chain. The chain ends at its root, the first
+ * content that is not a journal delta.
+ */
 import { Cache } from "../../memory/cache.js";
 import { bytesInRecord, type Content, sameBytes } from "../../model/content.js";
 import { baseRange, compose, composeAll, isFromBase, keyOf, type RevisionId, type Run } from "../../model/delta.js";
@@ -8,7 +13,7 @@ import { ContentCorruptError } from "./corrupt.js";
  * message.
  */
 const CHUNK_BYTES = 256 * 1024;
-/** The largest gap that a read of the chain's root reads through. A larger gap starts a new read. */
+/** The largest gap between two needed ranges of the root that are still fetched by one sequential read. */
 const SKIP_BYTES_MAX = 1024 * 1024;
 
 /** A delta's literal bytes are cached with the chain up to this size. */
@@ -21,7 +26,7 @@ export interface RevisionContents {
   isRemoved(id: RevisionId): Promise<boolean>;
 }
 
-/** Reads a range of a content that is not a journal delta. It may report damage only at its end. */
+/** Reads a range of a chain's root. The reader may throw for corruption only after it has yielded all bytes. */
 export type RootReader = (root: Content, from: number, to: number) => AsyncIterable<Uint8Array>;
 
 /**
@@ -33,7 +38,7 @@ interface Link {
 }
 
 /**
- * Resolves delta chains and caches recent ones, so that a new revision adds only one record to its base's cached chain.
+ * Resolves delta chains and caches recent results. A new revision's base is usually cached, so only one record is read.
  */
 export class DeltaChains {
   private readonly known = new Cache<string, DeltaChain>("chains", {
@@ -47,7 +52,8 @@ export class DeltaChains {
   }
 
   /**
-   * Resolves the chain of revision `first`. `generation` must come from a refresh of the manifest just before. Throws
+   * Resolves the chain of revision `first`. `generation` is the version of the manifest (the list of packs), and must
+   * be freshly read. It is part of the cache key, so that compaction invalidates cached chains. Throws
    * ContentCorruptError.
    */
   async follow(first: RevisionId, sha256: Uint8Array, generation: number): Promise<DeltaChain> {
@@ -64,7 +70,7 @@ export class DeltaChains {
         break;
       }
       const { own, delta } = content.body;
-      // A copy, because a view would keep its whole record.
+      // Copy the bytes, because a view would keep the whole journal record in memory.
       const link = { id, own: own.length <= HELD_BYTES_MAX ? new Uint8Array(own) : undefined };
       links.push(delta.runs.map(({ source, offset, length }) => ({ source: source && link, offset, length })));
       [id, wanted] = [delta.deltaBase, delta.baseSha256];
@@ -93,7 +99,7 @@ class DeltaChain {
     readonly root: Content,
     /** Each run is either literal bytes of one delta or, without a `source`, a range of the root. */
     readonly runs: readonly Run<Link>[],
-    /** The number of records. */
+    /** The number of deltas in the chain. */
     readonly links: number,
   ) {}
 
@@ -110,7 +116,10 @@ class DeltaChain {
     if (partsBytes > 0) yield Buffer.concat(parts);
   }
 
-  /** Edits keep the order of bytes, so one pass over the root serves all runs that lie near each other. */
+  /**
+   * Yields the bytes of `runs`. Edits never reorder bytes, so the needed ranges of the root ascend, and one sequential
+   * read serves all ranges that lie close together.
+   */
   private async *parts(runs: readonly Run<Link>[], readRoot: RootReader): AsyncGenerator<Uint8Array> {
     for (let at = 0; at < runs.length; ) {
       const first = runs[at]!;
@@ -143,8 +152,8 @@ class DeltaChain {
 }
 
 /**
- * The offset in the root at which a sequential read for the runs from `first` on ends: after the last run, or at the
- * first large gap.
+ * The offset in the root at which the sequential read that starts at `runs[first]` should end. The read covers the
+ * following runs until a gap exceeds `SKIP_BYTES_MAX`.
  */
 function endOfPass(runs: readonly Run<unknown>[], first: number): number {
   let end = runs[first]!.offset;

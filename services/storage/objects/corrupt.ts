@@ -2,7 +2,7 @@
 export class ContentCorruptError extends Error {
   constructor(
     readonly where: string,
-    /** The damage may lie in bytes that the reader has got already. */
+    /** True if the corruption was detected late, so that bytes already returned to the reader may be wrong. */
     readonly isOfBytesRead = false,
   ) {
     super(`the stored content does not read back as it was written: ${where}`);

@@ -1,3 +1,8 @@
+/**
+ * The content store. A revision's `Content.body` says where its bytes are: inline in the journal record, in a separate
+ * file called an object, or in a delta against another revision. The root of a chain of deltas is its first base that
+ * can be read directly.
+ */
 import { createHash, hash } from "node:crypto";
 import { BackupVersionError } from "../../errors/index.js";
 import { type Content, type ObjectBody, sameBytes } from "../../model/content.js";
@@ -16,7 +21,10 @@ const CHUNK_BYTES = 256 * 1024;
 
 export { ContentCorruptError };
 
-/** The contents that compaction has moved into packs, also those whose body still names an object. */
+/**
+ * Reads contents that compaction has moved into packs. It also finds a content by an outdated body that still names the
+ * removed object.
+ */
 export interface PackedContents {
   allows(capability: Capability): boolean;
   /** Returns a number that grows when the packs change. */
@@ -72,14 +80,19 @@ export class Store {
     });
   }
 
-  /** The checksums for the body of a new object with the bytes of `file`, in a record with `paths` paths. */
+  /**
+   * Computes the block checksums for a new object that holds the bytes of `file`. `paths` is the number of paths in the
+   * journal record, which share its space for checksums.
+   */
   async sumsOf(file: Handle, sizeBytes: number, paths: number): Promise<Pick<ObjectBody, "sums">> {
     const chunks = readHandle(sparseReader(this.volume, file), 0, sizeBytes);
     const sums = this.allows("blockSums") && (await blockSumsOf(chunks, sizeBytes, paths));
     return sums ? { sums } : {};
   }
 
-  /** Whether a revision with this content can be restored, as far as the name and size of its object tell (I4). */
+  /**
+   * Whether the store has this content, so that it can be restored (I4). Checks only existence and size, not the bytes.
+   */
   async holds(content: Content): Promise<boolean> {
     if ("inline" in content.body) return true;
     if ("own" in content.body)
@@ -172,7 +185,7 @@ export class Store {
     const where = `object ${body.object}`;
     if (body.packed) return yield* this.packed.read(content, from, to);
     if (isWhole) return yield* digested(this.readUnchecked(content, from, to), content, where);
-    // Without checksums of blocks, only the whole can be checked (I9).
+    // This object has no block checksums, so read all of it to verify its digest, and yield only the range (I9).
     if (!body.sums) return yield* partOf(this.read(content), from, to);
     const [start, end] = aroundRange(body.sums, from, to, sizeBytes);
     const damaged = () => new ContentCorruptError(where);
@@ -189,7 +202,7 @@ export class Store {
     return "object" in body && body.packed ? this.packed.read(content, 0, sizeBytes, true) : this.read(content);
   }
 
-  /** For a caller that checks the bytes itself. */
+  /** Reads a range without verifying an object's bytes. The caller must verify them. */
   private readUnchecked(content: Content, from: number, to: number): AsyncIterable<Uint8Array> {
     const { body } = content;
     if (!("object" in body)) return this.read(content, from, to - from);
@@ -290,13 +303,16 @@ async function* partOf(source: AsyncIterable<Uint8Array>, from: number, to: numb
 
 export const objectNameOf = (object: string): string => `objects/${shardOf(object)}/${object}`;
 
-/** The operation that made an object, and the index of its change in the record; undefined for other names. */
+/**
+ * Parses an object's name into the operation that created it and the index of the change in that operation's record.
+ * Undefined for any other name.
+ */
 export function ownerOf(object: string): { operation: OperationId; part: number } | undefined {
   const [, operation = "", part] = /^(.+)\.([0-9]+)(?:x[0-9]+)?$/.exec(object) ?? [];
   return isOperationId(operation) ? { operation, part: Number(part) } : undefined;
 }
 
-// The last two digits of the sequence spread the objects of one incarnation evenly.
+// An object's subdirectory: the last two digits of its operation's sequence number, which spread objects evenly.
 const shardOf = (object: string): string => (object.split(".")[1] ?? "").slice(-2).padStart(2, "0");
 
 /** The bytes of an open file from `from` to `to`, each chunk in a buffer of its own. It reads one chunk ahead. */
@@ -319,7 +335,8 @@ export async function* readHandle(handle: Pick<Handle, "read">, from: number, to
       yield chunk;
     }
   } finally {
-    // A consumer that stops early closes the file. Its descriptor must not be used again while a read is under way.
+    // Wait for the read-ahead. A consumer that stops early closes the file, and a pending read could then hit a reused
+    // descriptor.
     await ahead?.catch(() => undefined);
   }
 }

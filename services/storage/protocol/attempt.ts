@@ -65,11 +65,11 @@ export class Attempt implements AsyncDisposable {
   /** Progress on the volume. `published`: every live path is changed, and no temporary name is left. */
   private reached: "new" | "staged" | "committed" | "published" = "new";
   private journaled: OperationRecord | undefined;
-  /** The records of the other changes of its group, which commit with it or not at all. */
+  /** The records of the other members of its group commit. They commit with this operation or not at all. */
   followers: readonly OperationRecord[] = [];
-  /** Open staged files, by index of the part; none where no file is made. */
+  /** The open staged files, indexed like `parts`. Undefined for a part that creates no file. */
   private readonly files: (Handle | undefined)[] = [];
-  /** Attributes of those files right after they were published, as far as they were read. */
+  /** The stats of `files` right after publication. Undefined where no stat has been taken. */
   private readonly published: (Stat | undefined)[] = [];
   private readonly owned: OwnedBatons;
   /** Whether a single file may be published in a read-only directory. */
@@ -156,7 +156,7 @@ export class Attempt implements AsyncDisposable {
     }
   }
 
-  /** Frees the name of a part's staged file for a link. Undefined without a staged directory. */
+  /** Removes a part's staged file, and returns its name for use by a link. Undefined without a staged directory. */
   async vacate(index: number): Promise<Name | undefined> {
     return this.asDirectory ? await vacate(this.volume, this.stagedAt, index, this.files) : undefined;
   }
@@ -219,13 +219,14 @@ export class Attempt implements AsyncDisposable {
         createOnly ? this.create(at, keepsBaton) : this.publish("rename", at, keepsBaton),
       );
     if (this.reached === "published") return;
-    // If another program removed the new file at once, a competitor may have seen one link and fenced the operation.
+    // A create that has committed is recognized by its two hard links. If another program deleted the new file at once,
+    // a competitor may have seen only one link, and have fenced this operation.
     const isGone = createOnly && !(await succeeded(this.volume.unlink(this.name), ["ENOENT"]));
     if (isGone && (await this.stagedState()) === "STOPPED") throw this.fencedError();
     this.reached = "committed";
   }
 
-  /** Commits at the live name. Other processes may remove its empty directory meanwhile: then it is made again. */
+  /** Commits at the live path. If another process has removed the empty parent directory, recreates it and retries. */
   private async commitAt(live: LiveName, change: (target: LiveName) => Promise<void>): Promise<void> {
     if (await this.commitBy(() => change(live))) return;
     for (let attempt = 0; attempt < DIRECTORY_ATTEMPTS_MAX; attempt++) {
@@ -280,7 +281,7 @@ export class Attempt implements AsyncDisposable {
   }
 
   private async create(live: LiveName, keepsBaton: boolean): Promise<void> {
-    // GlusterFS links the inode that it has cached for a name, even after a competitor has renamed that name.
+    // Check for fencing first: GlusterFS can link a cached name even after a competitor has renamed it away.
     if (this.volume.kind === "network" && !(await this.stillStaged())) throw gone("the staged name is gone");
     try {
       await this.publish("link", live, keepsBaton);
@@ -291,7 +292,7 @@ export class Attempt implements AsyncDisposable {
     }
   }
 
-  /** False when the directory of the live file has vanished, so that the operation has not committed. */
+  /** Runs the committing call. Returns false if nothing was committed because the parent directory has vanished. */
   private async commitBy(change: () => Promise<void>): Promise<boolean> {
     try {
       await change();
@@ -309,7 +310,7 @@ export class Attempt implements AsyncDisposable {
     return stagedStateOf(this.volume, this.operation, this.stagedAt);
   }
 
-  /** Whether to defer releasing the baton: only for a single file that this replica last changed, `periodMs` ago. */
+  /** Whether to defer the baton's release. Needs a single file that this replica also changed last, `periodMs` ago. */
   mayKeepBaton(periodMs?: number): boolean {
     if (this.asDirectory || this.checks.length > 0 || !this.shared.batons.kept.pays(periodMs)) return false;
     return this.batonOf(this.path).last.startsWith(partsOf(this.operation).incarnation);
@@ -331,7 +332,7 @@ export class Attempt implements AsyncDisposable {
     if (this.reached === "published" && this.owned.size === 0) return this.published;
     const { resolver, batons } = this.shared;
     const isLeft = this.asDirectory && this.reached !== "published";
-    // NFS cannot replace an open file by one rename.
+    // A moved file will be renamed over its staged copy. Close the copy: NFS cannot replace an open file atomically.
     if (isLeft && this.record?.changes.some(followsCopy)) await this.closeFiles();
     const left = isLeft ? await resolver.publishAll(this.operation, true) : undefined;
     const paths = this.paths.filter((path) => this.owned.has(path) && !left?.paths.includes(path));
@@ -340,10 +341,7 @@ export class Attempt implements AsyncDisposable {
     return this.published;
   }
 
-  /**
-   * Reads the attributes of the published files. Where that fails, the next operation on the path compares the
-   * contents.
-   */
+  /** Stats the published files. After a failed stat, the path's next operation may have to compare the bytes. */
   private async statAll(): Promise<void> {
     const probes = this.files.map((file, part) => this.published[part] ?? file?.stat());
     for (const [part, result] of (await Promise.allSettled(probes)).entries())
@@ -353,7 +351,7 @@ export class Attempt implements AsyncDisposable {
   /** The baton of `path` as this operation leaves it when it has committed. */
   private passedOn(path: FilePath): Baton {
     const baton = this.batonOf(path);
-    // A capture lists all its paths as `checks`. Its record says which of them got a new revision.
+    // A capture (a backup of existing files) lists all paths as `checks`. Its record shows which got a revision.
     const isOnlyChecked = this.checks.includes(path) && !(this.record && changeOf(this.record, path));
     return isOnlyChecked ? passedBack(baton) : { ...baton, last: this.operation };
   }
@@ -368,16 +366,16 @@ export class Attempt implements AsyncDisposable {
     const fenced = this.volume.control(fencedName(this.operation));
     const isOurs = await succeeded(this.volume.rename(this.name, fenced), ["ENOENT"]);
     const found = await this.stagedState();
-    // It committed by link before it was fenced. The fenced name would later make it look like a stopped operation.
+    // A create committed by link before the rename above. Remove the fenced name, which would later suggest an abort.
     if (found === "COMMITTED") await succeeded(this.volume.unlink(fenced), ["ENOENT"]);
     if (this.record && found !== "STOPPED") return found === "COMMITTED" ? "COMMITTED" : "UNKNOWN";
     const followers = this.followers.map(({ operation }) => operation);
     if (this.record) await this.shared.journals.abort(this.operation, reason, followers);
-    // The fenced name must stay until this incarnation is closed. Its content need not.
+    // Truncate to free the space. The fenced name itself must stay, as proof that the operation did not commit.
     for (const file of this.files) await file?.truncate(0);
     if (this.asDirectory) await unlinkLinks(this.volume, fencedName(this.operation), this.files);
     for (const baton of this.owned.values()) await this.shared.batons.move(baton, passedBack(baton));
-    // Without a record no replica can take the missing name for a commit, so the name need not stay.
+    // An operation without a record cannot be mistaken for a committed one, so its fenced name can be removed.
     if (!this.record && isOurs && this.volume.kind === "local")
       await removeTree(this.volume, fencedName(this.operation));
     return !isOurs && found === "STOPPED" ? "FENCED" : "NOT_COMMITTED";
@@ -394,7 +392,7 @@ export class Attempt implements AsyncDisposable {
   }
 
   private async closeFiles(): Promise<void> {
-    // Emptied, because `stop` and `finish` may be repeated later.
+    // Clear the list, so that a later retry of `stop` or `finish` does not use closed handles.
     await Promise.all(this.files.splice(0).map((file) => file?.[Symbol.asyncDispose]()));
   }
 }

@@ -1,3 +1,8 @@
+/**
+ * A baton is a path's ownership record: a file whose name holds an epoch (the fencing token), the owning operation and
+ * the last committed operation. A path with a baton is hot. A cold path has none, and its head (newest revision) is
+ * found in the packs that the manifest lists.
+ */
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath, PathHash } from "../../model/path.js";
 import type { Disk } from "../../volume/disk.js";
@@ -18,8 +23,8 @@ import {
 /** A readdir concurrent with a rename may miss both names, so a lookup lists up to this many times. */
 export const LISTINGS_MAX = 4;
 /**
- * Errors that prove that a name is gone. ESTALE does not: treating it so would leave a baton unreleased, or overlook an
- * existing one.
+ * The error codes that prove that a name is gone. ESTALE is not among them: mistaking it for a missing name could leave
+ * a baton unreleased, or overlook an existing baton.
  */
 export const GONE = ["ENOENT"];
 const TAKEN = ["ENOTEMPTY", "EEXIST"];
@@ -34,18 +39,21 @@ export type Claiming = (seen: Baton) => Claim | undefined | Promise<Claim | unde
 
 /** What is needed to create a baton for a cold path, which has no baton and whose history is all in packs. */
 export interface Warming {
-  /** `<operation>.<number>`, which names no other blank baton of this path. */
+  /** Returns a unique id for a blank baton, the placeholder that reserves a cold path until its real baton exists. */
   blankId(): `${OperationId}.${number}`;
   /**
-   * Returns the path's newest packed operation, or undefined to give up. It must check the manifest during this call,
-   * which comes after a blank (placeholder) baton was seen.
+   * Returns the path's newest packed operation, or undefined to give up. It is called once a blank baton exists. It
+   * must check the current manifest, because the path could still change before the blank existed.
    */
   headNow(): Promise<ColdHead | undefined>;
 }
 
-/** Where the batons of a volume lie, and what it means that a path has none. The upgrade to format 3 swaps it. */
+/**
+ * The directory layout of batons in one volume format. It also decides what a missing baton means. Formats 2 and 3 have
+ * different implementations.
+ */
 export interface BatonLayout {
-  /** False if an upgrade will drop these batons. Then none may hold anything that the packs lack. */
+  /** False if a format upgrade will discard these batons. They must then hold no state that the packs cannot supply. */
   readonly isLasting: boolean;
   locationOf(hash: PathHash): BatonLocation;
   take(
@@ -63,8 +71,8 @@ export interface BatonLayout {
   inList(hash: PathHash, names: readonly string[], path: FilePath): Promise<Baton | "none" | undefined>;
   below(shard: string): AsyncIterable<Baton>;
   /**
-   * The substitute baton for a path that has records although `probe` finds nothing. Undefined if, in this layout, that
-   * means a lost baton.
+   * Returns a stand-in baton for a path that has journal records but for which `probe` finds nothing. Undefined if this
+   * layout requires a baton file for such a path, so that the baton must have been lost.
    */
   absent(hash: PathHash): Baton | undefined;
   /** Recreates the baton files of a path that a power cut has lost. */
@@ -124,13 +132,13 @@ export class BatonFiles {
       const names = await this.list(hash);
       if (names?.length !== 0) return newestBaton({ hash }, names ?? []);
       if (attempt === 1) continue;
-      // The listing may have raced with a rename; only rmdir proves the directory empty. If the volume refuses that,
-      // list repeatedly.
+      // An empty listing may have raced with a rename of the baton. Only a successful rmdir proves that the directory
+      // is empty. If rmdir fails, as on a read-only volume, accept `LISTINGS_MAX` empty listings instead.
       if (await this.removeIfEmpty(hash).catch(() => attempt >= LISTINGS_MAX)) return undefined;
     }
   }
 
-  /** False if the directory of the path holds a baton, even one that is being renamed. */
+  /** Removes the path's baton directory if it is empty. False if it holds a baton, even one that is being renamed. */
   private removeIfEmpty(hash: PathHash): Promise<boolean> {
     const { disk } = this;
     return succeeded(
@@ -166,7 +174,8 @@ export class BatonFiles {
         (await this.rename(`births/${own}`, `${batonDirectory({ hash })}/${BLANK}${id}`));
       return isPlaced ? `${BLANK}${id}` : undefined;
     } finally {
-      // A leftover file is removed when this path next gets a baton, or when the incarnation is closed.
+      // Errors are ignored. A leftover file is removed when this path next gets a baton, or after this process has
+      // ended.
       if (!isPlaced) await remove(own).catch(() => undefined);
     }
   }

@@ -1,7 +1,7 @@
 import type { OperationId } from "../../model/operation.js";
 import type { PathHash } from "../../model/path.js";
 
-/** Says in which directory the baton of a path lies. */
+/** Identifies the directory that holds a path's baton, its ownership record (see `Baton`). */
 export interface BatonLocation {
   readonly hash: PathHash;
   /** The volume has not been upgraded to format 3. */
@@ -34,8 +34,8 @@ export interface Baton extends BatonLocation {
 }
 
 /**
- * The packed state of a cold path, which substitutes for its baton. `last` is NO_OPERATION for a path without a
- * history.
+ * The state of a cold path according to its compacted history, used in place of a baton. `last` is NO_OPERATION for a
+ * path without a history. The path's next epoch must exceed `epochFloor`.
  */
 export interface ColdHead {
   readonly last: OperationId;
@@ -58,8 +58,8 @@ export const isFinished = (baton: Baton): boolean => baton.owner === baton.last;
 export const isWaiting = (baton: Baton): boolean => baton.owner === `${baton.last}r`;
 
 /**
- * The waiting state of `taken`. Older versions read the suffix `r` as an unfinished redo, so they too never mistake the
- * stale live file for the newest revision.
+ * Returns `taken` in the state "waiting". The suffix `r` otherwise marks a redo, by which crash recovery rewrites a
+ * file. Versions that predate this state see an unfinished redo, so they too treat the live file as outdated.
  */
 export const waitingBaton = (taken: Baton): Baton => ({
   ...taken,
@@ -70,7 +70,7 @@ export const waitingBaton = (taken: Baton): Baton => ({
 
 export const isPathHash = (name: string): name is PathHash => /^[0-9a-f]{40}$/.test(name);
 
-/** Those of the `names` in `directory` that are shards. */
+/** The paths of the shard directories among `names`. A shard is named after two hex digits of a path hash. */
 export const shardsAmong = (directory: string, names: readonly string[] = []): string[] =>
   names.filter((name) => /^[0-9a-f]{2}$/.test(name)).map((name) => `${directory}/${name}`);
 
@@ -79,7 +79,9 @@ export const shardOf = (hash: PathHash): string => `batons/${hash.slice(0, 2)}`;
 export const batonDirectory = ({ hash, isFormat2 }: BatonLocation): string =>
   `${shardOf(hash)}/${isFormat2 ? hash.slice(2, 4) : hash}`;
 
-/** In format 2, many paths share a directory. */
+/**
+ * The prefix of a baton's file name. In format 2 many paths share a directory, so the name starts with the path hash.
+ */
 const prefixOf = ({ hash, isFormat2 }: BatonLocation): string => (isFormat2 ? `${hash}.` : "");
 
 export const batonName = (baton: Baton): string =>

@@ -18,10 +18,13 @@ export type Hints = (path: FilePath) => ReturnType<Hint>;
 
 /**
  * The batons (per-path ownership records, see baton.ts) of a volume, with a cache of their last known names. Callers
- * decide when one may be taken. A path without a baton file is called cold.
+ * decide when one may be taken. A path without a baton file is called cold. A baton is finished when no operation is in
+ * progress on its path. A cached name is called a guess, because another replica may have renamed the baton since.
  */
 export class Batons {
-  /** Finished batons as this replica last saw them: most paths are changed by one replica for a while. */
+  /**
+   * The cache of finished batons. It is usually right, because consecutive changes of a path tend to use one replica.
+   */
   private readonly left: Cache<PathHash, Baton>;
   private readonly files: BatonFiles;
   private readonly hot: HotBatons;
@@ -29,7 +32,8 @@ export class Batons {
   readonly kept: KeptBatons;
   readonly gate: Gate;
   /**
-   * Emitted when a cold path seems to have a change newer than its packed head. `LostBatons` then recreates its baton.
+   * Emitted when a path without a baton seems to have a change that is not compacted yet. Such a path must have a
+   * baton, so `LostBatons` checks it and recreates the baton.
    */
   readonly seemsLost = new Emitter<[path: FilePath, operation: OperationId], Promise<void>>();
 
@@ -57,8 +61,8 @@ export class Batons {
   }
 
   /**
-   * The cached baton, whose owner has committed. It may be stale, so use it only as the source of a rename, which then
-   * fails.
+   * The cached baton, whose owner has committed. It may be stale, so use it only as the source of a rename. The rename
+   * fails harmlessly if the guess is wrong.
    */
   guess(hash: PathHash): Baton | undefined {
     const guessed = this.kept.get(hash) ?? this.left.get(hash);
@@ -74,20 +78,26 @@ export class Batons {
   }
 
   /**
-   * Clears the cache. After a compaction barrier most cached batons are removed, and a stale entry costs more than a
-   * miss.
+   * Clears the cache because compaction is removing most batons. A wrong guess costs a failed rename, so it is slower
+   * than a cache miss.
    */
   forgetGuesses(): void {
     this.left.clear();
   }
 
-  /** Hints at each path's last operation. Prefers the cached baton's owner to `indexed`, because the index may lag. */
+  /**
+   * Returns a function that names each path's last known operation, which is used to detect a lost baton. It prefers
+   * the cached baton's owner to `indexed`, the answer of the Redis index, because the index may lag.
+   */
   hintsFor(paths: readonly FilePath[], indexed: Hints): Hints {
     const guessed = new Map(paths.map((path) => [path, this.guess(pathHash(path))?.owner]));
     return (path) => guessed.get(path) ?? indexed(path);
   }
 
-  /** What the fast path needs to take the batons of `paths`. */
+  /**
+   * For each path, the guessed baton or else its location. The fast path, which batches file calls, takes the batons
+   * from these.
+   */
   async forFastPath(paths: readonly FilePath[], hintOf: Hints): Promise<(Baton | Unseen)[]> {
     const known: (Baton | Unseen)[] = [];
     for (const path of paths)
@@ -97,7 +107,7 @@ export class Batons {
 
   private async unseen(path: FilePath, hint: Hint): Promise<Unseen> {
     const location = this.locationOf(path);
-    // On a network volume the fast path takes only guessed batons.
+    // On a network volume the fast path never creates a baton, so it does not need the state of a cold path.
     if (!this.cold.isOn || this.volume.kind === "network") return location;
     const hinted = await hint();
     const isHinted = hinted !== undefined && hinted !== NO_OPERATION;
@@ -110,7 +120,10 @@ export class Batons {
     return this.layout.locationOf(pathHash(path));
   }
 
-  /** One try, as `BatonFiles.take`. `maker` gives an operation of this incarnation, to name a new baton after. */
+  /**
+   * Makes one attempt to take the baton (see `BatonFiles.take`). If a baton has to be created, `maker` supplies an
+   * operation id of this process for its temporary name.
+   */
   async take(path: FilePath, maker: () => OperationId, claim: Claiming, hint?: Hint): Promise<Baton | undefined> {
     const taken = await this.layout.take(pathHash(path), maker, claim, path, hint);
     if (taken) this.note(taken);
@@ -135,7 +148,10 @@ export class Batons {
     return isMoved;
   }
 
-  /** The baton of a path, or what stands for it while the path is cold. Undefined for a path without a history. */
+  /**
+   * Reads the baton of a path. For a cold path, derives a stand-in from its compacted history. Undefined for a path
+   * without a history.
+   */
   async probe(path: FilePath, hint?: Hint): Promise<Baton | undefined> {
     const location = this.locationOf(path);
     const { hash } = location;
@@ -147,12 +163,12 @@ export class Batons {
   }
 
   /**
-   * As `probe`, but on a local volume it checks one name before it lists the directory: `likely`, or the name that this
-   * replica saw last. If that name is there, it is the baton.
+   * As `probe`, but on a local volume it first stats one candidate name: `likely`, or else the cached name. If that
+   * file exists, it is the baton, and the directory need not be listed.
    */
   async see(path: FilePath, likely?: Pick<Baton, "epoch" | "owner" | "last">, hint?: Hint): Promise<Baton | undefined> {
     const location = this.locationOf(path);
-    // Another host's cache may show a name that is gone.
+    // On a network volume a stat proves nothing: the client cache may show a name that another host has renamed.
     if (this.volume.kind === "network" || this.kept.get(location.hash)) return this.probe(path, hint);
     const guessed = likely ? { ...location, ...likely } : this.guess(location.hash);
     const isThere = guessed && (await this.volume.stat(this.volume.control(batonName(guessed))));

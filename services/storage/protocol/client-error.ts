@@ -20,7 +20,8 @@ export function volumeError(failure: unknown): SafeOperationError | undefined {
   if (failure instanceof DurabilityError)
     return new VolumeUnavailableError(failure, "A flush to the volume failed, so this replica stops.");
   const code = codeOf(failure);
-  // Errors of sockets have some of the same codes, as in "connect ECONNREFUSED 127.0.0.1:6379".
+  // Exclude socket errors, such as "connect ECONNREFUSED 127.0.0.1:6379". They share errno codes with file errors, but
+  // do not come from the volume.
   return code === undefined || isOfSocket(failure as NodeJS.ErrnoException) ? undefined : errnoError(code, failure);
 }
 
@@ -39,8 +40,8 @@ export function toClientError(failure: unknown): unknown {
 }
 
 /**
- * The error for a call that is blocked by a committed but unpublished change of its path. Reason and status are those
- * of the failure that blocks the publication.
+ * The error for a call whose path has an earlier change that is committed, but could not be applied to the live file.
+ * It copies the reason and status of the failure that blocks the earlier change.
  */
 function heldUpBy(error: UnpublishedError): SafeOperationError {
   const { reason, status, facts } = toClientError(error.cause) as SafeOperationError;

@@ -4,18 +4,22 @@ import type { OperationRecord, PathChange } from "../../model/record.js";
 import type { Volume } from "../../volume/volume.js";
 import { statMember, touchMember } from "../journal/members.js";
 
-/** The tolerated difference between two clocks. A comparison that takes longer than half of this is discarded. */
+/**
+ * The tolerated difference between this host's clock and the volume's. If reading the volume's clock takes longer than
+ * half of this, the reading is too imprecise and is discarded.
+ */
 export const DIFFERENCE_MS_MAX = 10_000;
 /** How long a clock that agreed with the volume's is trusted until the next comparison. */
 const RECHECK_MS = 60_000;
 /** The shortest time between two comparisons while the clocks differ. */
 const CHECK_INTERVAL_MS_MIN = 1_000;
-/** How far in the future a previous revision's timestamp may be for its successor still to be dated after it. */
+/** The largest clock skew between replicas that `timeAfter` compensates for. */
 const SKEW_MS_MAX = 1_000;
 
 /**
- * Dates a revision that is made at `nowMs` on bases dated `basesMs`: later than each base, so that the times of a path
- * rise although the replicas' clocks differ a little. A base further ahead was dated by a wrong clock and is ignored.
+ * Returns the timestamp for a new revision. `basesMs` are the timestamps of the revisions that it replaces. The result
+ * is `nowMs`, raised if necessary to exceed them, so that a path's timestamps increase despite clock skew. A timestamp
+ * more than `SKEW_MS_MAX` in the future came from a wrong clock, and is ignored.
  */
 export const timeAfter = (nowMs: number, basesMs: readonly number[]): number =>
   Math.max(nowMs, ...basesMs.filter((each) => each - nowMs <= SKEW_MS_MAX).map((each) => each + 1));
@@ -31,10 +35,9 @@ export interface ClockReport {
 }
 
 /**
- * The clock that dates revisions. It compares this process's clock with the change times that the volume gives to
- * files, because no program can set those. If they differ, the volume's time is used on a local volume, where the
- * kernel sets it. On a network volume nothing tells whether the server's clock or this host's is wrong, and this host's
- * is used.
+ * The clock that dates revisions. It reads the volume's clock by touching a file and reading its ctime, which no
+ * program can set. If that time differs from this process's clock, a local volume's time wins, because it comes from
+ * the kernel. On a network volume either machine may be wrong, so the process's clock is used.
  */
 export class Clock {
   /** The time that the last comparison found, and the monotonic clock's reading then. */
@@ -45,12 +48,15 @@ export class Clock {
 
   constructor(
     private readonly volume: Volume,
-    /** A comparison touches the file of this incarnation. */
+    /** This process's id. It names the heartbeat file that is touched to read the volume's clock. */
     private readonly own: IncarnationId,
     private readonly report: ClockReport,
   ) {}
 
-  /** Compares the clocks only when this process's clock has jumped, or when the last comparison is too old. */
+  /**
+   * The current time. Compares the clocks only when this process's clock has jumped, or when the last comparison is too
+   * old.
+   */
   async nowMs(): Promise<number> {
     const ageMs = performance.now() - (this.seen?.atMs ?? Number.NEGATIVE_INFINITY);
     const isDue = this.isRight() && !this.differed ? ageMs > RECHECK_MS : ageMs > CHECK_INTERVAL_MS_MIN;

@@ -1,3 +1,8 @@
+/**
+ * What the commit protocol needs from the manifest, the file that lists the packs of compacted history. A recently
+ * changed path has a baton, its ownership record. A cold path has none, so its head (newest revision) is read from the
+ * packs.
+ */
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { ColdHead } from "./baton.js";
@@ -38,7 +43,9 @@ export interface TreeClaims {
  * use the cached manifest unless they say otherwise.
  */
 export interface ColdPaths {
-  /** False while every path has a baton of format 2. */
+  /**
+   * Whether the volume has cold paths. False before the upgrade to format 3, when every changed path keeps its baton.
+   */
   readonly isOn: boolean;
   readonly claims?: TreeClaims;
   /**
@@ -52,8 +59,8 @@ export interface ColdPaths {
   /** The path's newest packed operation, for a reader. */
   headOf(path: FilePath): Promise<ColdHead>;
   /**
-   * As `headOf`, for a writer that has seen a blank (placeholder) baton. Reads the current manifest, and makes sure
-   * that it is durable.
+   * As `headOf`, for a writer that is creating the path's baton and has seen its placeholder file. Reads the current
+   * manifest instead of the cached one, and makes sure that this manifest is durable.
    */
   headForWriter(path: FilePath): Promise<ColdHead>;
   /** What `headForWriter` will answer if the manifest stays the same; undefined where that is not known. */

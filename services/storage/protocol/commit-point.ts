@@ -2,13 +2,14 @@ import { eachOf } from "../../model/each.js";
 import type { Disk, DiskFile } from "../../volume/disk.js";
 import type { Name } from "../../volume/volume.js";
 
-/** Staged files whose write-back is awaited at once. */
+/** How many files are written back concurrently. */
 const PARALLEL = 16;
 
 /**
- * Passes the commit point of a change or redo: renames or links its temporary name `staged` to `target`, which is the
- * live name of a single file or a name in `committed/`. A link replaces nothing. A competitor fences the operation by
- * renaming `staged` away, and this call then fails with ENOENT (I3).
+ * Commits an operation by renaming or hard-linking its temporary name `staged` to `target`. For a single file, `target`
+ * is the user-visible path. For a directory of staged changes, it is a name in `committed/`. Callers choose "link" if
+ * an existing target must not be replaced. A competitor fences the operation by renaming `staged` away, and this call
+ * then fails with ENOENT (I3).
  *
  * The data of `files` is written back first (sync_file_range). ext4 and XFS persist directory operations in order, and
  * flush the disk's cache before each of their journal commits. So after a power cut a published name never leads to a

@@ -5,18 +5,19 @@ import type { PathChange } from "../../model/record.js";
 import { codeOf, NotPlainError, succeeded, type Volume } from "../../volume/volume.js";
 
 /**
- * Whether the new mode denies the directory's owner any of rwx. Such a change is applied last, since the service may be
- * that owner.
+ * Whether the new mode denies the directory's owner any of rwx. Such a change is applied last: the service may be the
+ * owner, and could then no longer change the directory's entries.
  */
 export const locksOwnerOut = ({ directoryBefore, directoryMode }: PathChange): boolean =>
   directoryBefore !== undefined && (directoryMode & 0o700) !== 0o700;
 
 /**
- * Sets the permissions of the live directory if the staged directory `leaf`, which marks the change as pending, still
- * exists. Then removes `leaf`. Returns false if the live directory is gone; the caller can then publish `leaf`, which
- * has the same permissions.
+ * Applies a committed permission change to the live directory. `leaf` is an empty temporary directory that exists while
+ * the change is pending, and is removed afterwards. Returns false if the live directory is gone. The caller can then
+ * rename `leaf` into its place, since `leaf` has the new permissions.
  *
- * Unlike a rename, these calls cannot be fenced: a replica that stalls right after checking `leaf` may apply them late.
+ * Unlike a rename, chmod and chown cannot be fenced. A replica that stalls right after checking `leaf` may apply the
+ * permissions late.
  */
 export async function changeInPlace(volume: Volume, leaf: string, change: PathChange): Promise<boolean> {
   const { path, directoryMode, directoryRights } = change;

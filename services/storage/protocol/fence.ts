@@ -1,3 +1,7 @@
+/**
+ * Issues fencing tokens for locks. A path's token is the epoch in its baton, the file that records which operation owns
+ * the path. Raising the epoch first aborts or completes any operation in progress on the path.
+ */
 import { LRUCache } from "lru-cache";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import type { OperationId } from "../../model/operation.js";
@@ -9,7 +13,7 @@ import type { Resolution, Resolver } from "./resolver.js";
 import { isStaged } from "./staging.js";
 import type { Takeover } from "./takeover.js";
 
-/** With more directories to sync than this, one sync of the whole file system replaces theirs. */
+/** The most directories that are fsynced one by one. Beyond that, the whole file system is synced once. */
 const DIRECTORIES_MAX = 16;
 const DURABLE_MAX = 10_000;
 
@@ -24,8 +28,9 @@ export interface Raised {
 /** Raises the epochs of paths, which are the fencing tokens, and resolves the operations in progress there. */
 export class Fence {
   /**
-   * Paths whose baton directory is known to be durable, each with the compaction barrier that was current then. The
-   * directory can be removed only after a later barrier.
+   * Paths whose baton directory is known to be durable, so that its parents need no further fsync. The value is the
+   * number of the compaction barrier at that time. Compaction announces a new barrier before it removes baton
+   * directories, so an entry is valid while the number is unchanged.
    */
   private readonly durable = new LRUCache<PathHash, number>(entriesAtMost(DURABLE_MAX));
 
@@ -39,8 +44,8 @@ export class Fence {
   ) {}
 
   /**
-   * Raises all paths to one epoch. A holder then has a higher token than each earlier holder of any of its paths,
-   * whichever path each of them reads it from.
+   * Raises all paths to the same epoch. The new lock holder's token then exceeds every token that was issued earlier
+   * for any of these paths.
    */
   async raiseTogether(paths: readonly (FilePath | "")[]): Promise<Pick<Raised, "tokens">> {
     const { tokens } = await this.raise(paths);
@@ -57,8 +62,8 @@ export class Fence {
     const stopped = new Map<OperationId, Resolution>();
     const raised: Baton[] = [];
     for (const path of paths) raised.push(await this.raiseOne(path as FilePath, aboveEpoch, stopped));
-    // Start over if a format upgrade has invalidated these batons. It does not wait for a replica that was declared
-    // dead.
+    // Start over if a format upgrade has replaced these batons meanwhile. An upgrade normally waits for this call to
+    // end, but not if this replica was wrongly declared dead.
     if (raised[0] && !(await this.batons.counts(raised[0]))) return await this.raise(paths, aboveEpoch);
     const directories = new Set<string>();
     for (const baton of raised) {
@@ -72,7 +77,8 @@ export class Fence {
 
   /**
    * Fsyncs the directories; false if one is gone. That happens if this replica was declared dead and compaction has
-   * removed its batons. The manifest's epoch floor then keeps the tokens from being reused.
+   * removed its batons. The tokens are still not reused, because compaction records a lower bound for the epochs of new
+   * batons.
    */
   private async syncEach(directories: Iterable<string>): Promise<boolean> {
     for (const name of directories)
@@ -91,8 +97,8 @@ export class Fence {
       hint: () => this.hintOf(path),
       aboveEpoch,
       maker: this.nextOperation,
-      // The baton stays finished, so the path is free. An earlier operation expects the old epoch, and its
-      // compare-and-swap fails.
+      // Setting the owner to the last committed operation leaves the path free. An earlier operation still cannot
+      // rename the baton, because the name that it knows has the old epoch.
       ownerAfter: (last) => last,
       meet: async (seen) => {
         if (!isFinished(seen)) stopped.set(seen.owner, await this.resolver.resolve(seen.owner, path));

@@ -6,7 +6,10 @@ import { createHistoryMark, replaceHistoryMark } from "./history-mark.js";
 import { TOP_DIRECTORIES } from "./names.js";
 import type { StagingLayout } from "./staging.js";
 
-/** `.safefile/format`: what the volume is, and which version of this software may write to it. */
+/**
+ * The content of `.safefile/format`: the volume's id, format version and feature flags. A Safefile version refuses a
+ * volume that has a flag which it does not know.
+ */
 const Format = z.strictObject({
   volumeId: z.string().regex(/^[0-9A-HJKMNP-TV-Z]{26}$/),
   version: z.number().int().positive(),
@@ -15,15 +18,21 @@ const Format = z.strictObject({
 export type Format = z.infer<typeof Format>;
 
 export const FORMAT_VERSION = 3;
-/** The volume was made with format 1, so it begins without a retention policy. */
+/** Feature flag: the volume was upgraded from format 1, and therefore starts without a retention policy. */
 export const UPGRADED = "upgraded";
-/** Allows the layout `spread`. A version that does not know it would take a staged operation for a committed one. */
+/**
+ * Feature flag: temporary files may be spread over subdirectories (staging.ts). An older version would not find an
+ * operation's temporary file there, and would conclude that the operation has committed.
+ */
 export const SPREAD_STAGING = "spread-staging";
-/** The history holds something that version 0.3.0 would misread or drop (old-formats/features.ts). */
+/** Feature flag: the history holds data that version 0.3.0 would misread or drop (old-formats/features.ts). */
 export const EXACT_TREES = "exact-trees";
-/** Packs may sort their records by path. Version 0.4.0 cannot read those. */
+/** Feature flag: packs may sort their records by path. Version 0.4.0 cannot read those. */
 export const PATH_ORDER = "path-order";
-/** The history lies outside `.safefile`. A version that does not know that would take it for lost. */
+/**
+ * Feature flag: the history is stored in a separate directory, the history root. An older version would look only in
+ * `.safefile`, and conclude that the history is lost.
+ */
 export const HISTORY_ROOT = "history-root";
 export const FEATURES = [SPREAD_STAGING, UPGRADED, EXACT_TREES, PATH_ORDER, HISTORY_ROOT];
 /** The history is moving out of `.safefile`, or back. No version serves a volume with this feature. */
@@ -31,8 +40,8 @@ export const MOVING_HISTORY = "moving-history";
 /** A rebuild from a mirror is filling the directory. No version serves a volume with this feature. */
 export const REBUILDING = "rebuilding";
 /**
- * As `REBUILDING`, for a rebuild in place. It has its own name, because resuming it as an ordinary rebuild, also by an
- * older version, would overwrite the live files.
+ * As `REBUILDING`, for a rebuild that keeps the existing live files. The flag is separate so that no version resumes
+ * the work as an ordinary rebuild, which would overwrite those files.
  */
 export const REBUILDING_IN_PLACE = "rebuilding-in-place";
 
@@ -67,7 +76,10 @@ async function hasTraces(volume: Volume): Promise<boolean> {
 export const wasServed = async (volume: Volume): Promise<boolean> =>
   (await volume.stat(volume.control("format"))) !== undefined || (await hasTraces(volume));
 
-/** The volumes whose format this process has read. If `.safefile` is emptied under it, it must not begin a new one. */
+/**
+ * The volumes whose format this process has read. If `.safefile` is emptied later, the process must report damage
+ * instead of initializing a new volume.
+ */
 const opened = new WeakSet<Volume>();
 
 /**
@@ -81,7 +93,8 @@ export async function openFormat(volume: Volume, version = FORMAT_VERSION): Prom
     opened.add(volume);
     return checkFormat(existing);
   }
-  // A new format would give an old volume another id, and a version that its files may not have.
+  // Never create a format for a volume that has been used. It would get a new id, and a format version that may not
+  // match its files.
   if (opened.has(volume) || (await hasTraces(volume))) {
     // Another replica may have made the volume since the first read.
     const made = (await volume.isThere(name)) ? await volume.readSmall(name) : undefined;
@@ -113,7 +126,8 @@ export async function createFormat(volume: Volume, version: number, more: readon
     format.volumeId = await createHistoryMark(volume.roots, format.volumeId);
     features.push(HISTORY_ROOT);
   }
-  // Complete before it gets its name, so that no replica reads half of it. The first of several creators wins.
+  // Write a temporary file and hard-link it into place, so that no replica reads a partial format. If several replicas
+  // do this at once, the first link wins.
   const draft = volume.control(`format.${volume.roots ? ulid() : format.volumeId}`);
   await volume.createWith(draft, `${JSON.stringify(format)}\n`, true);
   // link(2) answers EPERM on a file system without hard links.
@@ -135,7 +149,7 @@ export async function createFormat(volume: Volume, version: number, more: readon
 export async function changeVolumeId(volume: Volume, volumeId: string): Promise<void> {
   const format = await openFormat(volume);
   if (format.volumeId === volumeId) return;
-  // The history root accepts both ids meanwhile, so the two match after a crash at any step.
+  // During the change, the history root's marker lists both ids. So it matches `format` after a crash at any step.
   if (volume.roots) await replaceHistoryMark(volume.roots, { volumeId, formerId: format.volumeId });
   await writeFormat(volume, { ...format, volumeId });
   if (volume.roots) await replaceHistoryMark(volume.roots, { volumeId });
@@ -154,7 +168,7 @@ export async function writeFormat(volume: Volume, format: Format): Promise<void>
   await volume.syncDirectory(volume.control("."));
 }
 
-/** How a new incarnation lays out its staged names on this volume. */
+/** Chooses the directory layout for the temporary files of a starting replica. */
 export async function layoutOf(volume: Volume): Promise<StagingLayout> {
   return volume.kind === "network" && (await openFormat(volume)).features.includes(SPREAD_STAGING) ? "spread" : "flat";
 }
@@ -171,7 +185,8 @@ export function parseFormat(text: string): Format {
 /** Undefined if the file is missing or damaged. */
 export async function formatLeft(volume: Volume): Promise<Format | undefined> {
   const name = volume.control("format");
-  // A network volume may miss a file that another host has just replaced.
+  // A network client may report a file as missing just after another host has replaced it. `isThere` bypasses the
+  // client's cache, so check with it and read again.
   const text = (await volume.readSmall(name)) ?? ((await volume.isThere(name)) ? await volume.readSmall(name) : "");
   try {
     return parseFormat(text ?? "");

@@ -17,18 +17,19 @@ export class DoubtError extends Error {
 }
 
 /**
- * What another program wrote to a file at the moment of its replacement lies in `found/`. Nothing stored is damaged.
+ * Reports that another program wrote to a file just as the service replaced it. That program's data was saved in
+ * `found/`. The stored history is not damaged.
  */
 export class SetAsideError extends DoubtError {}
 
 /**
- * Durably moves an internal file to the `found/` of its own root (`.safefile/` or the history root). Returns the new
- * name; undefined if the file is gone.
+ * Durably moves an internal file into `found/`. If the history is stored in a separate root directory, each root has
+ * its own `found/`, and the file stays within its root. Returns the new name; undefined if the file is gone.
  */
 export async function keepFound(volume: Volume, name: string): Promise<string | undefined> {
   const found = inRootOf(volume, name, FOUND);
   await makeFound(volume, found);
-  // The same name may come twice, and a rename would replace the first.
+  // Add a unique prefix, so that the rename cannot replace an earlier file of the same name.
   const kept = `${found}/${ulid()}.${withinRoot(name).replaceAll("/", ".")}`;
   if (!(await succeeded(volume.rename(volume.control(name), volume.control(kept)), ["ENOENT"]))) return undefined;
   await volume.syncDirectory(volume.control(found));

@@ -1,14 +1,14 @@
 import type { ColdPaths } from "./cold-paths.js";
 
-/** The work that has entered between two calls of `drained`. */
+/** Counts the unfinished operations that called `Gate.enter` between two calls of `Gate.drained`. */
 interface Cohort {
   size: number;
   onEmpty?: () => void;
 }
 
 /**
- * Tracks the in-flight changes and lock acquisitions that may take batons (per-path ownership records), so that a
- * compaction barrier can wait for them and a format upgrade can pause new ones.
+ * Tracks the in-flight changes and lock acquisitions that may take batons (per-path ownership records). Compaction uses
+ * the gate to wait until earlier work has ended. A format upgrade uses it to pause new work.
  */
 export class Gate {
   private cohort: Cohort = { size: 0 };

@@ -1,3 +1,8 @@
+/**
+ * Loads the head (newest committed change) of a path, and compares it with the live file that users see. A difference
+ * means an external change: another program has written to the path. Records come from the journals, or from the packs
+ * into which compaction moves them.
+ */
 import { Cache } from "../../memory/cache.js";
 import { type Content, sameBytes } from "../../model/content.js";
 import { metadataOf, sameMetadata, sameStatFields } from "../../model/file-metadata.js";
@@ -15,12 +20,12 @@ import type { Batons } from "./batons.js";
 import { timeAfter } from "./clock.js";
 import { type IndexedHead, LostChanges } from "./lost-changes.js";
 
-/** The longest that a client of a network file system shows an old name by default: 60 s with NFS. */
+/** How long a network file system's client cache may show a replaced file. This is the default of NFS. */
 const CACHED_MS_MAX = 60_000;
 
 /**
- * The publishing rename usually sets a file's ctime within this time of the commit. A file with a later ctime is read
- * and compared.
+ * The usual upper bound on the delay between a record's timestamp and the rename that publishes its file. A later ctime
+ * suggests an external change, so the file's bytes are compared.
  */
 const PUBLISHED_MS = 1_000;
 
@@ -30,23 +35,23 @@ export interface Head {
   readonly change: PathChange;
 }
 
-/** A comparison of a live file with what `operation` published there: how the file looked then, and the result. */
+/** The cached result of comparing a live file with what `operation` published, and the file's stat at that time. */
 interface Seen {
   readonly operation: OperationId;
-  /** The change time alone does not identify a file: a rename gives the same one to the file that it replaces. */
+  /** The inode is needed besides the ctime, because a rename gives the same ctime to the new and the replaced file. */
   readonly inode: bigint;
   readonly ctimeNs: bigint;
   /** Tells files apart where the file system reuses inode numbers at once and its clock is coarse. */
   readonly mtimeNs: bigint;
-  /** Whether they are the same. A mismatch is remembered as well, because it takes as long to find. */
+  /** Whether the file matched the revision. Mismatches are cached, too, because they are as expensive to determine. */
   readonly matches: boolean;
   /** The match rests only on inode, size and times, which another program can preserve while writing to the file. */
   readonly isPresumed: boolean;
 }
 
 /**
- * Tells whether a live file still is what an operation published. The record holds inode, size and modification time,
- * and this class remembers change times that this replica saw. Where these do not prove it, the bytes are compared.
+ * Decides whether a live file still matches its head. It compares the file's stat with the inode, size and mtime in the
+ * record, and with the ctime that this replica last saw. If those are inconclusive, it compares the bytes.
  */
 export class Heads {
   private readonly seen: Cache<FilePath, Seen>;
@@ -73,8 +78,9 @@ export class Heads {
   }
 
   /**
-   * As `headAt`, for the last committed operation in the path's baton. Returns a placeholder if the record is lost.
-   * Writers set `isBinding`, because they number their revision after the placeholder's.
+   * As `headAt`, for the last committed operation named in the path's baton (ownership record). Returns a placeholder
+   * if the record is lost. Writers set `isBinding`: they derive the next revision number from the placeholder, so the
+   * call must fail if the index cannot be asked for that number.
    */
   async lastOf(path: FilePath, operation: OperationId, isBinding = false): Promise<Head | undefined> {
     try {
@@ -82,8 +88,8 @@ export class Heads {
     } catch (error) {
       if (!isDamage(error)) throw error;
       const record = await this.lost.last(path, operation, isBinding);
-      // Since the caller read the baton, the path may have changed and retention may have removed what was its head
-      // (H6).
+      // The record may be missing without any damage: the path may have changed again, and retention may have removed
+      // the old head (H6). So report damage only if the baton still names `operation`.
       if ((await this.batons.probe(path))?.last !== operation) throw new MissingRecordError(operation);
       this.journals.onDamage(error);
       return headIn(record);
@@ -114,8 +120,8 @@ export class Heads {
   }
 
   /**
-   * The change before `change`. If retention has removed its record, it is the newest one before that gap. If the
-   * record is lost, it is a placeholder.
+   * The change before `change`. If retention has removed that revision, returns the newest older one that remains. If
+   * the record is lost, returns a placeholder.
    */
   async before(change: Pick<PathChange, "path" | "baseOperation" | "baseRevision">): Promise<Head | undefined> {
     const { path, baseOperation, baseRevision } = change;
@@ -126,7 +132,8 @@ export class Heads {
       damage ??= error;
     };
     const base = await this.headAt(path, baseOperation, baseRevision).catch(note);
-    // The numbers differ if the base record was lost when its successor was numbered, and has been restored since.
+    // The numbers can differ. If the base record was lost when `change` was made, `baseRevision` was an estimate, and
+    // the record may have been restored since.
     if (base?.change.revision === baseRevision) return base;
     let revision = baseRevision;
     // Retention may widen the gap between `gapsOf` and `packedAt`, hence the loop.
@@ -200,8 +207,9 @@ export class Heads {
   }
 
   /**
-   * Whether `live` still holds what `head` left there. `head` is undefined for a path without a history, and `stats`
-   * where nothing is. With `needsProof` the bytes are compared unless a known change time proves it.
+   * Whether the entry `live` still matches `head`. `head` is undefined for a path without a history, and `stats` is
+   * undefined for a missing entry. With `needsProof`, a matching inode, size and mtime are not enough: the ctime must
+   * match a known one, or the bytes are compared.
    */
   async isLive(head: Head | undefined, live: Name, stats: Stat | undefined, needsProof = false): Promise<boolean> {
     const content = head?.change.content;
@@ -227,7 +235,7 @@ export class Heads {
     const { operation } = head.record;
     const seen = this.seen.get(path);
     if (seen && isOf(seen, operation, stats) && !seen.matches) return false;
-    // Changed extended attributes and ACLs show in the change time only, which no record holds.
+    // Read and compare the xattrs and ACL. A stat reveals their change only by the ctime, which is not known here.
     if (!sameMetadata(content, metadataOf(stats, await this.volume.extended(live)))) return false;
     const isOther = seen?.operation === operation || inode !== stats.inode || mtimeNs !== stats.mtimeNs;
     const isTouched = isOther || (await this.isTouched(head, stats));
@@ -245,7 +253,10 @@ export class Heads {
     return true;
   }
 
-  /** Undefined when another program has replaced the file since `stats`. The new one may have the same inode number. */
+  /**
+   * The SHA-256 of the live file; undefined if it was replaced since `stats`. The mtime is compared, too, because the
+   * new file may reuse the inode number.
+   */
   private async digestAt(live: Name, stats: Stat): Promise<Uint8Array | undefined> {
     await using open = await this.volume.openRead(live);
     const now = await open.stat();
@@ -264,7 +275,8 @@ export class Heads {
     if (captured) return captured.ctimeNs !== ctimeNs;
     const { packed } = this.journals;
     const isPacked = packed.mayHave(operation);
-    // The clock of a file server may run ahead, and each write after another replica's would then read the file.
+    // Do not compare a file server's ctime with a recent record's time. If the server's clock is ahead, every file that
+    // another replica has written would look modified, and would have to be read.
     if (!isPacked && this.volume.kind === "network") return undefined;
     const entry = isPacked ? await packed.headOf(path).catch(ignoreDamage) : undefined;
     if (entry?.operation === operation && entry.ctimeNs !== 0n) return entry.ctimeNs !== ctimeNs;
@@ -305,9 +317,9 @@ export function ignoreDamage(error: unknown): undefined {
 }
 
 /**
- * Since when a path has held an external change over `head`, in milliseconds since 1970. That is the file's change
- * time, since programs can set any modification time. 0 means unknown: a file that last changed before `head` came
- * there with its directory.
+ * The time of an external change made after `head`, in milliseconds since 1970. It uses the file's ctime, since
+ * programs can set any mtime. Returns 0 (unknown) if the ctime is clearly older than `head`. Such a file reached the
+ * path by a rename of its directory, which does not update the file's ctime.
  */
 export function outsideSinceMs(
   found: Pick<Stat, "ctimeNs">,
@@ -319,7 +331,7 @@ export function outsideSinceMs(
   return sinceMs > head.record.timeMs ? sinceMs : 0;
 }
 
-/** Etags, quoted (RFC 9110): of a revision, and of what another program put at a path. */
+/** The etag of the revision that `operation` made, quoted as RFC 9110 requires. */
 export const etagOf = (operation: OperationId): string => `"${operation}"`;
 /** The etag of an EXTERNAL revision, which must differ from the etag of the operation that recorded it. */
 export const externalEtagOf = (operation: OperationId): string => `"x-${operation}"`;

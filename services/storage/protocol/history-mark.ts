@@ -12,7 +12,9 @@ export const HISTORY_MARK = "volume";
 const VolumeId = z.string().regex(/^[0-9A-HJKMNP-TV-Z]{26}$/);
 const HistoryMark = z.object({
   volumeId: VolumeId,
-  /** While a copy of a volume takes a new id, its `format` may still have this one. */
+  /**
+   * The previous id, set while a copied volume is getting a new id. The volume's `format` file may hold either id then.
+   */
   formerId: VolumeId.optional(),
 });
 export type HistoryMark = z.infer<typeof HistoryMark>;
@@ -30,7 +32,10 @@ export async function readHistoryMark({ history }: Pick<Roots, "history">): Prom
   }
 }
 
-/** Marks the history root durably, unless it has a mark. Returns the id of the first creator. */
+/**
+ * Durably creates the marker unless it exists. Returns the volume id in the marker, which differs from `volumeId` if
+ * another process created it first.
+ */
 export async function createHistoryMark(roots: Roots, volumeId: string): Promise<string> {
   await place(roots, { volumeId }, async (...names) => {
     if (await succeeded(succeeded(linkOnce(...names), ["EEXIST"]), ["ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EPERM"]))

@@ -6,8 +6,9 @@ import { BatonFiles, type BatonLayout, type Claiming } from "./baton-files.js";
 import type { ColdPaths } from "./cold-paths.js";
 
 /**
- * The baton layout of format 3. Only a hot (recently changed) path has a baton, its ownership record, in a directory of
- * its own. The state of a cold path comes from the manifest.
+ * The layout of batons (per-path ownership records) in format 3. Only a hot (recently changed) path has a baton, in a
+ * directory of its own. A cold path's state is read from the packs of compacted history, which the manifest lists. A
+ * writer turns a cold path hot by creating a placeholder file and renaming it to a baton.
  */
 export class HotBatons implements BatonLayout {
   readonly isLasting = true;
@@ -28,12 +29,12 @@ export class HotBatons implements BatonLayout {
 
   take(hash: PathHash, maker: () => OperationId, claim: Claiming, path: FilePath, hint?: Hint) {
     const warming = {
-      // Numbers start at 1, because the fast path uses 0 for its placeholder batons.
+      // The placeholder's unique id. The counter starts at 1, because fast-path/enter.ts uses 0.
       blankId: () => `${maker()}.${++this.blanks}` as const,
       headNow: async () => {
         const head = await this.cold.headForWriter(path);
-        // If this recreates a lost baton, that replaces the placeholder. The caller's rename of the placeholder then
-        // fails, and it retries.
+        // A repair consumes the placeholder. The caller's own rename of the placeholder then fails, and the caller
+        // retries.
         await this.repairIfLost(path, head.last, hint);
         return head;
       },
@@ -73,8 +74,9 @@ export class HotBatons implements BatonLayout {
   }
 
   /**
-   * A baton is removed only when all changes of its path are packed. So a hint at another operation than the packed
-   * `head` may mean a lost baton. Returns whether a repair was tried.
+   * Tries to repair a path without a baton if `hint` names an operation other than `head`, the newest packed one. That
+   * suggests a lost baton, since a baton is removed only when all changes of its path are packed. Returns whether a
+   * repair was tried.
    */
   private async repairIfLost(path: FilePath, head: OperationId, hint: Hint | undefined): Promise<boolean> {
     const hinted = await hint?.();

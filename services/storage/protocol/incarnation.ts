@@ -1,3 +1,7 @@
+/**
+ * An incarnation is one run of a replica process. It registers on the volume with a member file, `incarnations/<id>`.
+ * That file holds the process's `Identity`, and its timestamp serves as a heartbeat.
+ */
 import { ulid } from "ulid";
 import { z } from "zod";
 import { isRefusal, meaningOf } from "../../errors/index.js";
@@ -17,11 +21,14 @@ const Identity = z.object({
   pidNamespace: z.string(),
   pid: z.number(),
   startTicks: z.string(),
-  /** The newest format that the process knows; missing for 1. */
+  /** The newest volume format that the process supports. If absent, format 1. */
   format: z.number().optional(),
-  /** The features that it knows; missing up to version 0.3.0. */
+  /** The format features that the process supports. Versions up to 0.3.0 omit this field. */
   features: z.array(z.string()).optional(),
-  /** Whether it follows the index to another Redis server; missing up to version 0.4.0. */
+  /**
+   * Whether the process can switch over when the index moves to another Redis server. Versions up to 0.4.0 omit this
+   * field.
+   */
   followsIndex: z.boolean().optional(),
   /** Whether the history is stored outside `.safefile/`. A repair needs this if the file `format` is lost. */
   hasHistoryRoot: z.boolean().optional(),
@@ -84,22 +91,22 @@ export class Incarnation {
   }
 
   /**
-   * `incarnations/<id>` comes before any other name: a replay after a power cut tells by its boot id whether an
-   * incarnation is from before the power cut or has just started.
+   * Creates the member file first, and then the staging directory for temporary files. Crash recovery needs the boot id
+   * in the member file to tell a starting incarnation's files from leftovers of a power cut.
    */
   private async makeNames(): Promise<void> {
     this.isIdentified ||= await atMember(this.volume, this.id, (name) => this.identify(name));
     if (!this.isIdentified) throw new Error(".safefile/incarnations is missing, so the volume is damaged");
     for (const each of MEMBER_DIRECTORIES)
       if (await succeeded(this.volume.syncDirectory(this.volume.control(each)), ["ENOENT"])) break;
-    // Made only once. If it is gone, this incarnation was declared dead, which the next `beat` finds.
+    // Never recreate the staging directory. Other replicas remove it to fence an incarnation that they declare dead.
     if (!this.hasStaging) await this.volume.makeDirectory(this.volume.control(stagingOf(this.id)));
     this.hasStaging = true;
     for (const inner of innerDirectories(this.layout, this.id))
       await succeeded(this.volume.makeDirectory(this.volume.control(inner)), ["EEXIST", "ENOENT"]);
   }
 
-  /** False if the directory of `name` is gone. */
+  /** Writes the member file at `name`. Returns false if its directory does not exist. */
   private async identify(name: Name): Promise<boolean> {
     const identity = JSON.stringify({
       ...this.host.identity,
@@ -133,7 +140,7 @@ export class Incarnation {
   private assertEntered(): void {
     if (this.obstacle === undefined) return;
     const { obstacle } = this;
-    // The volume may have space again: this attempt is for the next caller.
+    // Retry the registration in the background, so that a later call succeeds if the volume has space again.
     this.enter().catch(() => undefined);
     throw toClientError(obstacle);
   }
@@ -151,8 +158,8 @@ export class Incarnation {
   }
 
   /**
-   * Writes a heartbeat to the separate history directory. This detects a hung mount, and shows a replica on a copy of
-   * the volume that the history is in use.
+   * Writes a second heartbeat if the history is stored in a separate directory. This reveals a hung mount of that
+   * directory. It also warns a replica that starts on a copy of the volume that the history is already in use.
    */
   private async beatInHistory({ history }: Roots): Promise<void> {
     this.controlInode ??= (await this.volume.stat(this.volume.control(".")))?.inode ?? 0n;
@@ -169,18 +176,20 @@ export class Incarnation {
     const probe = this.volume.control(probeName(this.id));
     const link = (): Promise<void> => this.volume.link(this.volume.control("format"), probe);
     try {
-      // The name is there when an earlier attempt broke off.
+      // An interrupted earlier probe may have left the link behind. Remove it and link again.
       if (!(await succeeded(link(), ["EEXIST"]))) {
         await this.volume.unlink(probe);
         await link();
       }
       await this.volume.unlink(probe);
-      // A history root that hangs holds up the heartbeats of the others, too.
+      // Probe the history directory, too. If it hangs, other replicas cannot send heartbeats, and must not be declared
+      // dead.
       if (this.volume.roots) await this.beatInHistory(this.volume.roots).catch(ignoreRefusal);
       return true;
     } catch (error) {
       const code = codeOf(error);
-      // A volume without space has answered. On a read-only one, no replica can show that it is alive.
+      // A full volume counts as reachable, since heartbeats need no space. A read-only volume does not, since no
+      // replica can write a heartbeat there.
       return isRefusal(code) && meaningOf(code ?? "") !== "readOnly";
     }
   }

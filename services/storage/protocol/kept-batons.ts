@@ -3,7 +3,7 @@ import type { PathHash } from "../../model/path.js";
 import type { VolumeKind } from "../../volume/kind.js";
 import type { Baton } from "./baton.js";
 
-/** The maximum number of kept batons. A replica has to release all of them when it shuts down. */
+/** The maximum number of entries in `KeptBatons`. It bounds the work at shutdown, when all of them must be released. */
 const KEPT_MAX: Record<VolumeKind, number> = { local: 4_096, network: 256 };
 const PARALLEL = 16;
 
@@ -17,9 +17,9 @@ interface Kept {
  * Batons (per-path ownership records) whose release this replica has deferred after a commit. The path's next change
  * releases and retakes the baton by a single rename, which saves a third of its renames.
  *
- * This is safe because to other replicas the owner merely looks slow: they resolve it, and find it committed. The owner
- * stays open until its baton has been renamed, so no checkpoint covers it, and after a crash the recovering replica
- * finds its record and releases the baton (I1).
+ * This is safe. To another replica, the operation that owns the baton merely looks slow: that replica finds it
+ * committed, and takes the baton over. No journal checkpoint passes the operation's record until the baton has been
+ * renamed. So after a crash, recovery finds the record and releases the baton (I1).
  */
 export class KeptBatons {
   private readonly kept = new Map<PathHash, Kept>();
@@ -69,8 +69,8 @@ export class KeptBatons {
   }
 
   /**
-   * Releases all kept batons. Must succeed before the incarnation is closed: from then on an unfinished owner counts as
-   * not committed.
+   * Releases all kept batons. This must succeed before the process marks itself as closed on the volume. Afterwards,
+   * other replicas would treat any of its operations that still owns a baton as not committed.
    */
   passAllOn(): Promise<void> {
     return eachOf([...this.kept.keys()], PARALLEL, (hash) => this.passOn(hash));

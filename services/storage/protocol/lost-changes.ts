@@ -13,7 +13,10 @@ export type IndexedHead = (
   path: FilePath,
 ) => Promise<{ readonly revision: number; readonly operation: OperationId | undefined }>;
 
-/** The newest known change before the lost ones: a readable one, or one that retention has removed. */
+/**
+ * The newest known change that precedes a range of lost records. Either its record is readable, or retention has
+ * removed it on purpose.
+ */
 type Below = Pick<UnpackedChange, "operation" | "revision" | "timeMs">;
 
 const NOTHING_BELOW: Below = { operation: NO_OPERATION, revision: 0, timeMs: 0 };
@@ -27,7 +30,10 @@ export class LostChanges {
   constructor(
     private readonly volume: Volume,
     private readonly journals: Journals,
-    /** The index supplies only a revision number, which is used if it exceeds the one found on the volume. */
+    /**
+     * Asks the Redis index for a path's newest revision number. That number is used if it exceeds what the volume
+     * shows.
+     */
     private readonly indexedHead: IndexedHead = async () => ({ revision: 0, operation: undefined }),
   ) {}
 
@@ -57,7 +63,8 @@ export class LostChanges {
   }
 
   /**
-   * The path's revision according to the head tables and to the packed record of `operation`, where those are readable.
+   * Two sources for the path's newest revision in the compacted history: the table of each path's newest change, and
+   * the record of `operation`. An unreadable source yields undefined.
    */
   private async packedHeads(path: FilePath, operation: OperationId): Promise<(PackedHead | undefined)[]> {
     const { packed } = this.journals;
@@ -73,7 +80,8 @@ export class LostChanges {
     if (gap && gap.last > below.revision)
       below = { operation: UNKNOWN_OPERATION, revision: gap.last, timeMs: gap.fromMs };
     const floor = below.revision;
-    // As in a replay, a record counts as committed unless something speaks against it, and a later epoch wins.
+    // Choose the record with the highest epoch (fencing token) that is not known to be uncommitted. Crash recovery uses
+    // the same rule.
     const between = unpacked.filter((each) => each.baseRevision >= floor && each.revision < revision);
     for (const each of between.sort(byEpoch).reverse())
       if (!(await this.isUncommitted(each.decider))) return { below: each, covered };
@@ -83,8 +91,8 @@ export class LostChanges {
   private async isUncommitted(operation: OperationId): Promise<boolean> {
     if (await isStaged(this.volume, operation)) return true;
     const fenced = await this.volume.stat(this.volume.control(fencedName(operation)));
-    // A create commits by link, so its staged name can still be fenced afterwards. Two links show that it has
-    // committed.
+    // A temporary file in `fenced/` normally means an abort. But a create commits by hard link, so its temporary file
+    // can still be moved there afterwards. A link count of two shows that it has committed.
     return fenced !== undefined && (fenced.type !== "file" || fenced.links < 2);
   }
 }

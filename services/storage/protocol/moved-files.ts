@@ -12,10 +12,13 @@ import { ignoreNotPlain, type Name, succeeded, unless, type Volume } from "../..
 import type { Journals } from "../journal/journals.js";
 import { ignoreDamage } from "./heads.js";
 
-/** Linux refuses a link to another user's file that the service may not write, and some file systems have no links. */
+/**
+ * The error codes of a refused hard link. Linux refuses a link to another user's file that the service may not write,
+ * and some file systems have no links.
+ */
 const NO_LINK = ["EPERM", "EACCES", "EMLINK", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
 const PARALLEL = 16;
-/** The precision with which a copy gets the mtime of its source. */
+/** The tolerance for comparing a copy's mtime with its source's, since setting an mtime loses precision. */
 const TIME_ERROR_NS = 2_000;
 
 /** A live file by its path and inode. */
@@ -46,8 +49,10 @@ export const movedFilesIn = (record: OperationRecord): Identified[] =>
 
 /**
  * Renames a moved file over its copy at the target. The file has already been renamed from its source path to the
- * internal name `taken`. Returns whether the target now has its inode. `taken` is removed before any replica releases
- * the target's baton, so a delayed replica renames nothing (I3).
+ * internal name `taken`. Returns whether the target now has the original inode.
+ *
+ * A delayed replica cannot overwrite a later change this way, because `taken` is gone before any other operation may
+ * change the target (I3).
  */
 export async function deliver(
   { volume, journals }: { readonly volume: Volume; readonly journals: Journals },
@@ -66,7 +71,7 @@ export async function deliver(
   if (!live || !followsCopy(source) || there?.inode !== source.inode) return false;
   const record = await journals.find(operation, path).catch(ignoreDamage);
   const { inode, mtimeNs = 0n, content } = (record && changeOf(record, path)) ?? {};
-  // Another program may have replaced the source, or have written to the copy.
+  // Keep the copy if another program has replaced the source or written to the copy.
   const isUntouched =
     content?.sizeBytes === there.sizeBytes && Math.abs(Number(mtimeNs - there.mtimeNs)) <= TIME_ERROR_NS;
   if (inode !== file.inode || !isUntouched) return false;

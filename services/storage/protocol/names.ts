@@ -1,4 +1,9 @@
-/** Every name that the commit protocol uses, below `.safefile/` (docs/internals/storage-format.md has the table). */
+/**
+ * Every name that the commit protocol uses, below `.safefile/` (docs/internals/storage-format.md has the table).
+ *
+ * An operation prepares its files in `staging/`. If it is aborted, they are renamed into `fenced/`. An operation with
+ * several files commits by renaming their directory into `committed/`. An incarnation is one run of a replica process.
+ */
 import assert from "node:assert/strict";
 import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
 import { succeeded, unless, type Volume } from "../../volume/volume.js";
@@ -20,8 +25,8 @@ export const TOP_DIRECTORIES = [
 ] as const;
 
 /**
- * Lists one of the directories that every volume has. A missing one is damage and must not pass for an empty one: its
- * operations would count as finished (I9).
+ * Lists one of the directories that every volume has. Throws if it is missing. Treating it as empty would make the
+ * operations that had files in it look finished (I9).
  */
 export async function namesIn(volume: Volume, directory: (typeof TOP_DIRECTORIES)[number]): Promise<string[]> {
   const names = await volume.list(volume.control(directory));
@@ -31,28 +36,32 @@ export async function namesIn(volume: Volume, directory: (typeof TOP_DIRECTORIES
 
 export const stagingOf = (incarnation: IncarnationId): string => `staging/${incarnation}`;
 /**
- * The temporary name of an operation in the flat layout, which redos always use. See staging.ts for the spread layout.
+ * An operation's temporary name directly in its incarnation's staging directory. Crash recovery always uses this form.
+ * Other operations may use subdirectories instead (staging.ts).
  */
 export const stagedName = (operation: OperationId): string => `staging/${partsOf(operation).incarnation}/${operation}`;
 export const fencedName = (operation: OperationId): string => `fenced/${operation}`;
 export const committedName = (operation: OperationId): string => `committed/${operation}`;
 /** A hard link to `format`, which an incarnation creates and removes to probe whether the volume accepts writes. */
 export const probeName = (incarnation: IncarnationId): string => `fenced/${incarnation}.probe`;
-/** In a history root: the heartbeat of an incarnation, with the inode of its `.safefile`. */
+/**
+ * An incarnation's heartbeat file in a separate history directory. `inode` is that of the volume's `.safefile`, and
+ * tells copies of a volume apart.
+ */
 export const historyBeatName = (incarnation: IncarnationId, inode: bigint): string =>
   `fenced/${incarnation}.${inode}.beat`;
 /** Where a deleted file is moved just before it is unlinked, on a network volume. */
 export const deletedName = (operation: OperationId, index: number): string => `fenced/${operation}.d${index}`;
 export const closedName = (incarnation: IncarnationId): string => `closed/${incarnation}`;
-/** Says up to where every operation in the journal of this incarnation is resolved. */
+/** The checkpoint file, which names the journal position up to which all operations are published or aborted. */
 export const checkpointName = (incarnation: IncarnationId): string => `checkpoints/${incarnation}`;
 /** A checkpoint that `incarnation` is writing: a name that is used once, and is removed with the staging directory. */
 export const checkpointDraftName = (incarnation: IncarnationId, number: number): string =>
   `${stagingOf(incarnation)}/checkpoint.${number}`;
 
 /**
- * Names inside a staged directory, by the index of the change: the new content, the new directory, and an empty
- * directory that the deleted file or directory is renamed into.
+ * The entries of an operation's staged directory, by the index of the change. `writeLeaf` is a new file, and
+ * `directoryLeaf` a new directory. `deleteLeaf` is an empty directory into which the entry to delete is renamed.
  */
 export const writeLeaf = (index: number): string => `w${index}`;
 export const directoryLeaf = (index: number): string => `m${index}`;

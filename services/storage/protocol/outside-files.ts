@@ -11,8 +11,9 @@ import { DoubtError, FOUND, keepFound, makeFound } from "./found.js";
 import { ignoreDamage } from "./heads.js";
 
 /**
- * Keeps what another program has written at a path between the commit of a change and its late publication. That is
- * no revision, so it goes to `found/`, with an incident (I4).
+ * Protects other programs' data when a committed change is applied to its live path late, for example after a crash.
+ * Whatever they wrote to the path in between is not in the history. So it is saved in `.safefile/found/`, and an
+ * incident is reported (I4).
  */
 export class OutsideFiles {
   constructor(
@@ -21,14 +22,14 @@ export class OutsideFiles {
   ) {}
 
   /**
-   * Renames `staged` to `live`. A file that another program wrote there is first hard-linked into `found/`. It is not
-   * renamed, so that a delayed replica cannot remove a newer file (I3). If the kernel refuses the link, publication
-   * fails until an operator changes the file's owner.
+   * Renames `staged` to `live`. A file that another program wrote there is first hard-linked into `found/`. A link is
+   * used because a rename by a delayed replica could take a newer revision away from the path (I3). If the kernel
+   * refuses the link, publication fails until an operator changes the file's owner.
    */
   async replace(operation: OperationId, change: PathChange, staged: Name, live: Name): Promise<void> {
     const { volume } = this;
     await volume.refresh(change.path);
-    // If the staged file is gone, the new file at the path is that of a faster publisher.
+    // If the staged file is gone, another replica has already published it, and the live file need not be saved.
     if (!(await this.isOutside(change, live)) || !(await volume.isThere(staged)))
       return await volume.rename(staged, live);
     await makeFound(volume);
@@ -41,7 +42,8 @@ export class OutsideFiles {
       await volume.syncDirectory(volume.control(FOUND));
       await volume.rename(staged, live);
     } catch (error) {
-      // The rename may have been carried out anyway.
+      // The rename may have succeeded despite the error. Drop the saved link only if its file is still at the live
+      // path.
       if ((await volume.stat(live))?.inode === inode) await volume.unlink(volume.control(kept));
       else this.report(operation, change, kept);
       throw error;

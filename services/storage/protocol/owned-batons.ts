@@ -4,13 +4,13 @@ import { type FilePath, pathHash } from "../../model/path.js";
 import type { Baton, Batons, Hints } from "./batons.js";
 import type { Takeover } from "./takeover.js";
 
-/** Batons of one operation that are taken at once. */
+/** How many batons (per-path ownership records) an operation acquires concurrently. */
 const PARALLEL = 16;
 
 /** Throws when the operation must not go on: its lease is lost, or its caller has gone. */
 export type Abortable = Pick<AbortSignal, "throwIfAborted">;
 
-/** The baton as it was before its owner took it, with the higher epoch. */
+/** The baton after its owner has released it without changing the path. The epoch (fencing token) stays raised. */
 export const passedBack = (baton: Baton): Baton => ({ ...baton, owner: baton.last });
 
 /** The batons (per-path ownership records) that one operation has taken and not yet released. */
@@ -43,7 +43,7 @@ export class OwnedBatons extends Map<FilePath, Baton> {
       maker: () => owner,
       ownerAfter: () => owner,
       meet(seen) {
-        // The rename was made, and its reply was lost.
+        // This operation already owns the baton: its earlier rename succeeded, but the file server's reply was lost.
         if (seen.owner === owner) return true;
         signal.throwIfAborted();
         return false;

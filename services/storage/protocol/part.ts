@@ -1,15 +1,21 @@
 import type { FilePath } from "../../model/path.js";
 import { deleteLeaf, directoryLeaf, writeLeaf } from "./names.js";
 
-/** One path that an operation changes, with the properties that determine how it is staged. */
+/**
+ * One path that an operation changes. The fields determine how the new entry is staged, that is, prepared under a
+ * temporary name.
+ */
 export interface Part {
   readonly path: FilePath;
   readonly makes: "file" | "directory" | "nothing";
-  /** The file becomes a symbolic or hard link, which needs a staged directory. */
+  /**
+   * The new entry is a symbolic or hard link. A link is always staged inside a temporary directory, even if it is
+   * alone.
+   */
   readonly isLink?: boolean;
-  /** Permission bits of a directory that it makes. */
+  /** The permission bits, if the part creates a directory. */
   readonly mode: number | undefined;
-  /** Published by link, so that it replaces nothing. */
+  /** The file must not exist yet. It is published by link(2), which fails instead of replacing a file. */
   readonly createOnly: boolean;
   /** A finished upload that becomes the staged file. */
   readonly uploadId: string | undefined;

@@ -4,8 +4,9 @@ import { followsCopy } from "./moved-files.js";
 import { committedName, DELETED, deleteLeaf, writeLeaf } from "./names.js";
 
 /**
- * The fast path's plan for publishing a staged directory. Undefined for cases that need `Resolver`: many paths,
- * directories, captures, and moves that publish a copy first.
+ * Lists the renames and deletes that apply a record to the live tree, so that they can run as one batched job.
+ * Undefined if the record needs the general code in `Resolver`. That is the case if it has many paths, changes a
+ * directory, only backs up existing files (a capture), or moves a file by way of a copy.
  */
 export function directoryTarget({ operation, changes }: OperationRecord): CommitTarget<never> | undefined {
   if (

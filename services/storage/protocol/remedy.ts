@@ -33,7 +33,8 @@ export async function remedyOf(volume: Volume, path: FilePath, cause: unknown): 
   }
   if (meaning === "busy")
     return entry ? `If something is mounted there, run \`umount ${quoted(entry)}\` in the volume's directory.` : "";
-  // The publication makes a missing directory again, without the quota or the encryption of the old one.
+  // The directory's quota or encryption policy rejects files from elsewhere. Moving the directory aside helps, because
+  // the service then recreates it without that policy.
   if (meaning === "elsewhere") return directory.stat ? moveAside(directory) : "";
   if (code === "EACCES") {
     const chown = isForeign(directory) || !directory.stat ? `chown ${uid} ${quoted(directory)} && ` : "";
@@ -47,8 +48,8 @@ export async function remedyOf(volume: Volume, path: FilePath, cause: unknown): 
 }
 
 /**
- * Walks from the root towards `path`. Returns the deepest existing ancestor directory, and its entry that is `path` or
- * a non-directory ancestor.
+ * Walks from the root towards `path`. `directory` is the deepest ancestor that exists as a directory. `entry` is the
+ * next component, if it exists: either `path` itself, or a non-directory that blocks the way.
  */
 async function probeOne(volume: Volume, path: FilePath): Promise<{ directory: Entry; entry?: Entry }> {
   let directory: Entry = { path: ".", stat: undefined };

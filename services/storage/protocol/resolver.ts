@@ -34,13 +34,13 @@ import { remedyOf } from "./remedy.js";
 import { fenceStaged, isStaged } from "./staging.js";
 import { UnpublishedError } from "./unpublished.js";
 
-/** Files of one operation published at once. */
+/** How many files of one operation are published (renamed to their user-visible paths) concurrently. */
 const PARALLEL = 16;
 
 /**
- * What became of another operation. `STOPPED`: it never passed its commit point and never can. `CLOSED`: its
- * incarnation has ended and its names are gone, so the next owner of the baton counts it as not committed, and no
- * outcome is reported to a client.
+ * The outcome of another operation. `STOPPED`: it has not committed, and never can. `CLOSED`: its process has ended,
+ * and its temporary files have been cleaned up. The path's next writer treats a `CLOSED` operation as not committed,
+ * but that outcome is never reported to a client.
  */
 export type Resolution = "COMMITTED" | "STOPPED" | "CLOSED";
 
@@ -85,11 +85,11 @@ export class Resolver {
   async lastAfter(baton: Baton, path: FilePath): Promise<OperationId> {
     if (isFinished(baton) || (await this.resolve(baton.owner, path)) !== "COMMITTED") return baton.last;
     const record = await this.journals.find(baton.owner).catch(ignoreDamage);
-    // A committed owner may only have checked this path, so that the operation before it is still the last one here.
+    // The owner may have held this baton only to check a precondition. It then did not change the path.
     return record && !changeOf(record, path) ? baton.last : baton.owner;
   }
 
-  /** Whether `operation` has committed. It is not fenced, so an answer of false may be out of date at once. */
+  /** Whether `operation` has committed. This call does not fence it, so it may commit right after a result of false. */
   async hasCommitted(operation: OperationId): Promise<boolean> {
     if (await isStaged(this.volume, operation)) return false;
     const fenced = await this.volume.stat(this.volume.control(fencedName(operation)));
@@ -99,9 +99,8 @@ export class Resolver {
   }
 
   /**
-   * Whether an operation of which no name is left may have committed. A committed one has a durable record. On a local
-   * volume every replica sees that, so an operation without one gave up. On a network volume a cache may hide it, so
-   * its absence proves nothing.
+   * Whether an operation with neither a staged nor a fenced name may have committed. A commit requires a durable
+   * record, so on a local volume a missing record rules it out. On a network volume a cache may hide the record.
    */
   private async mayHaveCommitted(operation: OperationId): Promise<boolean> {
     if (this.volume.kind === "network") return true;
@@ -132,9 +131,9 @@ export class Resolver {
   }
 
   /**
-   * Publishes what a committed operation still has in `committed/`. Each name there exists once, so any replica may do
-   * this repeatedly and late. Throws UnpublishedError when a path cannot be published; with `only`, when that path
-   * cannot.
+   * Publishes the entries that a committed operation still has in `committed/`. Each entry can be renamed only once, so
+   * any replica may call this at any time. Throws UnpublishedError if a path cannot be published. With `only`, failures
+   * at other paths are ignored.
    */
   async finish(operation: OperationId, only?: FilePath): Promise<void> {
     const left = await this.publishAll(operation);
@@ -162,20 +161,22 @@ export class Resolver {
     await goThrough(written, PARALLEL, (step) =>
       this.publish(directory, writeLeaf(step.index), step.path, isFresh ? "file" : undefined, async (leaf, live) => {
         await (isFresh ? this.volume.rename(leaf, live) : this.outside.replace(operation, step, leaf, live));
-        // A rename between two names of one file leaves both, and a late replica would publish this one again (I3).
+        // rename(2) does nothing if both names are hard links to one inode. Remove the source name, or a delayed
+        // replica could publish it again over a later change (I3).
         if (step.kind === "MOVE" || step.content?.hardLink !== undefined)
           await succeeded(this.volume.unlink(leaf), ["ENOENT"]);
       }),
     );
     // Deletions come after writes, so that a moved file is always at one of its two paths, also after a power cut (I2).
-    // For the same reason they wait for a write that has failed. No other path waits for the obstacle of another.
+    // For the same reason, all deletions are postponed if a write has failed. Writes do not wait for each other.
     const [obstacle] = failures.values();
     await goThrough(
       files.filter(({ content }) => !content),
       PARALLEL,
       (step) => (obstacle ? Promise.reject(obstacle) : this.finishDelete(operation, step, isFresh)),
     );
-    // The source of such a move may still be renamed over its copy, so the target must stay blocked, too (I3).
+    // Some moves publish a copy first, and then rename the source over it. While that rename is pending, the target
+    // must stay blocked, or the rename could overwrite a later change (I3).
     for (const { path, movedTo } of files.filter(followsCopy))
       if (movedTo && failures.has(path) && !failures.has(movedTo.path)) failures.set(movedTo.path, failures.get(path));
     // Directories are removed last, the deepest first, when what was in them is gone.
@@ -217,8 +218,8 @@ export class Resolver {
   private async stepsOf({ operation, changes }: OperationRecord): Promise<Step[]> {
     const steps = changes.flatMap((change, index) => (change.captured ? [] : { ...change, index }));
     if (!this.journals.packed.mayHave(operation)) return steps;
-    // Packed records lose detail when their request id expires, so reload each unpublished change. It is the newest of
-    // its path, which the packs keep in full.
+    // Compaction strips details from an operation's record once its request id expires. So reload each unpublished
+    // change by path: it is the newest change of that path, which is always kept in full.
     const names = new Set(await this.volume.list(this.volume.control(committedName(operation))));
     const left = steps.filter(({ index }) =>
       [writeLeaf, directoryLeaf, deleteLeaf].some((leaf) => names.has(leaf(index))),
@@ -269,7 +270,7 @@ export class Resolver {
       } catch (error) {
         const code = codeOf(error) ?? "";
         if (code === "EISDIR") throw new NotPlainError(path, "directory");
-        // The path is taken already, so nothing is left to do for a directory that was to be made.
+        // Something already exists where the directory was to be created. Keep it, and drop the staged directory.
         if (stats.type === "directory" && ["EEXIST", "ENOTEMPTY", "ENOTDIR"].includes(code)) {
           await succeeded(this.volume.removeDirectory(leaf), ["ENOENT"]);
           return;
@@ -277,7 +278,8 @@ export class Resolver {
         if (code !== "ENOENT") throw error;
       }
     }
-    // Another replica published it. The parents made here may be ones that were removed for good since then.
+    // Another replica has published the entry. Remove the parents created above if they are empty, because a later
+    // operation may have deleted them on purpose.
     await this.volume.removeEmpty(parents);
   }
 
@@ -297,9 +299,9 @@ export class Resolver {
   }
 
   /**
-   * Takes the directory away by a rename into `committed/`, to a name that exists once: so a replica that comes late
-   * cannot remove a directory made since. Where the service lacks the right to rename it, or it belongs to a lower
-   * layer of overlayfs, it is removed in place.
+   * Removes a live directory by renaming it to `gone`, below `committed/`. The parent of `gone` disappears when the
+   * operation is finished, so a delayed replica cannot remove a newer directory. Falls back to rmdir if the service may
+   * not rename the directory, or if it is in a lower layer of overlayfs.
    */
   private async takeAway(held: Name, gone: Name): Promise<void> {
     try {

@@ -1,10 +1,14 @@
+/**
+ * Stages the parts of an operation. A part is the change of one path, and staging creates its new file or directory
+ * under a temporary name.
+ */
 import { eachOf } from "../../model/each.js";
 import { type Handle, type Name, succeeded, type Volume } from "../../volume/volume.js";
 import { LIKELY_MODE } from "./fast-path/enter.js";
 import { uploadName, writeLeaf } from "./names.js";
 import type { Part } from "./part.js";
 
-/** Parts of one operation that are staged at once. */
+/** How many parts are staged concurrently. */
 const PARALLEL = 16;
 
 /**
@@ -41,8 +45,8 @@ export async function vacate(
 }
 
 /**
- * Removes the hard links to live files from the directory of a fenced operation. They would pin the blocks of files
- * that are deleted later.
+ * Removes the hard links to live files from the temporary directory of an aborted (fenced) operation. That directory
+ * stays for a while, and its links would keep the space of deleted files in use.
  */
 export async function unlinkLinks(
   volume: Volume,
@@ -58,7 +62,8 @@ async function stageUpload(volume: Volume, uploadId: string, leaf: Name): Promis
   const upload = volume.control(uploadName(uploadId));
   // Only this operation uses the name. If it exists, the link was made and its reply was lost.
   await succeeded(volume.link(upload, leaf), ["EEXIST"]);
-  // Unlink before taking a baton: from then on, other replicas read a link count of two as "committed".
+  // Drop the upload's own name now. Once the operation owns its path, other replicas interpret a second hard link to
+  // the staged file as proof that it has committed.
   await volume.unlink(upload);
   return volume.openWrite(leaf);
 }

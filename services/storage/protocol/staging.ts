@@ -1,8 +1,10 @@
 /**
- * Where operations have their staged names. The kernel changes one name of a directory at a time, and on a network
- * volume each change waits for the server. So there an incarnation spreads its staged names over several directories.
+ * Each operation prepares its change under a temporary name, its staged name, in the staging directory of its
+ * incarnation (one run of a replica process). The layout "flat" puts the name directly into that directory, and
+ * "spread" into a subdirectory.
  *
- * An operation has one of two names for its whole life. Other replicas try both, so they need not know its layout.
+ * Network volumes use "spread": the kernel serializes changes within a directory, and each change waits for the server.
+ * An operation never changes its layout. Other replicas try both names, so they need not know which is used.
  */
 import { DrainingError } from "../../errors/index.js";
 import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
@@ -11,7 +13,7 @@ import { fencedName, stagedName, stagingOf } from "./names.js";
 
 export type StagingLayout = "flat" | "spread";
 
-/** Part of the storage format. */
+/** The number of subdirectories in the layout "spread". It is part of the storage format, and must not change. */
 const SPREAD = 16;
 const LAYOUTS: readonly StagingLayout[] = ["flat", "spread"];
 
@@ -34,7 +36,10 @@ export async function isStaged(volume: Volume, operation: OperationId): Promise<
   return false;
 }
 
-/** Renames the staged name of an operation of any replica to its fenced name, if it is still there. */
+/**
+ * Keeps an operation of any replica from committing, by renaming its staged name into `fenced/`. Does nothing if the
+ * staged name is gone.
+ */
 export async function fenceStaged(volume: Volume, operation: OperationId): Promise<void> {
   const fenced = volume.control(fencedName(operation));
   for (const layout of LAYOUTS)
@@ -48,8 +53,9 @@ export async function fenceStaged(volume: Volume, operation: OperationId): Promi
 export const notStaged = (error: unknown): unknown => (codeOf(error) === "ENOENT" ? new DrainingError(error) : error);
 
 /**
- * Derives the state of one of this replica's operations from its files. The staging directory must be checked last:
- * only while it exists does the absence of both other names prove a commit.
+ * Derives the state of one of this replica's operations from its files. If neither the staged nor the fenced name
+ * exists, the operation has normally committed. But both names are also removed after this replica is declared dead.
+ * That cleanup removes the staging directory first, so the directory is checked last.
  */
 export async function stagedStateOf(
   volume: Volume,

@@ -8,15 +8,18 @@ const ATTEMPTS_MAX = 1000;
 
 /** A change or a client lock that wants the baton (ownership record) of a path. */
 export interface Taker {
-  /** A known operation on the path, used to detect a lost baton. */
+  /** Returns an operation that is known to have changed the path. It is used to detect that the baton file was lost. */
   readonly hint: Hint;
-  /** An epoch that the new one must exceed. */
+  /** A lower bound, exclusive, for the baton's new epoch (its fencing token). */
   readonly aboveEpoch?: number;
   /** Returns the operation id after which a newly created baton file is named. */
   maker(): OperationId;
   /** The new owner, given the path's last committed operation. */
   ownerAfter(last: OperationId): OperationId;
-  /** Called with each baton that is seen, before its owner is resolved. True if the taker has it already. */
+  /**
+   * Called with each baton that is read, before its owner is aborted or completed. Returns true if the taker already
+   * owns this baton, which ends the takeover.
+   */
   meet(seen: Baton): boolean | Promise<boolean>;
 }
 
@@ -25,7 +28,10 @@ export class Takeover {
   constructor(
     private readonly batons: Batons,
     private readonly resolver: Resolver,
-    /** Repeats the redo of a path after a power cut, which the replica that owned it may have left unfinished. */
+    /**
+     * Restores a path to its newest committed revision after a power cut. Called if the baton shows that a replica
+     * began this recovery and has not finished it.
+     */
     private readonly redo: (path: FilePath) => Promise<unknown>,
   ) {}
 

@@ -3,17 +3,20 @@ import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { codeOf } from "../../volume/volume.js";
 
-/** An operation has committed, and the file system refuses to change a live path for it. `cause` is the obstacle. */
+/**
+ * An operation has committed, but the file system refuses to apply it to a user-visible path. `cause` is the file
+ * system's error.
+ */
 export class UnpublishedError extends Error {
-  /** The errno of the obstacle, as errors of the file system have it. */
+  /** The errno of `cause`, under the same property name as in Node's file system errors. */
   readonly code: string | undefined;
 
   constructor(
     readonly record: OperationRecord,
-    /** The paths that still show what they held before, the one with the obstacle first. */
+    /** The paths that still show their old state. The first is the path at which `cause` occurred. */
     readonly paths: readonly [FilePath, ...FilePath[]],
     cause: unknown,
-    /** One sentence on what removes the obstacle; empty if that is not known. */
+    /** One sentence that tells an operator how to fix the cause; empty if no fix is known. */
     readonly remedy = "",
   ) {
     super(`${record.operation} is committed, but not published at ${JSON.stringify(paths[0])}: ${cause}`, { cause });

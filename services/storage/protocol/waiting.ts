@@ -15,9 +15,9 @@ const PARALLEL = 16;
 
 /**
  * Committed operations that cannot be published yet, for example because of an immutable file or a full volume. The
- * baton (ownership record) of each blocked path is put into the state "waiting". The operation then counts as resolved,
- * so it blocks neither checkpoints, compaction nor the closing of its incarnation. Its files stay in `committed/`, and
- * any replica may publish them (docs/internals/commit-protocol.md).
+ * baton (ownership record) of each blocked path is put into the state "waiting". The batons then track the pending
+ * work, so journal checkpoints, compaction and shutdown need not wait for it. Its files stay in `committed/`, and any
+ * replica may publish them (docs/internals/commit-protocol.md).
  */
 export class WaitingOperations {
   private readonly resolver: Resolver;
@@ -31,14 +31,14 @@ export class WaitingOperations {
   }
 
   /**
-   * Marks the batons of the unpublished paths as waiting. False on a volume whose format upgrade would drop those
-   * batons.
+   * Marks the batons of the unpublished paths as waiting. Returns false and does nothing on a volume with an old
+   * format, because the upgrade would discard its batons and lose that state.
    */
   async begin({ record: { operation }, paths }: UnpublishedError): Promise<boolean> {
     if (!this.batons.layout.isLasting) return false;
     await eachOf(paths, PARALLEL, async (path) => {
       const baton = await this.batons.probe(path);
-      // The rename fails only if another replica has published the path, or has marked it as waiting.
+      // A lost race for the baton can be ignored: another replica has then published the path, or marked it as waiting.
       if (baton?.owner === operation && !isFinished(baton))
         await orFromReserve(() => this.batons.move(baton, waitingBaton(baton)));
     });
@@ -86,7 +86,7 @@ export class WaitingOperations {
     return left;
   }
 
-  /** Finishes waiting batons whose paths are published. */
+  /** Makes the publication durable, and then releases the waiting batons of the published paths. */
   async end(published: readonly Baton[]): Promise<void> {
     if (published.length > 0) await this.resolver.syncPublished();
     await eachOf(published, PARALLEL, (baton) => this.batons.move(baton, { ...baton, owner: baton.last }));

@@ -5,15 +5,21 @@ import { journalDirectory } from "../journal/position.js";
 import { identityOf } from "../protocol/incarnation.js";
 import { closedName, namesIn } from "../protocol/names.js";
 
-/** Tells whether an incarnation ran in this boot of the host or in an earlier one, so before or after a power cut. */
+/**
+ * Tells whether an incarnation (one run of a replica process) belongs to the host's current boot. An incarnation of an
+ * earlier boot may have lost unsynced writes in a power cut.
+ */
 export class Boots {
-  /** The boot id of each incarnation; it never changes. An incarnation without an identity file is asked again. */
+  /**
+   * Caches the boot id from each incarnation's identity file. A missing file is not cached, since it may appear later.
+   */
   private readonly bootIds = new Map<IncarnationId, string>();
 
   constructor(private readonly volume: Volume) {}
 
   /**
-   * The incarnations that cannot have survived the power cut: all of another boot id, but none that is just starting.
+   * The incarnations of earlier boots. An incarnation that is just starting and has no identity file yet is not
+   * included.
    */
   async before(): Promise<Set<IncarnationId>> {
     const names = new Set<string>(await membersOf(this.volume));
@@ -28,11 +34,11 @@ export class Boots {
   async isCurrent(incarnation: IncarnationId): Promise<boolean> {
     const known = this.bootIds.get(incarnation);
     if (known !== undefined) return known === this.volume.bootId;
-    // Check this before the identity. Otherwise an incarnation that starts between the two reads would seem to predate
-    // the power cut.
+    // Look for the journal before reading the identity. In the other order, an incarnation that starts in between would
+    // show a journal but no identity, and would be attributed to an earlier boot.
     const hasBegun = await this.hasBegun(incarnation);
     const identity = await identityOf(this.volume, incarnation);
-    // Without a journal it has changed nothing yet, and is about to write its identity.
+    // An incarnation with neither identity nor journal is just starting, so it belongs to this boot.
     if (!identity) return !hasBegun;
     this.bootIds.set(incarnation, identity.bootId);
     return identity.bootId === this.volume.bootId;

@@ -12,13 +12,14 @@ import { isInnerDirectory } from "../protocol/staging.js";
 export class Closing {
   constructor(
     private readonly volume: Volume,
-    /** May be undefined in a process that has taken no baton and closes only itself. */
+    /** The per-path ownership records. May be undefined in a process that has owned no path and closes only itself. */
     private readonly batons: Batons | undefined,
   ) {}
 
   /**
-   * Closes the incarnation of this process, so that no other replica has to wait until it counts as dead. All its
-   * operations must have ended, and no new one may begin. False if one is not resolved: other replicas then recover it.
+   * Closes this process's own incarnation at shutdown, so that other replicas need not wait for a heartbeat timeout.
+   * All its operations must have ended, and no new one may begin. Returns false if an operation is neither published
+   * nor aborted. Other replicas then recover the incarnation as after a crash.
    */
   async closeOwn(id: IncarnationId, isWaiting?: (operation: OperationId) => Promise<boolean>): Promise<boolean> {
     for (const name of await namesIn(this.volume, "committed"))
@@ -26,7 +27,8 @@ export class Closing {
     await this.batons?.kept.passAllOn();
     const staging = stagingOf(id);
     const inner = (await this.volume.list(this.volume.control(staging)))?.filter(isInnerDirectory) ?? [];
-    // This fails if a staged name is left. Without the directory, this incarnation can publish nothing any more.
+    // rmdir fails if an operation still has a temporary file here. Once the staging directory is gone, this incarnation
+    // cannot commit anything.
     for (const directory of [...inner.map((name) => `${staging}/${name}`), staging])
       if (!(await succeeded(this.volume.removeDirectory(this.volume.control(directory)), ["ENOTEMPTY", "EEXIST"])))
         return false;
@@ -34,10 +36,11 @@ export class Closing {
     return true;
   }
 
-  /** Closes an incarnation when no baton names an unfinished operation of it any more. */
+  /** Closes an incarnation. The caller must have released all batons that its operations owned. */
   async close(incarnation: IncarnationId): Promise<void> {
-    // `closed/<inc>` stays for ever: it says that the incarnation's names are gone for good, and in which boot of the
-    // host it ran. A hard link is complete at once, even if this survivor is killed or the volume is full.
+    // The permanent marker `closed/<id>` says that the incarnation has ended. It is a hard link to the incarnation's
+    // member file (its identity and heartbeat), so it preserves the boot id. Unlike a copy, a link is atomic and needs
+    // no data block on a full volume.
     const closed = this.volume.control(closedName(incarnation));
     const link = (own: Name) => succeeded(unless(["EEXIST"], this.volume.link(own, closed)), ["ENOENT"]);
     if (!(await atMember(this.volume, incarnation, link)))

@@ -37,8 +37,8 @@ export async function makeDirectories(volume: Volume, names: readonly string[]):
 }
 
 /**
- * Recreates missing directories at startup, and returns their names. This hides no data loss: batons, records and the
- * manifest still reveal missing files that matter (I21).
+ * Recreates missing directories at startup, and returns their names. This cannot hide data loss: any file that matters
+ * is referenced from other metadata, so its absence is still detected (I21).
  */
 export async function remakeDirectories(volume: Volume, format: Format): Promise<string[]> {
   const missing = await missingDirectories(volume, format);
@@ -48,7 +48,7 @@ export async function remakeDirectories(volume: Volume, format: Format): Promise
     await makeDirectories(volume, missing);
     return missing;
   } catch (error) {
-    // A full or read-only volume is served as far as its directories allow.
+    // On a full or read-only volume, start without the directories. Only the calls that need them will fail.
     if (!isRefusal(codeOf(error))) throw error;
     return [];
   }

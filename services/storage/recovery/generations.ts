@@ -4,7 +4,7 @@ import { identityOf } from "../protocol/incarnation.js";
 import { namesIn } from "../protocol/names.js";
 
 /**
- * Whether a volume needs a replay in this boot of its host:
+ * Whether a volume needs a replay of its journals (crash recovery) in this boot of its host:
  *
  *     CURRENT   no: it was recovered for this boot
  *     NEW       no: nothing can have been acknowledged on it before this boot
@@ -13,7 +13,7 @@ import { namesIn } from "../protocol/names.js";
  */
 export type BootState = "CURRENT" | "NEW" | "KEPT" | "BEHIND";
 
-/** Takes the place of `generations/` on a volume that was upgraded from format 1. */
+/** The directory that holds the markers of `Generations` on a volume that was upgraded from format 1. */
 export const MOVED = "starts";
 
 /** Records the host boots for which a volume was recovered, as `generations/<number>.<boot id>`. */
@@ -57,7 +57,10 @@ export class Generations {
     };
   }
 
-  /** Whether no incarnation of another boot of the host has been here. One without an identity is just starting. */
+  /**
+   * Whether all journals belong to processes of the current boot. A process without an identity file is taken to be
+   * just starting, and counts as current.
+   */
   private async isNew(): Promise<boolean> {
     for (const incarnation of await namesIn(this.volume, "journal")) {
       const identity = await identityOf(this.volume, incarnation as IncarnationId);

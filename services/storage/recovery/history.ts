@@ -1,8 +1,13 @@
+/**
+ * Reconstructs from the journals which operations had committed before a power cut. For each path that it changes, a
+ * record names its base (the previous committed operation) and an epoch (a fencing token that grows with each writer of
+ * the path).
+ */
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { byEpoch } from "../../model/record.js";
 
-/** What the history has to know of a durable record. */
+/** The fields of a journal record that are needed to decide whether it has committed. */
 export interface Recorded {
   readonly operation: OperationId;
   /** The leader (last operation) of its group commit. Aborting the leader aborts the whole group. */
@@ -21,8 +26,9 @@ export interface Recorded {
 }
 
 /**
- * What a baton (a path's ownership record) proves, even if a power cut has rolled it back: when it was written, all
- * operations with epochs below `epoch` were resolved, and `last` was the newest of them that committed.
+ * The evidence from a path's baton (ownership record). Every operation with an epoch below `epoch` had committed or
+ * been aborted, and `last` was the newest committed one. This stays true even if the power cut has rolled the baton
+ * back to an older state.
  */
 export interface BatonWitness {
   readonly epoch: number;
@@ -41,7 +47,7 @@ const NOTHING_MORE: CommitEvidence = { witnesses: new Map(), isUnread: () => fal
 export interface PathHistory {
   /** The committed operations that were read, oldest first. */
   readonly chain: readonly OperationId[];
-  /** The newest committed operation. If none of those that were read has committed, one that was not read. */
+  /** The newest committed operation. If `chain` is empty, this is the base of the oldest record that was read. */
   readonly head: OperationId;
   /** The highest epoch of any record, whether it committed or not. */
   readonly epoch: number;
@@ -49,14 +55,19 @@ export interface PathHistory {
 
 export interface CommitHistory {
   readonly paths: ReadonlyMap<FilePath, PathHistory>;
-  /** Operations that did not commit, but have a record and no abort. They need one, or a replay may bring them back. */
+  /**
+   * Operations that did not commit, but have a record and no abort record. The caller must write their aborts, or a
+   * later recovery could treat them as committed.
+   */
   readonly leftOut: readonly OperationId[];
 }
 
 /** The journals contradict each other: a record was lost or damaged. */
 export class HistoryError extends Error {}
 
-/** A witness covers the epochs below its own. Subtracting this sorts it between those and its own epoch. */
+/**
+ * Subtracted from a witness's epoch for sorting. A witness of epoch n then sorts between the records of n - 1 and n.
+ */
 const WITNESS_BEFORE = 0.5;
 
 interface Step {
@@ -76,7 +87,7 @@ interface Step {
  * - a record with a later epoch on one of its paths does not have it as an ancestor. That later writer had resolved
  *   all earlier operations, and built on the newest committed one.
  *
- * A surviving baton of any age is the same evidence as a record of its owner.
+ * A baton counts like a record that has the baton's epoch and is based on its `last` operation.
  */
 export function commitHistoryOf(
   records: readonly Recorded[],
@@ -92,7 +103,8 @@ export function commitHistoryOf(
     }
   }
   const out = new Set<OperationId>(aborted);
-  // A slow replica may write further records of a group after a survivor has aborted those that it saw.
+  // An aborted leader aborts its whole group. Some members may have no abort of their own, because a slow replica wrote
+  // their records after another replica had aborted the group.
   for (const { operation, leader } of records) if (leader && aborted.has(leader)) out.add(operation);
   for (const [path, list] of steps)
     for (const operation of leftOutOf(list, known.witnesses.get(path))) out.add(operation);
@@ -115,14 +127,16 @@ const highest = (list: readonly Step[]): number => list.reduce((most, { epoch })
 /** The record of the lowest epoch. Its base is the head if none of the records that were read has committed. */
 const oldest = (list: readonly Step[]): Step => list.reduce((left, right) => (byEpoch(right, left) < 0 ? right : left));
 
-/** The operations on a path that a record of a later epoch is not built on. */
+/**
+ * The operations on one path that cannot have committed, because some later record does not have them as an ancestor.
+ */
 function leftOutOf(list: Step[], witness: BatonWitness | undefined): OperationId[] {
   const byOperation = new Map(list.map((step) => [step.operation, step]));
   const all = witness
     ? [...list, { operation: NO_OPERATION, epoch: witness.epoch - WITNESS_BEFORE, base: witness.last }]
     : list;
   const out: OperationId[] = [];
-  // From the newest epoch down. `allowed` are the operations on which all records above are built.
+  // Walk from the newest epoch down. `allowed` holds the common ancestors of all records visited so far.
   let allowed: Set<OperationId> | undefined;
   for (const step of all.toSorted((left, right) => byEpoch(right, left))) {
     const isWitness = step.operation === NO_OPERATION;

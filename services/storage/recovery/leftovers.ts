@@ -6,7 +6,10 @@ import { keepFound } from "../protocol/found.js";
 import { ignoreDamage, MissingRecordError } from "../protocol/heads.js";
 import { committedName, namesIn, removeTree, stagingOf } from "../protocol/names.js";
 
-/** Removes the temporary files of incarnations from before a power cut. The replay may need their space. */
+/**
+ * Removes the temporary files of the incarnations (runs of a replica process) that a power cut has ended. The journal
+ * replay may need their space.
+ */
 export class Leftovers {
   constructor(
     private readonly volume: Volume,
@@ -17,8 +20,8 @@ export class Leftovers {
   ) {}
 
   /**
-   * Removes their staged files, their uploads and what they had not published yet. After a power cut these names prove
-   * nothing: only the journals tell what has committed.
+   * Removes the incarnations' staged files, uploads and unpublished files. This loses no evidence: after a power cut,
+   * only the journals show what has committed.
    */
   async remove(): Promise<void> {
     for (const incarnation of this.incarnations) await removeTree(this.volume, stagingOf(incarnation));
@@ -39,8 +42,8 @@ export class Leftovers {
   }
 
   /**
-   * Truncates the preallocated zeros of their journals. `endOf` says where the last record of a journal ends: a record
-   * may end in zeros, too. What is left of a torn record stays.
+   * Truncates the preallocated zeros at the end of each journal. A record may itself end in zeros, so nothing is cut
+   * before `endOf`, the end of the last valid record. Non-zero bytes of a torn record are kept, too.
    */
   async trimJournals(endOf: (incarnation: IncarnationId) => Mark | undefined): Promise<void> {
     for (const incarnation of this.incarnations) {

@@ -19,7 +19,10 @@ import { digestOf } from "../objects/store.js";
 import { type Heads, ignoreDamage } from "../protocol/heads.js";
 import type { PathHistory } from "./history.js";
 
-/** How many revisions from before the checkpoint a live file is compared with. The newest of them was live then. */
+/**
+ * How many revisions from before the last journal checkpoint `isRevision` compares a file with. It also compares all
+ * revisions since the checkpoint.
+ */
 const OLDER_MAX = 16;
 
 /**
@@ -32,14 +35,16 @@ export class Live {
     private readonly heads: Heads,
   ) {}
 
-  /** Saves a directory in `found/` that was to be removed, but into which another program has put entries. */
+  /**
+   * Moves the directory `gone` into `found/`. Recovery was about to delete it, but another program has added entries.
+   */
   async keepFound(operation: OperationId, gone: Name): Promise<void> {
     await succeeded(this.volume.makeDirectory(this.volume.control("found")), ["EEXIST"]);
     await succeeded(this.volume.rename(gone, this.volume.control(`found/${operation}`)), ["ENOENT"]);
   }
 
   /**
-   * Before a redo replaces the live file, hard-links it into `found/` unless it matches a known revision. Another
+   * Before recovery replaces the live file, hard-links it into `found/` unless it matches a known revision. Another
    * program may have written it.
    */
   async keepUnknown(path: FilePath, known: PathHistory, live: LiveName, stats: Stat | undefined): Promise<void> {
@@ -57,7 +62,10 @@ export class Live {
     ]);
   }
 
-  /** Whether a content is that of a revision that the path may have gone back to, since the checkpoint or before it. */
+  /**
+   * Whether the digest or link target equals that of a recent revision, to which the power cut may have reverted the
+   * file.
+   */
   private async isRevision(
     path: FilePath,
     { chain, head: newest }: PathHistory,
@@ -66,7 +74,7 @@ export class Live {
     const stepsMax = chain.length + OLDER_MAX;
     let operation = newest;
     for (let step = 0; step < stepsMax && operation !== NO_OPERATION; step++) {
-      // A file that cannot be compared with a damaged record is kept.
+      // A damaged record ends the search. The file then counts as unknown data, and is saved.
       const head = await this.heads.headAt(path, operation).catch(ignoreDamage);
       const { content, external } = head?.change ?? {};
       if (sha256 && content && !content.link && sameBytes(sha256, content.sha256)) return true;
@@ -78,8 +86,9 @@ export class Live {
   }
 
   /**
-   * Whether there is nothing to publish: the live file is what the head left, or another program has put a directory or
-   * a special file in its place, which stays. It compares bytes, because after a power cut attributes prove nothing.
+   * Whether the path needs no recovery. That is so if the live entry matches `left`, the state that the head left. It
+   * is also so if another program has put a directory or special file there, which is left alone. Files are compared by
+   * digest, because size and times prove nothing after a power cut.
    */
   async holds(path: FilePath, left: Left): Promise<boolean> {
     const { content } = left;
@@ -90,7 +99,8 @@ export class Live {
       throw error;
     });
     if (live === "outside") return true;
-    // It cannot be compared, so it is published again. That fails, too, if its directory is the obstacle.
+    // An unreadable file cannot be compared, so recovery rewrites it. If the directory is what denies access, the
+    // rewrite fails as well.
     if (live === "unreadable") return false;
     if (!live) return leavesNothing(left);
     const { stat, extended, sha256 } = live;
@@ -102,7 +112,7 @@ export class Live {
     return sha256 !== undefined && sameBytes(sha256, content.sha256);
   }
 
-  /** Whether the live file is the one that the head has moved there, with what another program has appended since. */
+  /** Whether the head moved this file here, and another program has only appended to it since. Such a file is kept. */
   async hasGrown(path: FilePath, known: PathHistory, { kind, content }: Left): Promise<boolean> {
     if (kind !== "MOVE" || !content || content.link) return false;
     const found = await unless(["ENOENT", "EACCES"], this.volume.find(path)).catch(ignoreNotPlain);
@@ -113,7 +123,7 @@ export class Live {
     if (stat.inode !== moved?.inode || stat.mtimeNs < moved.mtimeNs) return false;
     const start = await this.digestAt(live, content.sizeBytes);
     if (!start || !sameBytes(start, content.sha256)) return false;
-    // The power cut may have brought back an earlier revision that had the same inode number.
+    // Rule out an earlier, longer revision with the same inode number, which the power cut may have brought back.
     const sha256 = await this.digestAt(live, stat.sizeBytes);
     return sha256 !== undefined && !(await this.isRevision(path, known, { sha256 }));
   }
@@ -130,7 +140,10 @@ export class Live {
     return sameTarget(await this.volume.readLink(live), content.link);
   }
 
-  /** The xattrs and ACL of the regular file at `path`, to complete old records; undefined if there is no such file. */
+  /**
+   * The xattrs and ACL of the regular file at `path`; undefined if there is no such file. They fill in attributes that
+   * records of older versions lack.
+   */
   async extendedAt(path: FilePath): Promise<LiveAttributes | undefined> {
     const live = await unless(["ENOENT", "EACCES"], this.volume.examine(path, 0)).catch(ignoreNotPlain);
     return live?.stat.type === "file" ? live.extended : undefined;

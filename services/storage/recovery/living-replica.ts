@@ -8,7 +8,10 @@ import { identityOf } from "../protocol/incarnation.js";
 /** The interval at which heartbeats are polled. */
 const POLL_MS = 100;
 
-/** As `membersOf`, for a volume that may have lost its directories. */
+/**
+ * The ids of the replica processes that are registered on the volume. Unlike `membersOf`, tolerates missing
+ * directories.
+ */
 export async function membersLeft(volume: Volume): Promise<IncarnationId[]> {
   const names: string[] = [];
   for (const directory of MEMBER_DIRECTORIES) names.push(...((await volume.list(volume.control(directory))) ?? []));
@@ -21,13 +24,14 @@ export async function livingReplica(volume: Volume, watchMs: number): Promise<st
   const firstBeats = new Map<IncarnationId, bigint | undefined>();
   for (const id of await membersLeft(volume)) {
     const identity = await identityOf(volume, id);
-    // Only a heartbeat proves life: on a copy of a volume, the process is alive and serves the original.
+    // Watch the heartbeat even if the process is known to run. This volume may be a copy, while the process serves the
+    // original.
     if (!identity || !host.isProvenDead(identity)) firstBeats.set(id, (await statMember(volume, id))?.mtimeNs);
   }
   for (const untilMs = performance.now() + watchMs; firstBeats.size > 0 && performance.now() < untilMs; ) {
     await sleep(POLL_MS);
     for (const [id, first] of firstBeats) {
-      // Opening the file makes a network file system ask its server again.
+      // Read the heartbeat file before the stat. Opening it makes a network file system refresh its cached attributes.
       const identity = await identityOf(volume, id);
       if (((await statMember(volume, id))?.mtimeNs ?? first) === first) continue;
       return identity ? `process ${identity.pid} on ${identity.host}` : `replica ${id}`;

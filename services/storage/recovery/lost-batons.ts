@@ -1,3 +1,7 @@
+/**
+ * A baton is a path's ownership record, and holds its epoch (fencing token). A record is unpacked while it is in a
+ * journal, and packed once compaction has moved it into a pack.
+ */
 import { eachOf } from "../../model/each.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
@@ -14,8 +18,8 @@ import { Generations } from "./generations.js";
 const PARALLEL = 16;
 const ATTEMPTS_MAX = 100;
 /**
- * Added to the last recorded epoch for a recreated baton. Client locks raise the epoch without a record, but are
- * assumed not to do so this often between two changes.
+ * Added to the last recorded epoch when a baton is recreated, so that no fencing token is issued twice. Client locks
+ * raise the epoch without a record. The margin assumes fewer locks than this since the path's last change.
  */
 export const EPOCH_MARGIN = 2 ** 20;
 
@@ -38,8 +42,8 @@ export class LostBatons {
   }
 
   /**
-   * Checks and repairs a path that has no baton, and whose packed head is not the hinted `operation`. The hint may also
-   * just be old or wrong.
+   * Recreates the baton of `path` if it is lost. Called when a path without a baton is said to have been changed by
+   * `operation`, which is not its newest packed change. That hint may also be outdated or wrong.
    */
   async check(path: FilePath, operation: OperationId): Promise<void> {
     const { packed } = this.journals;
@@ -57,7 +61,10 @@ export class LostBatons {
     return lost.sort();
   }
 
-  /** False in formats 1 and 2, and while a replay after a power cut is pending, which recreates the batons itself. */
+  /**
+   * Whether this repair applies. It does not in formats 1 and 2. Nor does it while crash recovery is pending, because
+   * that recreates the batons itself.
+   */
   private async applies(): Promise<boolean> {
     await this.batons.cold.refresh();
     return this.batons.cold.isOn && (await new Generations(this.volume).bootState()) !== "BEHIND";
@@ -86,7 +93,8 @@ export class LostBatons {
   }
 
   /**
-   * The fields of the new baton. If the newest record or group was fenced, its base is the last committed operation.
+   * Computes the fields of the new baton from the path's newest record. If that operation or its group commit was
+   * aborted, the baton names the operation before it.
    */
   private async claimFor(path: FilePath) {
     const changes = await this.changesOf(path);
@@ -94,7 +102,8 @@ export class LostBatons {
     if (!newest) return undefined;
     const first = changes.find(({ decider }) => decider === newest.decider) ?? newest;
     const isStopped = (await this.resolver.resolve(newest.decider, path)) === "STOPPED";
-    // Read the journals again: closing an incarnation removes its fenced names, but only after its aborts are durable.
+    // Check the journals again for an abort. The cleanup after a dead replica removes the files by which `resolve`
+    // recognizes a stopped operation, but it writes the abort records first.
     if ((await this.newest(path))?.operation !== newest.operation) return undefined;
     const packed = await this.journals.packed.headOf(path);
     const own = isStopped ? { operation: first.baseOperation, revision: first.baseRevision } : newest;

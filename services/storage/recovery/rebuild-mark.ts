@@ -4,9 +4,11 @@ import type { Volume } from "../../volume/volume.js";
 const NAME = /^rebuilt\.([0-7][0-9A-HJKMNP-TV-Z]{25})$/;
 
 /**
- * The marker file `rebuilt.<ulid>` records when the store was rebuilt under the volume's old id. Redis may still list
- * incarnations from before then, which the store no longer knows. They must not be taken as evidence that the Redis
- * keys belong to another copy of the volume.
+ * The marker file `rebuilt.<ulid>` records when `.safefile` was rebuilt under the volume's old id.
+ *
+ * Normally, if Redis lists an incarnation (one run of a replica process) that the volume does not know, the Redis keys
+ * belong to another copy of the volume. A rebuild forgets earlier incarnations, so those older than the marker are
+ * exempt from that check.
  */
 export class RebuildMark {
   constructor(private readonly volume: Volume) {}

@@ -33,14 +33,18 @@ interface PathRedo {
  * Redoes single paths after a power cut: makes the live file match the head. Each redo holds the path's baton
  * (ownership record), so several replicas may run it at once (I7).
  *
- * A redo's operation id ends in `r`. While it owns the baton, the baton's `last` may be stale, so whoever finds it
- * unfinished must repeat the redo. The epoch is raised to at least the highest in any record, aborted ones included. A
- * path whose baton names an operation from after the power cut is left alone.
+ * A redo's operation id ends in `r`. While a redo owns the baton, the baton's `last` (the last committed operation) may
+ * be stale. So any operation that finds an unfinished redo must repeat it. The baton's epoch (fencing token) is raised
+ * to at least the highest in any record, aborted ones included. A path whose baton names an operation from after the
+ * power cut is left alone.
  */
 export class Redoer {
   private readonly synced: SharedSync;
   private readonly live: Live;
-  /** The error of a full or read-only volume, after which paths are only compared; undefined while redos go on. */
+  /**
+   * Set to the volume's error once it turns out to be full or read-only. `run` then only compares paths, and changes
+   * nothing.
+   */
   obstacle: unknown;
 
   constructor(
@@ -188,7 +192,7 @@ export class Redoer {
     if (left.directoryRights) await this.volume.setRights(made, left.directoryMode, left.directoryRights);
   }
 
-  /** What is at `path`, with its parent directory held. Missing parents are made. */
+  /** Stats `path` and opens its parent directory, which the caller must close. Creates missing parents. */
   private async findWithParents(path: FilePath): Promise<{ live: LiveName; stat: Stat | undefined }> {
     const found = await unless(["ENOENT"], this.volume.find(path));
     if (found) return found;
@@ -262,14 +266,18 @@ export class Redoer {
     return false;
   }
 
-  /** Undefined only for a lost baton. */
+  /**
+   * The path's baton, or a stand-in (`isCold`) if it has no baton file. Undefined if the volume's format requires the
+   * file.
+   */
   private async see(path: FilePath): Promise<Baton | undefined> {
     return (await this.batons.see(path)) ?? this.batons.layout.absent(pathHash(path));
   }
 
   /**
-   * Takes the baton. A missing one is created with `claim` in one step: an intermediate baton that named the packed
-   * head would convince a concurrent replay that the later records had not committed.
+   * Takes the baton. A missing baton is created with the fields of `claim` in one step. Creating it from the compacted
+   * history first would be unsafe: a concurrent recovery could see that baton, and conclude that the later journal
+   * records had not committed.
    */
   private take(path: FilePath, seen: Baton, claim: Claim): Promise<Baton | undefined> {
     if (!seen.isCold) return this.batons.takeSeen(seen, claim);

@@ -25,7 +25,7 @@ export class UnfinishedRepairError extends Error {
 export class RepairMark {
   constructor(private readonly volume: Volume) {}
 
-  /** False if an earlier repair has left its mark. */
+  /** Creates the marker `repairing`. Returns false if an unfinished earlier repair has already created it. */
   async begin(): Promise<boolean> {
     const text = "safefile-server repair has begun, and has not ended. Run it again.\n";
     const isNew = await succeeded(this.volume.createWith(this.volume.control(BEGUN), text, true), ["EEXIST"]);
@@ -33,7 +33,7 @@ export class RepairMark {
     return isNew;
   }
 
-  /** Takes back `begin`, when nothing was changed. */
+  /** Removes the marker again. Only for a repair that gives up before it has changed anything. */
   async withdraw(): Promise<void> {
     await succeeded(this.volume.unlink(this.volume.control(BEGUN)), ["ENOENT"]);
   }

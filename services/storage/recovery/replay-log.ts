@@ -1,3 +1,8 @@
+/**
+ * Reads the journals for a replay, the recovery after a power cut. Each incarnation (one run of a replica process) has
+ * a journal, and a checkpoint up to which its operations are resolved. Each change of a path names its base (the
+ * previous committed operation) and an epoch, which grows with each writer of the path.
+ */
 import { eachOf } from "../../model/each.js";
 import { hasExtendedAttributes } from "../../model/file-metadata.js";
 import {
@@ -19,17 +24,25 @@ import { ignoreDamage, MissingRecordError } from "../protocol/heads.js";
 import { type BatonWitness, type CommitHistory, commitHistoryOf, type Recorded } from "./history.js";
 import { replayWaveOf, type Wave } from "./waves.js";
 
-/** How much of the journals is read: all that is not packed, or what came after their checkpoints. */
+/**
+ * Which records to read: "all" that are not yet compacted into packs, or only the "unresolved" ones after the
+ * checkpoints.
+ */
 export type ReadExtent = "all" | "unresolved";
 
-/** How far a journal was read, and the operations of other incarnations that it, or its checkpoint, aborts. */
+/**
+ * The state of reading one journal. `at` is the position reached. `foreignAborts` are the operations of other
+ * incarnations that this journal or its checkpoint declares aborted.
+ */
 interface Reading {
   at: Mark;
   readonly from: Checkpoint | undefined;
   readonly foreignAborts: Set<OperationId>;
 }
 
-/** What is kept of a change: not its content, because journals hold more contents than fit into memory (I14). */
+/**
+ * The summary of a change that stays in memory. It omits the content, because the journals may exceed the memory (I14).
+ */
 type Change = Recorded["changes"][number] & {
   readonly wave: Wave;
   readonly baseRevision: number;
@@ -48,11 +61,13 @@ const summaryOf = (
   wave: replayWaveOf({ kind, content }),
 });
 
-/** The change of a path with the highest epoch of those read after the checkpoints. Most often it made the head. */
+/** A path's change with the highest epoch after the checkpoints. It is usually the newest committed revision. */
 interface Newest {
   readonly operation: OperationId;
   readonly epoch: number;
-  /** What it left at the path; undefined where that would take much memory. */
+  /**
+   * The state that the change left at the path. Undefined if that is too large to cache, as with extended attributes.
+   */
   readonly left: Left | undefined;
 }
 
@@ -70,13 +85,14 @@ function leftBy(change: PathChange): Left | undefined {
 
 /**
  * Collects the evidence from which `commitHistoryOf` decides which operations are committed. It reads all records after
- * the checkpoints. Of earlier records it reads only later operations on the same paths, which it finds through base
- * pointers and batons (per-path ownership records).
+ * the checkpoints. A record before one journal's checkpoint may still be newer than an unresolved change of the same
+ * path in another journal. Such records are read, too. They are found through base pointers and batons (per-path
+ * ownership records).
  */
 export class ReplayLog {
   private readonly readings = new Map<IncarnationId, Reading>();
   private readonly records = new Map<OperationId, Recorded>();
-  /** By path, the changes that were read: those after the checkpoints, and older ones that prove something of them. */
+  /** The changes read so far, by path: all after the checkpoints, and the checkpointed ones that serve as evidence. */
   private readonly steps = new Map<FilePath, Map<OperationId, Change>>();
   private readonly newest = new Map<FilePath, Newest>();
   private readonly aborted = new Set<OperationId>();
@@ -87,7 +103,7 @@ export class ReplayLog {
     private readonly batons: Batons,
   ) {}
 
-  /** Reads what `extent` says, and looks at `parallel` batons at once. */
+  /** Reads the records that `extent` selects, and the batons of their paths, `parallel` batons at a time. */
   static async read(
     journals: Journals,
     checkpoints: Checkpoints,
@@ -95,7 +111,8 @@ export class ReplayLog {
     extent: ReadExtent,
     parallel: number,
   ): Promise<ReplayLog> {
-    // A replica that has finished its replay may compact meanwhile, and the reading would then have holes.
+    // Start over if the packs have changed during the read. Another replica may have finished its replay and compacted
+    // the journals, so that records were missed.
     for (;;) {
       const generation = await journals.packed.refresh();
       const log = new ReplayLog(journals, batons);
@@ -168,9 +185,9 @@ export class ReplayLog {
   }
 
   /**
-   * Whether a record after a final checkpoint continues a group commit that began before the checkpoint. A slow replica
-   * wrote it after being fenced. Its base is aborted, and may have been dropped by compaction, so the record is
-   * ignored.
+   * Whether to ignore a record that follows its journal's final checkpoint, because it continues an aborted group
+   * commit. A slow replica can write such a record after it was declared dead. The record's base is an earlier member
+   * of the group, which compaction may already have dropped.
    */
   private async isCutOff({ leader, changes: [change] }: OperationRecord): Promise<boolean> {
     if (!leader || !change || change.baseOperation === NO_OPERATION || this.records.has(change.baseOperation))
@@ -212,19 +229,19 @@ export class ReplayLog {
   }
 
   /**
-   * Reads the baton of `path`, and the operations missing between the records read so far. A checkpointed operation in
-   * one journal may have a later epoch than an unresolved one in another, and so prove that the latter did not commit.
-   * Being committed, it is reachable from the baton or a later record.
+   * Reads the baton of `path`, and the checkpointed operations that are newer than the path's oldest unresolved record.
+   * Such an operation can prove that an unresolved one did not commit. Every committed operation can be reached by base
+   * pointers from the baton or from a later record.
    */
   private async readBaton(path: FilePath, read: Map<OperationId, Change>): Promise<void> {
     const lowest = [...read.values()].reduce((least, { epoch }) => Math.min(least, epoch), Infinity);
-    // All committed revisions up to the last one that retention has removed are packed. So a journal record in that
-    // range did not commit (H11).
+    // `removed` is the newest revision that retention has deleted. Do not follow base pointers to it or below. All
+    // committed revisions up to it have left the journals, so a journal record in that range did not commit (H11).
     const removed = (await this.journals.packed.gapsOf(path, "known")).at(-1)?.last ?? -1;
     const [, ...others] = [...read.values()].sort(byEpoch);
     for (const { baseOperation, epoch } of others.filter(({ baseRevision }) => baseRevision > removed))
       await this.readBack(path, baseOperation, epoch, lowest, removed);
-    // Most likely the baton is where the owner of the newest record left it.
+    // Guess the baton's name from the newest record. A correct guess saves a directory listing.
     const { epoch, operation } = this.newest.get(path) as Newest;
     const baton = await this.batons.see(path, { epoch, owner: operation, last: operation });
     if (!baton) return;
@@ -235,8 +252,9 @@ export class ReplayLog {
   }
 
   /**
-   * Adds `operation` and what it is built on, down to epoch `lowest`, until it meets one that is known or removed. Its
-   * epoch is below `above`.
+   * Adds `operation` and its ancestors on `path`. Stops at an operation that is already known, has an epoch below
+   * `lowest`, or was removed by retention. `above` is an exclusive upper bound for the epoch of `operation`, used if
+   * its record is lost.
    */
   private async readBack(
     path: FilePath,
@@ -251,7 +269,8 @@ export class ReplayLog {
       const change = record && changeOf(record, path);
       if (!change) return this.noteLost(path, at, below, lowest);
       if (change.epoch < lowest) return;
-      // Only its change of this path is added: if it proves anything on its other paths, it is read for those as well.
+      // Add only the change of this path. The walks for the operation's other paths add those changes if they need
+      // them.
       const step = summaryOf(change, record?.leader);
       const known = this.records.get(at)?.changes ?? [];
       this.records.set(at, { operation: at, changes: [...known, step], isResolved: true });
@@ -262,8 +281,9 @@ export class ReplayLog {
   }
 
   /**
-   * Adds a placeholder for a committed operation whose record is lost. Without it, the records before it would count as
-   * refuted by those after it (I18). It is built on the newest earlier one that has no abort.
+   * Adds a placeholder for a committed operation whose record is lost (I18). Without it the chain of bases would break,
+   * and all earlier records would count as not committed. The placeholder's base is the newest earlier operation that
+   * was not aborted.
    */
   private noteLost(path: FilePath, operation: OperationId, above: number, lowest: number): void {
     this.journals.onDamage(new MissingRecordError(operation));
@@ -288,9 +308,11 @@ export class ReplayLog {
 }
 
 /**
- * The evidence that a baton gives. A finished baton also covers its own epoch. An unfinished redo gives none: it has
- * raised the epoch, but its `last` predates the power cut. Nor does a missing baton file (`isCold`), which the power
- * cut may have lost.
+ * What a baton proves: among the operations below the returned epoch, `last` is the newest committed one. A finished
+ * (released) baton proves this for its own epoch, too.
+ *
+ * A baton that an unfinished recovery step (a redo) owns proves nothing, since its epoch is new while its `last` is
+ * stale. Neither does a missing baton file (`isCold`), because the power cut may have lost it.
  */
 function witnessOf(baton: Baton): BatonWitness | undefined {
   const { epoch, owner, last } = baton;

@@ -1,3 +1,7 @@
+/**
+ * The replay of the journals after a power cut. To redo a path means to make its live (user-visible) file match its
+ * head, the newest committed revision. An incarnation is one run of a replica process.
+ */
 import { type Meaning, meaningOf, RevisionCorruptError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
 import { type IncarnationId, isRedo, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
@@ -25,17 +29,17 @@ import { inOrder, replayWaveOf, type Waves } from "./waves.js";
 
 export interface Replayed {
   readonly paths: number;
-  /** Paths whose live file was not the head. */
+  /** The number of paths whose live file had to be changed. */
   readonly republished: number;
   readonly leftOut: number;
   /** Paths at which the file system refused the redo. The next change of such a path redoes it first. */
   readonly refused?: readonly FilePath[];
 }
 
-/** Errors that last until a person changes a right, a flag or a mount. */
+/** The kinds of error that persist until an operator changes a permission, a file flag or a mount. */
 const REFUSALS: ReadonlySet<Meaning | undefined> = new Set<Meaning>(["denied", "encrypted", "elsewhere", "busy"]);
 
-/** A replay, which takes several attempts on a volume that is full. */
+/** The state of a replay. It is kept between attempts, because a full volume may need several. */
 interface ReplayProgress {
   /** The incarnations from before the restart of the host. */
   readonly before: ReadonlySet<IncarnationId>;
@@ -81,7 +85,7 @@ interface ReplayParts {
 export class Replay {
   /** The replay under way, also between two attempts; undefined after it. */
   private progress: ReplayProgress | undefined;
-  /** The history of the records after the checkpoints. */
+  /** The committed operations of each path, derived from the journal records after the checkpoints. */
   private history: CommitHistory | undefined;
   /** The history of all records, read only when a path is not in `history`. */
   private wholeHistory: CommitHistory | undefined;
@@ -135,7 +139,8 @@ export class Replay {
     const replayed = await this.goOn(progress, this.parallel).catch(ignoreRefused);
     if (replayed) return replayed;
     await progress.leftovers.trimJournals((incarnation) => progress.log.endOf(incarnation)).catch(ignoreRefused);
-    // One path after the other: what a redo replaces makes room for the next.
+    // The volume is short of space, so redo one path at a time. Each redo frees the replaced file before the next
+    // starts.
     return await this.goOn(progress, 1);
   }
 
@@ -146,12 +151,13 @@ export class Replay {
     const { paths, leftOut } = this.history;
     const open = new Set(paths.keys());
     const kept = new Set<OperationId>();
-    // An operation whose publication is blocked keeps waiting if a checkpoint covers it, since its files and batons are
-    // then durable.
+    // Some committed operations were already waiting for the file system to allow their publication. If a checkpoint
+    // covers such an operation, its files and batons are durable. So keep them, and do not redo its paths.
     for await (const [operation, batons] of this.parts.waiting.all()) {
       if (log.isUnresolved(operation)) continue;
       kept.add(operation);
-      // A record of a later epoch shows that the path was published, and that the power cut has rolled its baton back.
+      // Exception: a record with a later epoch (fencing token) shows that the wait had ended, and that the power cut
+      // has rolled the baton back. That path must be redone.
       for (const [path, { epoch }] of batons) if (epoch > (paths.get(path)?.epoch ?? 0)) open.delete(path);
     }
     return {
@@ -175,14 +181,15 @@ export class Replay {
   private async goOn(progress: ReplayProgress, parallel: number): Promise<Replayed> {
     const { before, log } = progress;
     this.redoer.obstacle = undefined;
-    // On a full volume, the paths are compared anyway: if each is as acknowledged, they can be served.
+    // Continue even if the volume is full. Paths that already match their heads can then be served.
     await this.prepare(progress).catch((error: unknown) => this.meet(error));
     await this.endClaims(progress);
     await this.redoAll(progress, parallel);
     if (this.redoer.obstacle) throw this.redoer.obstacle;
     await this.parts.checkpoints.syncNames();
-    // Each final checkpoint lists all its aborts of other incarnations' operations, even if those incarnations are
-    // finalized in this loop: the power may fail again in between.
+    // Write a final checkpoint for each old journal. It keeps the full list of other incarnations' operations that the
+    // journal aborted. The list is still needed if the power fails again before those incarnations have their own final
+    // checkpoints.
     for (const incarnation of before) {
       const final = log.finalOf(incarnation);
       if (final) await this.parts.checkpoints.write(incarnation, final);
@@ -220,7 +227,10 @@ export class Replay {
     }
   }
 
-  /** Redoes all open paths, one wave after the other. Once the volume has refused anything, it only compares them. */
+  /**
+   * Redoes all remaining paths in phases (see waves.ts). Once the volume is found full or read-only, only compares
+   * them.
+   */
   private async redoAll(progress: ReplayProgress, parallel: number): Promise<void> {
     const { log, history, open, refused } = progress;
     const waves: Waves = { gone: [], made: [], files: [], removed: [] };
@@ -229,7 +239,7 @@ export class Replay {
       const wave = log.waveOf(path, head) ?? replayWaveOf(await this.leftAt(path, head));
       waves[wave].push(path);
     }
-    /** Operations with a file that cannot be brought back. */
+    /** The operations for which the file system has refused to restore a file. */
     const unwritten = new Set<OperationId>();
     const redoOrPutOff = async (path: FilePath): Promise<void> => {
       try {
@@ -255,7 +265,7 @@ export class Replay {
       log.leftAt(path, (history.paths.get(path) as PathHistory).head)?.content?.sizeBytes ?? 0;
     for (const { gone, made, files, removed } of inOrder(waves)) {
       await eachOf(made.sort(), 1, redo);
-      // The smallest first, so that a file for which there is no space keeps no smaller one from its redo.
+      // Redo the smallest files first. Redos stop at the first file that does not fit, so this order restores the most.
       const bySize = files.sort((left, right) => sizeOf(left) - sizeOf(right));
       const before = refused.length;
       await eachOf(bySize, parallel, redo);
@@ -285,8 +295,8 @@ export class Replay {
   }
 
   /**
-   * The history of a path without journal records. Only records reachable from the baton are packed, so the baton names
-   * the head.
+   * The history of a path whose records have all been compacted into packs. Compaction takes only records that are
+   * reachable from the baton, so the baton's last operation is the head.
    */
   private async packedHistoryOf(path: FilePath): Promise<PathHistory | undefined> {
     const baton = await this.parts.batons.probe(path);

@@ -1,8 +1,8 @@
 import type { Volume } from "../../volume/volume.js";
 
 /**
- * One flush of the whole volume for all callers that wait: the first call begins a flush at once, and all that come
- * meanwhile share the next one. For many small files, a flush of each takes many times as long.
+ * Coalesces flushes of the whole file system. The first call starts a flush at once, and all calls that arrive during
+ * it share the next flush. For many small files, this is much faster than an fsync of each.
  */
 export class SharedSync {
   private underWay: Promise<void> = Promise.resolve();

@@ -7,17 +7,20 @@ import type { FilePath } from "../../model/path.js";
 import type { PackedReceipt } from "../journal/packed.js";
 
 export interface SurvivorIndex {
-  /** Changes when the connection to Redis is made again, after which Redis may have lost what it was told. */
+  /** A number that changes at each reconnection to Redis. After a reconnection, earlier writes to Redis may be lost. */
   readonly connection: number;
-  /** The last heartbeat that the incarnation sent to Redis. */
+  /** The last heartbeat that the incarnation (one run of a replica process) sent to Redis. */
   lastBeat(incarnation: IncarnationId): Promise<string | undefined>;
   /** The sequence number up to which the incarnation's journal is indexed. */
   watermark(incarnation: IncarnationId): Promise<number>;
-  /** Raises the watermark, unless the connection has changed. */
+  /**
+   * Raises the watermark to `sequence`. Does nothing if `connection` is outdated, since Redis may have lost the
+   * entries.
+   */
   account(incarnation: IncarnationId, sequence: number, connection: number): Promise<void>;
 }
 
-/** Indexes what a dead incarnation committed and did not announce. */
+/** Indexes the changes that a dead incarnation had committed but not yet sent to Redis. */
 export interface SurvivorTails {
   indexPath(path: FilePath): Promise<unknown>;
   indexRecords(tail: AsyncIterable<PackedReceipt>, sequence: number): Promise<unknown>;

@@ -16,9 +16,9 @@ import type { WaitingOperations } from "../protocol/waiting.js";
 import { Closing } from "./closing.js";
 import type { SurvivorIndex, SurvivorTails } from "./survivor-index.js";
 
-/** What this replica last saw of another incarnation. */
+/** What this replica last observed of another incarnation (one run of a replica process). */
 interface Watched {
-  /** Its heartbeats on the volume and in Redis. */
+  /** The incarnation's latest heartbeats on the volume and in Redis, joined into one string for comparison. */
   readonly sign: string;
   /** For how long `sign` has been unchanged, counting only time in which this replica could have seen a change. */
   readonly silentMs: number;
@@ -84,12 +84,13 @@ export class Survivor {
   }
 
   /**
-   * Probes the volume, and returns how much time since the last poll counts as silence of other replicas: 0 if the
-   * previous probe failed, since they could not write heartbeats either. Undefined if this probe fails.
+   * Tests whether the volume accepts writes; undefined if it does not. Otherwise returns the time since the last poll,
+   * which is added to the `silentMs` of silent replicas. Returns 0 if the previous test failed, since the other
+   * replicas could not write heartbeats then either.
    */
   private async listen(): Promise<number | undefined> {
     const { answeredMs } = this;
-    // Taken first, because a volume that hangs holds up the call below.
+    // Read the clock before the probe, so that time in which the volume hangs does not count as silence.
     const nowMs = performance.now();
     this.answeredMs = undefined;
     if (!(await this.own.reachesVolume())) return undefined;
@@ -112,7 +113,8 @@ export class Survivor {
     }
     if (heardMs === undefined) return false;
     const stats = await statMember(this.volume, incarnation);
-    // Silence of Redis alone proves nothing: the volume must be silent, too.
+    // A Redis error can be ignored: an incarnation counts as silent only if its heartbeat on the volume has stopped,
+    // too.
     const beat = await this.index.lastBeat(incarnation).catch(() => undefined);
     const sign = `${stats?.mtimeNs} ${beat}`;
     const watched = this.watched.get(incarnation);
@@ -129,7 +131,8 @@ export class Survivor {
     await this.finishCommitted(incarnation);
     const final = await this.resolveJournaled(incarnation);
     await this.onDeath(incarnation);
-    // Before it is closed: if this survivor is killed earlier, the next one repeats everything.
+    // Write the final checkpoint before closing the incarnation. If this process dies in between, the incarnation is
+    // still registered, and another replica repeats the recovery.
     await this.checkpoints.syncNames();
     await this.checkpoints.syncJournal(incarnation, final.at);
     await this.checkpoints.write(incarnation, final);
@@ -147,8 +150,8 @@ export class Survivor {
   }
 
   /**
-   * Fences its operations one by one, then removes its staging directory. To rename the directory would fence nothing:
-   * a process that holds it open could still publish through it.
+   * Fences each operation in a staging directory by renaming its temporary file away, and then removes the directory.
+   * Renaming the whole directory would not fence them: a process that holds it open could still commit from it.
    */
   private async emptyStaging(staging: string): Promise<void> {
     for (let attempt = 0; attempt < REMOVE_ATTEMPTS_MAX; attempt++) {
@@ -172,9 +175,9 @@ export class Survivor {
   }
 
   /**
-   * Releases every baton that an unfinished operation of the incarnation owns, and aborts those operations that were
-   * stopped and have a record. Redis decides nothing here: its watermark only spares paths that are indexed. Returns
-   * the final checkpoint, to be written once all that is durable.
+   * Releases the batons (per-path ownership records) that the incarnation's operations still own, and writes abort
+   * records for its fenced operations. Also indexes its changes in Redis, except those below the watermark up to which
+   * the journal is already indexed. Returns the final checkpoint, which the caller writes once all this is durable.
    */
   private async resolveJournaled(incarnation: IncarnationId): Promise<Checkpoint> {
     const { connection } = this.index;
@@ -191,8 +194,8 @@ export class Survivor {
     const journaled = new Map<OperationId, OperationId>();
     const paths = new Map<FilePath, { readonly recorded: OperationId; readonly isOpen: boolean }>();
     for await (const scanned of this.journals.scan(incarnation, from)) {
-      // Never move the checkpoint backwards: a final one before a damaged record would let compaction remove that
-      // record unnoticed.
+      // Never move the checkpoint backwards. Damage may end the scan early, and a final checkpoint before the damaged
+      // record would let compaction remove that record unnoticed.
       if (scanned.sequence > at.sequence) at = scanned.next;
       if (scanned.type === "abort") {
         journaled.delete(scanned.operation);
@@ -203,7 +206,8 @@ export class Survivor {
           paths.set(path, { recorded: scanned.record.operation, isOpen: scanned.sequence > indexed });
       }
     }
-    // A kill may have torn a group, so that its followers have records and its leader has none.
+    // Group the records by leader. The process may have died while writing a group commit, so followers may need aborts
+    // although their leader has no record.
     const decided = Map.groupBy(journaled.keys(), (operation) => journaled.get(operation));
     for (const operation of await this.fencedOf(incarnation)) {
       const followers = decided.get(operation)?.filter((each) => each !== operation);

@@ -8,9 +8,12 @@ import {
 import { type FilePath, isWithin } from "../../model/path.js";
 import { codeOf } from "../../volume/volume.js";
 
-/** A replay has not come to its end, because the volume is full or read-only. Nothing is lost; it can go on later. */
+/**
+ * The journal replay after a power cut could not finish, because the volume is full or read-only. Nothing is lost, and
+ * the replay can be resumed.
+ */
 export class UnfinishedReplayError extends Error {
-  /** The errno of the volume, as errors of the file system have it. */
+  /** The volume's errno, under the same property name as in Node's file system errors. */
   readonly code: string;
 
   constructor(
@@ -46,7 +49,7 @@ export class UnfinishedReplayError extends Error {
 
 /** The errno by which a volume says that it is full or read-only; undefined for any other error. */
 export function refusalIn(error: unknown): string | undefined {
-  // An incarnation that could not register on the volume wraps the errno in a client error.
+  // Unwrap a client error: a replica that could not register on the volume at startup reports the errno as its cause.
   const code = codeOf(error instanceof SafeOperationError ? error.cause : error);
   return isRefusal(code) ? code : undefined;
 }

@@ -3,13 +3,13 @@ import type { PathChange } from "../../model/record.js";
 import { unspelled } from "../../model/spelling.js";
 
 /**
- * The phase of a replay in which a path is redone, by its newest change: file deleted (`gone`), directory created
- * (`made`), file written (`files`) or directory removed (`removed`).
+ * Crash recovery restores paths in phases, called waves. A path's newest change decides its wave: file deleted
+ * (`gone`), directory created (`made`), file written (`files`) or directory removed (`removed`).
  */
 export type Wave = "gone" | "made" | "files" | "removed";
 export type Waves = Readonly<Record<Wave, FilePath[]>>;
 
-/** The wave of a path whose head is `change`, which is undefined for a path without a history. */
+/** The wave of a path, given its newest committed change. `change` is undefined for a path without a history. */
 export function replayWaveOf(change: Pick<PathChange, "kind" | "content"> | undefined): Wave {
   if (change?.kind === "MAKE_DIRECTORY") return "made";
   if (change?.kind === "REMOVE_DIRECTORY") return "removed";
@@ -17,9 +17,9 @@ export function replayWaveOf(change: Pick<PathChange, "kind" | "content"> | unde
 }
 
 /**
- * The order of redos. Files and directories are brought back before others are removed, so that a moved file is
- * always at one of its names. Only a removal that stands in the way comes first: of a file where a directory belongs,
- * or of what is in a directory where a file belongs.
+ * Splits the work into two rounds. Removals normally come after creations, so that a moved file always exists at one of
+ * its paths. The first round holds only the removals that block a creation. Examples are a file where a directory
+ * belongs, and the entries of a directory where a file belongs.
  */
 export function inOrder({ gone, made, files, removed }: Waves): readonly [inTheWay: Waves, rest: Waves] {
   const coming = [...made, ...files];
@@ -36,7 +36,7 @@ export function inOrder({ gone, made, files, removed }: Waves): readonly [inTheW
 }
 
 /**
- * Equal for names that differ only in case. In a directory that folds case (chattr +F), to remove `A` would remove the
- * `a` that it was renamed to.
+ * Maps names that differ only in case to the same key. After a rename from `A` to `a` in a case-insensitive directory
+ * (chattr +F), removing `A` last would delete the restored `a`. So that removal must come first.
  */
 const folded = (path: FilePath): string => unspelled(path).normalize("NFKD").toUpperCase().toLowerCase();

@@ -1,3 +1,7 @@
+/**
+ * A tree job moves, copies or deletes a directory tree. This file splits the steps of its depth-first walk into
+ * batches, each of which commits as one transaction.
+ */
 import { ChangedMeanwhileError } from "../../errors/index.js";
 import { modeWithoutGroup } from "../../model/acl-text.js";
 import { allOf, batchesOf } from "../../model/each.js";
@@ -9,12 +13,15 @@ import { ANYTHING, arrivalOf, removalOf, specialIn } from "../expansion.js";
 import type { TreeWork } from "./job.js";
 import { isCounted, type TreeJobStep, targetOf } from "./remainder.js";
 
-/** Bounds the work that a crash or a drain loses. A single file may exceed it. */
+/**
+ * The total file size at which a batch ends. It bounds the work that a crash or shutdown loses. A single file may
+ * exceed it.
+ */
 const BYTES_MAX = 1024 ** 3;
-/** Long paths take memory that other transactions of the replica need. */
+/** The total length of paths at which a batch ends. It leaves memory for the replica's other transactions. */
 const CHARACTERS_MAX = TREE_NAMES_MAX / 8;
 const STATS_PARALLEL = 32;
-/** The service must be able to put the entries of later batches into a directory. */
+/** The owner's rwx bits. A new directory keeps them for as long as later batches must create entries in it. */
 const OWN_BITS = 0o700;
 
 /** The steps that one large transaction carries out. */
@@ -26,7 +33,10 @@ export class TreeJobBatch {
   isLast = false;
   private sizeBytes = 0;
   private characters = 0;
-  /** The directories that this batch creates and the walk is still inside: source path to index in `intents`. */
+  /**
+   * The directories that this batch creates and that the walk has not left yet. Maps each source path to the index of
+   * the creating intent in `intents`.
+   */
   private readonly entered = new Map<FilePath, number>();
 
   private constructor(
@@ -41,7 +51,7 @@ export class TreeJobBatch {
     steps: AsyncIterable<TreeJobStep>,
     entriesMax: number,
   ): AsyncGenerator<TreeJobBatch> {
-    // Of a file only the size matters here, so a cached answer will do.
+    // A file's stat only serves to size the batch, so it may come from a cache. Other entries need a fresh stat.
     const probe = ({ kind, path }: TreeJobStep) =>
       kind === "file" ? unless(["ENOENT"], volume.peek(path)) : peekAnew(volume, path);
     let batch = new TreeJobBatch(volume, work);
@@ -96,7 +106,10 @@ export class TreeJobBatch {
     this.characters += intent.path.length;
   }
 
-  /** Keeps the directories writable that later batches fill. */
+  /**
+   * Ends the batch. Adds `OWN_BITS` to each directory that is not complete yet, so that later batches can write into
+   * it.
+   */
   private leftOpen(): this {
     for (const at of this.entered.values()) {
       const intent = this.intents[at] as TreeIntent;
@@ -105,7 +118,7 @@ export class TreeJobBatch {
     return this;
   }
 
-  /** Gives a directory that `leftOpen` kept writable the mode of its source. */
+  /** Sets the final mode of a completed target directory, which removes the bits that `leftOpen` added. */
   private async close(path: FilePath, wanted: number): Promise<void> {
     if ((wanted & OWN_BITS) === OWN_BITS) return;
     const found = await peekAnew(this.volume, path);

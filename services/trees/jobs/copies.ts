@@ -13,7 +13,10 @@ export class OtherContentError extends ValidationError {
   }
 }
 
-/** The target of a link, or the digest of a file that has `sizeBytes`. */
+/**
+ * The bytes by which to compare an entry: a symlink's target, or a file's SHA-256. Undefined for a file whose size is
+ * not `sizeBytes`.
+ */
 async function contentOf(volume: Volume, path: FilePath, sizeBytes: number): Promise<Uint8Array | undefined> {
   const found = await volume.examine(path, sizeBytes);
   if (found?.stat.type !== "symlink") return found?.sha256;

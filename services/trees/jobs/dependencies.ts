@@ -9,6 +9,6 @@ export interface TreeJobDependencies extends JobsDependencies<TreeJobRequest, Tr
   readonly submit: Submit;
   readonly large: Pick<LargeTransactions, "earlier">;
   readonly limits: Readonly<Record<"treeJobsMax" | "treeBatchEntriesMax" | "lockWaitMs", number>>;
-  /** Aborted when changes that have not committed must stop. */
+  /** Fires when the replica must cancel all changes that have not committed yet. */
   readonly aborting: AbortSignal;
 }

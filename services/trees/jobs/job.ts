@@ -1,4 +1,7 @@
-/** A tree job as the volume keeps it. All of it is stored as JSON. */
+/**
+ * The stored form of a tree job, a background job that moves, copies or deletes a directory tree in batches. These
+ * types are written to the volume as JSON.
+ */
 
 import type * as jobs from "../../jobs/job.js";
 import { begunBy } from "../../jobs/job.js";
@@ -7,7 +10,9 @@ import type { LeaseId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { StoredWarnings } from "../../model/warnings.js";
 
-/** Every revision that a job makes has this label, with the job's id. An undo selects by it. */
+/**
+ * The key of the label that holds the job's id on every revision that the job makes. An undo finds the revisions by it.
+ */
 export const JOB_LABEL = "tree-job";
 
 export type TreeWork = { readonly path: FilePath } & (
@@ -18,7 +23,7 @@ export type TreeWork = { readonly path: FilePath } & (
 export type TreeJobRequest = jobs.JobRequest &
   TreeWork & {
     readonly priority: number;
-    /** The lock of the caller under which the job acts. */
+    /** A client lock that the caller holds. The job runs under this lock instead of waiting for it. */
     readonly lockId?: LeaseId | undefined;
   };
 
@@ -32,8 +37,8 @@ export interface TreeJobStatus extends jobs.JobStatus {
     readonly warnings?: StoredWarnings | undefined;
   };
   /**
-   * The batch that a runner was about to submit. A lookup of its request id shows whether it has committed. `attempt`
-   * enters the request's digest, to distinguish attempts at the same batch.
+   * The batch that was about to be submitted. After a crash, a lookup of the batch's request id shows whether it has
+   * committed. `attempt` is hashed into the request's digest, to distinguish attempts at the same batch.
    */
   readonly pending?: { readonly attempt: number; readonly entries: number; readonly isLast: boolean } | undefined;
 }
@@ -46,7 +51,7 @@ export type TreeJobView = jobs.JobView<TreeJobRequest, TreeJobEntry>;
 
 export const treesOfJob = ({ path, target }: TreeWork): FilePath[] => (target ? [path, target] : [path]);
 
-/** What the caller must be allowed to do with whole trees. */
+/** The permissions that the caller needs for the job, as pairs of an action and the root of a tree. */
 export function neededRightsOf({ action, path, target, merge }: TreeWork): [JobAction, FilePath][] {
   const copy: [JobAction, FilePath][] = target
     ? [

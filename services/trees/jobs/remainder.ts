@@ -1,4 +1,7 @@
-/** Derives a tree job's remaining work from the live trees, so that the job stores neither a plan nor a cursor. */
+/**
+ * Derives the remaining work of a job that moves, copies or deletes a tree. It compares the source and the target as
+ * they are now, so the job stores neither a plan nor a cursor.
+ */
 
 import { AlreadyExistsError, PathInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { forEachInSlices, mapInSlices } from "../../model/event-loop.js";
@@ -10,8 +13,8 @@ import type { TreeWork } from "./job.js";
 
 /**
  *     file    a file or link is deleted, moved or copied
- *     copied  its copy is at the target already
- *     special a socket, pipe or device goes with its directory, unless that is copied
+ *     copied  the file's copy already exists at the target
+ *     special a socket, pipe or device is moved or deleted; a copy skips it
  *     enter   a directory is made at the target
  *     leave   all entries of a directory are done
  */
@@ -31,7 +34,10 @@ export const targetOf = ({ path, target = path }: TreeWork, source: FilePath): F
 export const isCounted = ({ action }: TreeWork, { kind }: TreeJobStep): boolean =>
   kind !== "special" && kind !== (action === "copy" ? "leave" : "enter");
 
-/** Throws unless the source is there and, without `mayMerge`, the target is free. */
+/**
+ * Stats the roots of the source and the target. Throws if the source is missing, or if the target exists and `mayMerge`
+ * is false.
+ */
 export async function topOf(volume: Volume, { path, target }: TreeWork, mayMerge: boolean): Promise<Visit> {
   const type = (await peekAnew(volume, path))?.type;
   if (!type) throw new PathNotFoundError({ path });
@@ -66,8 +72,8 @@ export async function* remainderOf(volume: Volume, work: TreeWork, mayMerge: boo
       yield { kind: "special", path, type };
       continue;
     }
-    // In a copy, a file at the target may come from an earlier batch. In a move it cannot, since its source would be
-    // gone.
+    // An existing file at the target is a conflict for a move: had an earlier batch moved it, the source would be gone.
+    // For a copy it may come from an earlier batch, so it is compared below.
     if (there && (there !== type || (!isDirectory && work.action === "move")))
       throw new AlreadyExistsError({ path: target });
     if (!isDirectory) {

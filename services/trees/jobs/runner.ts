@@ -25,7 +25,8 @@ import {
 import { isCounted, remainderOf } from "./remainder.js";
 
 /**
- * How long a job waits for a lock, the volume or Redis. One that has changed something should not be left half done.
+ * How long a job retries while a lock, the volume or Redis is unavailable. A job that has begun to commit waits longer,
+ * because giving up would leave the tree half changed.
  */
 const PATIENCE_MS = { fresh: 30_000, begun: 600_000 };
 const RETRY_MS = 1_000;
@@ -50,9 +51,9 @@ const CONFLICTS = ["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND", "D
 export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
   /** How many attempts since the last batch have met a change of another program. */
   private conflicts = 0;
-  /** The pending batch has committed, and no entry says so yet. */
+  /** True if the pending batch has committed, but the job's log does not record that yet. */
   private isCommitted = false;
-  /** How many entries of the pending batch could not be given their owner. */
+  /** How many files and directories of the pending batch could not be given their intended owner. */
   private unowned = 0;
   private stripped = 0;
   private warnings: StoredWarnings | undefined;
@@ -128,7 +129,9 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     return `${JOB_LABEL}/${this.job.id}/${this.recorder.progress.batchesDone}`;
   }
 
-  /** Counts and publishes the pending batch if it has committed. Returns whether that was the last one. */
+  /**
+   * If the pending batch has committed, completes it and adds it to the progress. Returns true if that ends the job.
+   */
   protected override async settle(): Promise<boolean> {
     const { pending } = this.recorder.status;
     const request = { identity: this.job.request.identity, requestId: this.requestId, isRepeatable: true };
@@ -137,7 +140,10 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     return pending.isLast;
   }
 
-  /** Submits the pending batch. Without a lease, it only replays the request of a batch that has already committed. */
+  /**
+   * Submits the pending batch under the job's lease, `standing`. `settle` passes no lease: its batch has already
+   * committed, so the idempotent request only returns the earlier result.
+   */
   private async commit(large: LargeChange, standing: TreeLease | undefined): Promise<void> {
     const { job, requestId, recorder } = this;
     const { submit, rights, limits, aborting } = this.dependencies;

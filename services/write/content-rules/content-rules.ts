@@ -15,7 +15,7 @@ export interface ContentSettings extends ParsersLimits {
   readonly parseBytesMax: number;
 }
 
-/** How many results are kept, at a few hundred bytes each. */
+/** The size of the cache of check results. An entry takes a few hundred bytes. */
 const RESULTS_MAX = 10_000;
 
 /** The rules about what files may hold, as `contentRulesFile` has them at the moment. */
@@ -30,8 +30,8 @@ export class ContentRules {
     const { contentRulesFile, parseBytesMax } = settings;
     if (contentRulesFile === undefined) return undefined;
     const rules = await files.open(SETTING, async (read) => {
-      // Use a separate parser process. Queuing behind content checks would delay the reload of all configured files,
-      // including certificates.
+      // Compile the schemas in a separate parser process, not in the pool. All configuration files are reloaded
+      // together, so waiting behind content checks would also delay new certificates.
       using parser = new ParserProcess(settings);
       return await readContentRules(contentRulesFile, read, parser);
     });
@@ -54,15 +54,16 @@ export class ContentRules {
   }
 
   /**
-   * Throws CONTENT_REJECTED if a symlink at `path` would let later writes to its destination bypass a rule for `path`,
-   * unless the rule allows links. `destination` is undefined if the link's target cannot be resolved lexically within
-   * the volume.
+   * Throws CONTENT_REJECTED if a symlink at `path` could bypass a rule: a later write to the link's destination would
+   * appear under `path` without being checked. Rules with `linksAllowed` are exempt. `destination` is undefined if the
+   * link's target cannot be resolved lexically within the volume.
    */
   checkLink(path: string, destination: string | undefined, leadsToFile: boolean): void {
     const there = destination === undefined ? [undefined] : namesOf(destination);
     const shown = shownOf(destination ?? "");
     const escapes = ({ globs }: Rule, name: string): boolean => {
-      // A deployment's link to its release directory is safe: the release is checked by the rules of the deployed path.
+      // A deployed path is a symlink to its current release directory. That link is safe, because `at` applies the
+      // deployed path's rules to the release directory, too.
       if (shown?.from === "release" && shown.path === name) return false;
       if (globs.select(name) || globs.leadsThrough(name)) return true;
       return !leadsToFile && globs.reachBelow(name) && !there.some((other) => globs.holdAlsoIn(name, other));

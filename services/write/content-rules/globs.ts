@@ -5,19 +5,25 @@ import { comparable } from "../../model/spelling.js";
 const WILD = /[*?[]|[!+@]\(/;
 
 /**
- * What a glob can match below a directory: everything, or the matcher states that remain after consuming the
- * directory's path.
+ * Describes which paths below a directory a glob can match. It is "all", or the set of states that the glob's automaton
+ * is in after reading the directory's path. An empty set means none.
  */
 type Below = "all" | ReadonlySet<object>;
 
 const isPart = (part: Below, whole: Below): boolean =>
   whole === "all" || (part !== "all" && [...part].every((way) => whole.has(way)));
 
-/** A glob whose last component is a plain name may mean a directory, so it also selects everything below that. */
+/**
+ * Matches one glob. If the last component has no wildcard, it may name a directory, so the glob also matches everything
+ * below that name.
+ */
 class Matcher {
   private readonly glob: Glob;
   private readonly isPlain: boolean;
-  /** For a glob that ends in a `**` component: the glob without it, which matches the roots of the selected trees. */
+  /**
+   * Set if the glob's last component is `**`: the glob without that component. It matches the roots of the selected
+   * trees.
+   */
   private readonly trees: Glob | undefined;
 
   constructor(readonly text: string) {
@@ -64,8 +70,9 @@ export class Globs {
   }
 
   /**
-   * True only if each name that is selected below `directory` is also selected below `other`. Without `other`, only if
-   * the globs do not depend on where `directory` lies.
+   * True only if each relative path that is selected below `directory` is also selected below `other`. If `other` is
+   * unknown, the include globs are compared with the volume's root instead. That succeeds for globs that match at any
+   * depth.
    */
   holdAlsoIn(directory: string, other?: string): boolean {
     return (

@@ -8,7 +8,10 @@ export interface ParserLimits {
   readonly parserHeapBytesMax: number;
 }
 
-/** How much longer than `parseMsMax` a process may stay silent: it has to start and to compile a schema, too. */
+/**
+ * Extra time beyond `parseMsMax` before a parser process that has not answered is killed. It covers the start of the
+ * process and the compilation of a schema.
+ */
 const START_MS_MAX = 60_000;
 
 /** Parsing exceeded the time or memory limit. A retry may succeed, so the result is not cached. */
@@ -19,8 +22,9 @@ export class ParserLimitError extends Error {
 }
 
 /**
- * A process that parses contents, one at a time, so that the event loop never does. It starts on demand, and ends with
- * the replica. It is no thread, because V8 may abort the whole process when a thread runs out of memory.
+ * A child process that parses file contents one at a time, so that parsing never blocks the replica's event loop. It
+ * starts on demand, and ends with the replica. A worker thread would not do, because V8 may abort the whole process
+ * when a thread runs out of memory.
  */
 export class ParserProcess implements Disposable {
   private child: ChildProcess | undefined;
@@ -48,7 +52,7 @@ export class ParserProcess implements Disposable {
   }
 
   private async ask(job: ParseJob): Promise<ParseResult> {
-    // A process that was killed from outside says nothing about the content, so a new one gets the job.
+    // Retry once in a new process. The first may have been killed for a reason unrelated to the content.
     const answer = (await this.attempt(job)) ?? (await this.attempt(job));
     if (!answer) throw new Error("a parser process has ended twice without an answer");
     const check = answer.exceeds;
@@ -85,7 +89,7 @@ export class ParserProcess implements Disposable {
   private start(): ChildProcess {
     const child = fork(new URL("./parser/main.js", import.meta.url), {
       execArgv: [`--max-old-space-size=${Math.ceil(this.limits.parserHeapBytesMax / 2 ** 20)}`],
-      // The replica's variables may hold secrets, and options that load telemetry.
+      // Do not pass on the replica's environment. It may hold secrets, and Node options that load telemetry.
       env: { LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH },
       serialization: "advanced",
       stdio: ["ignore", "ignore", "ignore", "ipc"],

@@ -4,7 +4,7 @@ export interface ParsersLimits extends ParserLimits {
   readonly parsersMax: number;
 }
 
-/** Who waits for a parser, and what ends the wait. */
+/** A caller that needs a parser. `identity` is used for fair queuing, and `signal` cancels the wait. */
 export interface Asker {
   readonly identity: string;
   readonly signal: AbortSignal;

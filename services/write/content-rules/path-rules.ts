@@ -10,7 +10,9 @@ import { Scan } from "./scan.js";
 export interface ContentToCheck {
   readonly sha256: Uint8Array;
   readonly sizeBytes: number;
-  /** Whether `read` is certain to give the bytes with this digest. Only then are results kept under it. */
+  /**
+   * Whether `read` is certain to yield the bytes that have `sha256`. Only then are results cached under that digest.
+   */
   readonly isStable: boolean;
   /** May be called more than once. */
   read(): AsyncIterable<Uint8Array>;
@@ -47,7 +49,7 @@ export class PathRules {
     }
   }
 
-  /** Checks a request that brings bytes without their digest. */
+  /** Call this for a request that sends a content without its SHA-256. Throws if a rule requires the digest. */
   checkWithoutDigest(): void {
     const rule = this.rules.find(({ digestRequired }) => digestRequired);
     if (rule) this.reject(rule, { check: "digestRequired", problem: "the request must state its SHA-256, in sha256" });
@@ -67,7 +69,10 @@ export class PathRules {
     return new Scan(this.path, this.rules, this.checkers.parsers, asker);
   }
 
-  /** Notes that a content has passed its scan, so that `check` need not read it for that. */
+  /**
+   * Records that a content has passed the streaming checks of `Scan` (media type and UTF-8), so that `check` skips
+   * them.
+   */
   scanned(sha256: Uint8Array): void {
     this.checkers.results.set(this.scanKey(sha256), "passed");
   }

@@ -4,7 +4,7 @@ import type { Globs } from "./globs.js";
 export type Syntax = "json" | "yaml" | "toml";
 
 export interface SchemaFile {
-  /** The URI under which references find it. */
+  /** The URI by which a `$ref` refers to this file. */
   readonly uri: string;
   readonly syntax: Syntax;
   readonly text: string;
@@ -37,7 +37,10 @@ export const syntaxOf = ({ format }: Pick<Rule, "format">): Syntax | undefined =
 /** The media type of a content without a known signature. */
 export const UNKNOWN_TYPE = "application/octet-stream";
 
-/** Whether `type` is the one that `wanted` names, such as `image/png` or `image/*`. Parameters do not count. */
+/**
+ * Whether the media type `type` matches `wanted`, such as `image/png` or `image/*`. Ignores parameters such as
+ * `charset`.
+ */
 export function isOfType(type: string, wanted: string): boolean {
   const bare = type.replace(/;.*/, "").toLowerCase();
   return wanted.endsWith("/*") ? bare.startsWith(wanted.slice(0, -1)) : bare === wanted;

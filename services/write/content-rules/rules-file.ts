@@ -25,7 +25,9 @@ const withoutEndSlashes = (glob: string): string => glob.replace(/^\/|\/$/g, "")
 /** Escapes parentheses, `|`, `"` and `+`, which are literal in a rule's glob, as in "reports (old)". */
 const withPlainGroups = (glob: string): string => withoutEndSlashes(glob).replace(/(?<!\\)[()|"+]/g, "\\$&");
 
-/** What is left of a glob without its braces and brackets, in which commas have a meaning. */
+/**
+ * Removes all `{...}` and `[...]` groups from a glob, so that the check for stray commas ignores commas inside them.
+ */
 function outsideGroups(glob: string): string {
   const rest = glob.replace(/\{[^{}]*\}|\[[^\]]*\]/g, "");
   return rest === glob ? glob : outsideGroups(rest);

@@ -7,22 +7,22 @@ import { TextCheck } from "./text-check.js";
 /** The length of the prefix that suffices to detect most media types. */
 const HEAD_BYTES = 256 * 1024;
 /**
- * Other types need more: this many bytes on both sides of each offset that the detector requests, in up to `PIECES_MAX`
- * pieces.
+ * Some types need bytes beyond the prefix. This many bytes are read on each side of an offset that the detector
+ * requests. Detection uses at most `PIECES_MAX` ranges.
  */
 const AROUND_BYTES = 1024 * 1024;
 const PIECES_MAX = 8;
-/** Stands for the size of a content whose end has not been seen. */
+/** The size that is reported to the detector while the real size of the content is still unknown. */
 const LARGE_BYTES = 2 ** 50;
 
 /** The streaming checks of a content: its media type, and that it is UTF-8 text. */
 export class Scan {
   private readonly text = new TextCheck();
   private readonly textRule: Rule | undefined;
-  /** The first bytes; undefined when the media type is checked, or need not be. */
+  /** Buffers the prefix for media type detection. Undefined once detection has run, or if no rule needs it. */
   private head: Uint8Array[] | undefined;
   private sizeBytes = 0;
-  /** The first bytes, if they did not tell the media type. */
+  /** The prefix, kept for `checkWhole` if it was not enough to detect the media type. */
   private undecided: Uint8Array | undefined;
 
   constructor(
@@ -60,7 +60,10 @@ export class Scan {
     }
   }
 
-  /** Returns false if the media type needs other bytes than the first, which `checkWhole` then has to read. */
+  /**
+   * Finishes the checks at the end of the content. Returns false if the prefix was not enough to detect the media type.
+   * The caller must then call `checkWhole`.
+   */
   async end(): Promise<boolean> {
     this.checkText(undefined);
     await this.checkHead(this.sizeBytes);

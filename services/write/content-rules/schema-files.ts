@@ -28,7 +28,10 @@ export async function readSchema(root: string, read: ReadNamed, parser: ParserPr
   throw new NamedFileError(SETTING, `${root}: refers to more than ${FILES_MAX} files`);
 }
 
-/** The file for a reference. It lies relative to `root` as `uri` does to `base`, the `$id` of that schema. */
+/**
+ * Maps the referenced `uri` to a local file. `root` is the root schema's file, and `base` is its `$id`. For example,
+ * with the base `https://host/a/main.json`, the URI `https://host/a/b/c.json` maps to `b/c.json` beside `root`.
+ */
 function fileAt(uri: string, base: string, root: string): string {
   const own = pathToFileURL(root).href;
   const to = URL.parse(uri, own);
@@ -37,7 +40,7 @@ function fileAt(uri: string, base: string, root: string): string {
     if (to && from && to.origin === from.origin && to.pathname.startsWith("/"))
       return fileURLToPath(new URL(`./${path.relative(path.dirname(from.pathname), to.pathname)}`, own));
   } catch {
-    // No file can have this name.
+    // The URI cannot be converted to a file path. Fall through to the error below.
   }
   throw new NamedFileError(
     SETTING,

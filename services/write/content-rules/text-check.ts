@@ -7,7 +7,7 @@ const LINE_FEED = 0x0a;
 export class TextCheck {
   private line = 1;
   private offset = 0;
-  /** The last character so far, if it may be incomplete. */
+  /** The trailing bytes of the previous chunk, held back because they may be an incomplete character. */
   private rest: Uint8Array = new Uint8Array();
 
   write(chunk: Uint8Array): Violation | undefined {
@@ -35,7 +35,7 @@ export class TextCheck {
 
 function problemOf(byte: number, offset: number): string {
   if (offset === 0 && byte >= 0xfe) return "it is UTF-16 or no text at all, and must be text in UTF-8";
-  // UTF-16 without a byte-order mark is often valid UTF-8, with every other byte zero.
+  // Zero bytes are rejected although they are valid UTF-8. Otherwise UTF-16 without a byte-order mark would often pass.
   if (byte === 0) return `the zero byte at offset ${offset} means UTF-16 or no text at all; it must be text in UTF-8`;
   return `byte 0x${byte.toString(16).toUpperCase()} at offset ${offset} is not valid UTF-8`;
 }
@@ -49,7 +49,8 @@ function startOfCharacter(bytes: Uint8Array, at: number): number {
 /** How many bytes from the start are whole, valid characters. */
 function validBytesOf(bytes: Buffer): number {
   if (isUtf8(bytes)) return bytes.length;
-  // Decoding replaces what is invalid, so the first difference lies in the first replacement.
+  // Decoding turns invalid bytes into U+FFFD. So after encoding again, the first byte that differs lies within the
+  // first invalid character.
   const repaired = Buffer.from(bytes.toString());
   let same = 0;
   while (bytes[same] === repaired[same]) same++;

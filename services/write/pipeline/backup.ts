@@ -1,3 +1,11 @@
+/**
+ * The stage `backup` of the write pipeline. The operation already holds the baton (ownership record) of each path. This
+ * stage compares each live file with its head, the newest committed revision. If another program has changed the file
+ * (an external change), its content is saved before it is replaced.
+ *
+ * The stage also detects retried requests. It looks for the request id in the Redis index, and in the recent records
+ * that the index does not have yet.
+ */
 import { BackupStorageError, IndexUnavailableError, PathNotPlainError, VolumeFullError } from "../../errors/index.js";
 import type { IndexCoverage } from "../../index/redis/coverage.js";
 import type { LookUpResult } from "../../index/redis/index.js";
@@ -41,15 +49,21 @@ export interface BackupLimits {
   readonly recordBytesMax: number;
   /** On a network volume, how long to wait for a stale client cache to show the newest committed revision. */
   readonly baseSettleMs: number;
-  /** How many of a path's newest changes the index may lack. With more, changes of the path fail until it has them. */
+  /**
+   * How many changes of a path the index may lag behind. Beyond that, new changes of the path fail until the index
+   * catches up.
+   */
   readonly notIndexedMax: number;
 }
 
 const SETTLE_STEP_MS = 20;
-/** Paths of one operation that are looked up at once. */
+/** How many paths of one operation are looked up concurrently. */
 const PARALLEL = 16;
 
-/** The largest content that the record of an operation on `paths` paths holds itself. Larger ones become objects. */
+/**
+ * The largest content that is stored inline in a journal record with `paths` paths. A larger content is stored as an
+ * object, a separate file.
+ */
 export const inlineBytesOf = (
   limits: { readonly inlineBytesMax: number; readonly recordBytesMax: number },
   paths: number,
@@ -96,7 +110,7 @@ export class Backup {
     await eachOf([...intents, ...checks], PARALLEL, async ({ path }) => {
       const head = await this.heads.lastOf(path, locked.attempt.batonOf(path).last, true);
       heads.set(path, head && alone(head));
-      // Only this path of the record: the others may have earlier changes that must be indexed first.
+      // Index each record only for this path. Its other paths may have earlier changes that must be indexed first.
       for (const record of await this.chainNotIndexed(path, head, plan, known))
         notIndexed.set(`${record.operation} ${path}`, onlyPath(record, path));
       await locked.group?.keep((follower) => this.isNew(follower, path, head));
@@ -124,7 +138,10 @@ export class Backup {
     }
   }
 
-  /** What to throw for a request that the index knows as `operation`. */
+  /**
+   * The error that ends a request whose id the index maps to `operation`. It is EarlierOutcome, which carries the
+   * original result, if the journal confirms the index.
+   */
   private async outcomeOf(operation: OperationId, plan: Pick<Plan, "operation">): Promise<unknown> {
     const earlier = await this.journals.find(operation);
     if (earlier && isSameRequest(earlier, plan.operation)) return new EarlierOutcome(earlier);
@@ -152,11 +169,12 @@ export class Backup {
         if (earlier !== "expired") throw new EarlierOutcome(earlier ?? at.record);
       }
       if (chain.push(withoutBytes(at.record)) > this.limits.notIndexedMax) {
-        // The indexed operation's record is lost, so this walk can never reach it. The index is ahead, not behind.
+        // The walk should have ended at `indexed`. If that operation's record is lost, the walk has skipped it. The
+        // index is then not lagging, so there is nothing to add.
         if (indexed !== NO_OPERATION && !(await this.journals.find(indexed, path).catch(ignoreDamage))) return [];
         throw new IndexUnavailableError();
       }
-      // The record of an operation that is indexed is not needed here, and may be damaged.
+      // Stop before loading the indexed operation's record. It is not needed, and may be damaged.
       if (at.change.baseOperation === indexed) break;
       const before = await this.heads.before(at.change);
       chain[chain.length - 1] = bridged(at, before);
@@ -215,8 +233,8 @@ export class Backup {
   }
 
   /**
-   * Decides from the stat alone whether the live file is the head, provided that no competitor has published. Undefined
-   * if the file has to be compared.
+   * Decides from the stat alone whether the live file matches the head. Valid only if no competing operation changed
+   * the path before the stat (`areProbesProven`). Undefined if a full comparison is needed.
    */
   private provenBy(found: Stat | undefined, head: Head | undefined): Found | undefined {
     if (!found) return { stat: found, isHead: !head || leavesNothing(head.change) };
@@ -251,11 +269,12 @@ export class Backup {
   ): Promise<PathBase> {
     const { path } = intent;
     if (seen.stat?.type === "symlink" || seen.stat?.type === "other") checkType(intent, seen.stat);
-    // Before an external change is kept, so that a refused request leaves nothing in the store.
+    // Check the preconditions before saving an external change, so that a refused request leaves nothing in the store.
     checkPreconditions(intent, foundOf({ ...seen, head }));
     if (seen.stat) checkType(intent, seen.stat);
-    // A single file commits when it gets its live name. All other operations commit first and change live names later,
-    // which must not fail then, so a dry run checks that here.
+    // For a single file, the rename to the live path is the commit, so a refusal is a clean failure. All other
+    // operations commit first and change the live paths afterwards, when it is too late to fail. For those, check the
+    // permissions now by a dry run.
     const commitsFirst = !intent.source || stagesLink(intent) || locked.plan.operation.intents.length > 1;
     if (commitsFirst && !intent.keepsDirectory && !prepared.paths[part]?.probe?.isChangeable)
       await this.volume.dryRun(path, directionOf(intent), dryRunOptionsOf(intent, locked.plan.operation));
@@ -265,8 +284,8 @@ export class Backup {
     const isStored = seen.isHead && (!content || (await this.store.holds(content).catch(ignoreDamage)) === true);
     const revision = (head?.change.revision ?? 0) + (isStored ? 0 : 1);
     if (!isStored) {
-      // A group commit cannot store an external change: its object would be named after the leader, but belong to the
-      // first follower's record (H10).
+      // Dissolve a group commit, so that its members run alone. The saved object would be named after the leader but
+      // belong to the first follower's record, and compaction requires the two to match (H10).
       if (locked.group) throw new NotGroupedError();
       const { id, intents } = locked.plan.operation;
       const options = {
@@ -311,9 +330,11 @@ export class Backup {
   }
 
   /**
-   * Compares the live file with what the path's head left there. If it differs and this operation is still staged
-   * afterwards, no competitor has published there, so another program changed the file. While a network volume still
-   * shows what was there before the head, the comparison is repeated for `baseSettleMs`.
+   * Compares the live file with the head. A difference may come from a competing operation, but that would have fenced
+   * this operation first. So if this operation is not fenced, the difference is an external change.
+   *
+   * A network volume's cache may still show the revision before the head. The comparison is then repeated for up to
+   * `baseSettleMs`.
    */
   private async probeUntilStable(
     live: LiveName | undefined,

@@ -4,10 +4,16 @@ import type { ExternalChange, OperationRecord } from "../../model/record.js";
 import type { Head } from "../../storage/protocol/heads.js";
 import type { LiveName } from "../../volume/volume.js";
 
-/** What one path held when the operation had taken its baton. All of it is in the store (I4). */
+/**
+ * The state of one path just before an operation changes it, read while the operation owns the path. The history's
+ * store has this state, so it can be restored (I4).
+ */
 export interface PathBase {
   readonly intent: Intent;
-  /** Set only for an operation on one path, and only if the parent directory exists. */
+  /**
+   * The path with its open parent directory. Set only for an operation on one path, and only if the parent directory
+   * exists.
+   */
   readonly live: LiveName | undefined;
   /** The path's newest committed change; undefined for a path without history. */
   readonly head: Head | undefined;
@@ -15,7 +21,9 @@ export interface PathBase {
   readonly external: ExternalChange | undefined;
   /** What the live file holds; undefined when there is none. */
   readonly content: Content | undefined;
-  /** The number of that revision, or of the delete that left nothing; 0 for a path without history. */
+  /**
+   * The revision number of this state. If there is no file, the number of the deletion; 0 for a path without history.
+   */
   readonly revision: number;
   /** Modification time of the live file; 0 when there is none. */
   readonly mtimeNs: bigint;
@@ -26,6 +34,9 @@ export interface PathBase {
 /** Result of `backup`: what is about to be replaced can be restored bit for bit (I4). */
 export interface Base {
   readonly paths: readonly PathBase[];
-  /** Earlier changes of these paths that the index lacks, oldest first. It must get them before this operation. */
+  /**
+   * Earlier changes of these paths that the Redis index lacks, oldest first. They must be indexed before this
+   * operation.
+   */
   readonly notIndexed: readonly OperationRecord[];
 }

@@ -8,7 +8,10 @@ import { type Outside, readAnyway } from "../../volume/scan/consistent-read.js";
 import { isUnchanged } from "../../volume/scan/scanner.js";
 import { type LiveName, type Stat, unless, type Volume } from "../../volume/volume.js";
 
-/** Copies what another program put at `live` into the store, and returns it; undefined when it is gone. */
+/**
+ * Backs up a file that another program wrote at `live` into the history's store. Returns the stored content; undefined
+ * if the file is gone.
+ */
 export async function capture(
   volume: Volume,
   store: Store,
@@ -17,8 +20,8 @@ export async function capture(
 ): Promise<Outside | undefined> {
   const { operation, part, paths, inlineBytesMax } = options;
   const stat = await volume.stat(live);
-  // A delete on a full volume (only deletes use the reserved space) links the file into the store instead of copying
-  // it. It must have no other hard link, through which a program could alter the backup.
+  // `mayUseReserve` means here that this is a delete on a full volume. No copy would fit, so hard-link the file into
+  // the store. The file must have no other hard link, through which a program could alter the backup.
   if (mayUseReserve() && stat?.type === "file" && stat.sizeBytes > inlineBytesMax && stat.links === 1) {
     const adopted = await adopt(volume, store, live, stat, options);
     if (adopted) return adopted;
@@ -44,8 +47,8 @@ export async function capture(
 
 /**
  * Backs up a file that is being deleted on a full volume by hard-linking it into the store, since no copy fits (I4,
- * I20). Undefined if the kernel refuses the link: for another user's file that the service may not write, or if the
- * history is in a separate root.
+ * I20). Undefined if the kernel refuses the link. It does so for another user's file that the service may not write,
+ * and if the history is on another file system.
  */
 async function adopt(
   volume: Volume,
@@ -67,8 +70,8 @@ async function adopt(
       const what = "The volume has no free space for a copy of this file, and another program is writing to it.";
       throw new VolumeFullError(undefined, what, {}, "stop that program or free some space, then try again");
     }
-    // A concurrent write may preserve size and mtime, but still clears setuid bits and capabilities. Do not record them
-    // then.
+    // If the metadata changed during hashing, omit setuid bits and capabilities from the backup. The kernel clears them
+    // on a write, so the bytes may have changed although size and mtime are the same.
     const isSame = sameMetadata(metadata, metadataOf(after, await volume.extended(live)));
     const attributes = isSame ? metadata : withoutPrivileges(metadata);
     return { content: { sha256, sizeBytes, ...attributes, body: { object } }, mtimeNs };

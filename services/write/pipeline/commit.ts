@@ -22,8 +22,9 @@ import type { StagedFile } from "./staged.js";
 import type { Verified } from "./verify.js";
 
 /**
- * Journals the record, passes the commit point, then publishes what is left and releases the batons. The record is
- * durable before the change can be seen (I1).
+ * The last stage of the write pipeline. It appends the operation's record to the journal, and commits by one rename or
+ * link. It then moves any remaining files to their live paths, and releases the batons (per-path ownership records).
+ * The record is durable before the change is visible (I1).
  */
 export class Commit {
   /** How many operations wait for the journal. */
@@ -33,7 +34,10 @@ export class Commit {
     private readonly heads: Heads,
     private readonly announcer: Announcer,
     private readonly clock: Pick<Clock, "nowMs" | "meet"> = { nowMs: async () => Date.now(), meet: () => undefined },
-    /** On a network volume a cache may hide a file, so a new one is published in a way that replaces nothing. */
+    /**
+     * The kind of volume. A network volume's cache may hide an existing file, so a new file is published there by
+     * link(2), which cannot overwrite it.
+     */
     private readonly kind: VolumeKind = "local",
   ) {}
 
@@ -49,7 +53,8 @@ export class Commit {
 
     const announcement = this.announcer.begin([...base.notIndexed, ...followers, record]);
     locked.announcement = announcement;
-    // Under a client lock, release the baton at once: BreakLock would report its owner as an unfinished operation.
+    // Under a client lock, always release the baton at once. Otherwise the BreakLock call would find it still held, and
+    // report this operation as unfinished.
     const keepsBaton = operation.underLock === undefined && this.keepsBaton(locked, base, record);
     this.journaling += 1;
     try {
@@ -79,9 +84,9 @@ export class Commit {
   }
 
   /**
-   * Whether to hold the baton (the path's ownership record) for the next change. On a local volume, releasing it is
-   * part of the publishing job, while a deferred release may cost an extra round trip. So there it is held only under
-   * load, for a path that changes often.
+   * Whether to keep the baton for the path's next change, which saves a rename. On a local volume, an immediate release
+   * is cheap, because it shares a round trip to the I/O thread with the commit. A deferred release may need its own
+   * round trip. So there the baton is kept only under load, for a path that changes often.
    */
   private keepsBaton({ attempt }: LockedOperation, { paths }: Base, { timeMs }: OperationRecord): boolean {
     if (this.kind === "network") return attempt.mayKeepBaton();
@@ -108,7 +113,7 @@ export class Commit {
       if (codeOf(error) === "EEXIST" && isNew && !isCreateOnly(first.intent))
         throw new HiddenFileError({ path, operationId: locked.attempt.operation });
       if (codeOf(error) === "EEXIST") throw new AlreadyExistsError({ path });
-      // A directory was made here since the stage `backup`, perhaps for a file below it.
+      // A directory has appeared at the path since it was checked, perhaps as the parent of another operation's file.
       if (codeOf(error) === "EISDIR") throw new PathNotPlainError({ path, what: "directory" });
       throw deniedAt(path, error);
     }
@@ -151,8 +156,8 @@ export class Commit {
       requestId: operation.requestId,
       identity: operation.identity,
       requestSha256: operation.requestSha256,
-      // The time of the commit, not of the start. A restore to a time in between must not contain the change, which
-      // could not be seen yet.
+      // Date the revisions at the commit, not at the start. Otherwise a restore to a time in between would include
+      // changes that were not visible yet.
       timeMs: timeAfter(
         nowMs,
         heads.map(({ record }) => record.timeMs),

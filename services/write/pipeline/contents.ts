@@ -15,8 +15,9 @@ import { edited } from "./resolved-source.js";
 import type { StagedFile } from "./staged.js";
 
 /**
- * Applies the content rules to changes. `checkStaged` is authoritative, because every new content becomes a staged
- * file. The other checks reject early, or serve dry runs. All throw CONTENT_REJECTED.
+ * Applies the configured content rules (size, type, syntax, schema) to changes. Every new content is first written to a
+ * staged (temporary) file, so `checkStaged` sees them all and is authoritative. The other checks reject early, or serve
+ * dry runs. All throw CONTENT_REJECTED.
  */
 export class Contents {
   constructor(
@@ -42,7 +43,10 @@ export class Contents {
     await new LinkedContents(this.rules, this.volume, maker, checkFile).check(intent.path, target);
   }
 
-  /** Checks a content that came whole with its request, so that no lease is held while it is parsed. */
+  /**
+   * Checks a content that the client has sent in full. This runs before the path is locked, so parsing blocks no
+   * writer.
+   */
   async checkSent(intent: Intent, operation: Operation): Promise<void> {
     const { path, source } = intent;
     if (source?.from !== "bytes" && source?.from !== "upload") return;
@@ -52,15 +56,15 @@ export class Contents {
       await this.admitted(intent)?.check(candidate, operation);
     } catch (error) {
       if (operation.validateOnly) throw error;
-      // Another stream has taken the upload over. The stage `lock` reports that.
+      // The upload's file is gone, because another stream has resumed the upload. A later pipeline stage reports that.
       if (codeOf(error) === "ENOENT") return;
       if (!operation.isRepeatable || !(await this.isExcused(error, operation, path))) throw error;
     }
   }
 
   /**
-   * Whether `error` rejects the retry of a request that committed before the rule was added. The retry must get the
-   * original outcome (I5).
+   * Whether the rejection `error` must be ignored, because this request has already committed. That happens if a rule
+   * was added between the request and its retry. The retry must get the original outcome (I5).
    */
   async isExcused(error: unknown, request: RequestName, path: FilePath): Promise<boolean> {
     return error instanceof ContentRejectedError && (await this.outcomes.find(request, path)) !== undefined;
@@ -74,7 +78,10 @@ export class Contents {
     await this.admitted(base.intent)?.check({ sha256, sizeBytes, isStable: true, read }, asker);
   }
 
-  /** Checks what a change would make of the files as they are now. Nothing is locked, so they may change meanwhile. */
+  /**
+   * For a dry run: computes the content that the change would produce from the current files, and checks it. Nothing is
+   * locked, so the files may change meanwhile.
+   */
   async checkExpected(
     intent: Intent,
     asker: LinkMaker = { identity: "", signal: new AbortController().signal },

@@ -1,3 +1,7 @@
+/**
+ * Plans deltas for appends, patches, moves and copies. A delta describes a content as a list of runs, each either a
+ * range of an earlier revision (the delta base) or literal bytes. A base may itself be a delta, which forms a chain.
+ */
 import type { Content } from "../../model/content.js";
 import { addRun, baseRange, type Delta, type RevisionId, type Run } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
@@ -7,15 +11,15 @@ import type { PathBase } from "./base.js";
 import type { ResolvedSource } from "./resolved-source.js";
 
 /**
- * Following one record of a delta chain costs a busy replica about as much as reading this many bytes. This bounds the
- * chain's length.
+ * A chain may have one delta per this many bytes of content, within `LINKS_MIN` and `LINKS_MAX`. Following one delta
+ * costs a busy replica about as much as reading that many bytes.
  */
 const LINK_BYTES = 1024;
 const LINKS_MIN = 64;
 const LINKS_MAX = 4096;
 /**
- * The maximum overhead of a delta in a record, excluding the base's path and the literal bytes; and the overhead per
- * run.
+ * Upper bounds for the encoded size of a delta: `DELTA_BYTES` once, and `RUN_BYTES` per run. The base's path and the
+ * literal bytes come on top.
  */
 const DELTA_BYTES = 128;
 const RUN_BYTES = 12;
@@ -24,8 +28,8 @@ const RUN_BYTES = 12;
 export interface DeltaPlan {
   readonly delta: Delta;
   /**
-   * The literal bytes for the journal record. Undefined if the content is stored as a full object, and becomes a delta
-   * only when packed.
+   * The literal bytes for the journal record. Undefined if a full copy is stored for now, and only compaction applies
+   * the delta.
    */
   readonly own: Uint8Array | undefined;
 }
@@ -68,7 +72,10 @@ export class DeltaPlanner {
   }
 }
 
-/** The base whose live file has the bytes from which `source` makes a content; undefined for other sources. */
+/**
+ * The current state of the file from which `source` derives the new content. That is the source path of a move, or the
+ * path itself for an append, a patch or a change of attributes. Undefined for all other sources.
+ */
 export function replacedBy(source: Source, base: PathBase, bases: readonly PathBase[]): PathBase | undefined {
   if (source.from === "path") return bases.find(({ intent }) => intent.path === source.path);
   return source.from === "base" || source.from === "append" || source.from === "patch" ? base : undefined;
@@ -79,7 +86,10 @@ function idOf({ intent: { path }, head, external, revision }: PathBase, own: Ope
   return operation && { operation, path, revision };
 }
 
-/** The source of a copy or rollback. Compaction checks that there is such a revision with these bytes. */
+/**
+ * The id of the revision that a copy or rollback reads. It is only a candidate base: compaction verifies that the
+ * revision still exists with these bytes.
+ */
 function idOfKnown({
   content: { body },
   path,

@@ -1,3 +1,7 @@
+/**
+ * The stage `execute` of the write pipeline. It writes each new content into a staged (temporary) file, and stores it
+ * for the history: inline in the journal record, as a delta, or as a separate file called an object.
+ */
 import { ChecksumMismatchError, RevisionCorruptError } from "../../errors/index.js";
 import { type Content, sameBytes, unsteadyIn } from "../../model/content.js";
 import { allOf, eachOf } from "../../model/each.js";
@@ -26,7 +30,7 @@ import { stageHardLink } from "./staged-hard-link.js";
 import { type FoundLink, stageLink } from "./staged-link.js";
 import { stagedMetadataOf } from "./staged-metadata.js";
 
-/** Files of one operation that are filled at once. Each keeps one or two chunks in memory. */
+/** How many files of one operation are written concurrently. Each keeps one or two chunks in memory. */
 const PARALLEL = 16;
 const OWNER_READS = 0o400;
 
@@ -37,11 +41,13 @@ interface Written {
   /** Where these bytes are kept for the history; undefined while only the staged file has them. */
   readonly body: Content["body"] | undefined;
   readonly attributes: ResolvedSource["attributes"];
-  /** A small content, whole. It is not in the file yet: one call writes it together with the attributes. */
+  /**
+   * The bytes of a small content, which are only buffered so far. One call later writes them and sets the attributes.
+   */
   readonly held: Uint8Array | undefined;
   readonly prefixes?: StagedFile["prefixes"];
   /**
-   * Set if the bytes derive from a stored revision, which has just been read and verified, and so can be a delta base.
+   * Set if the source was read without damage. A revision that it came from is then verified, and can be a delta base.
    */
   readonly from?: Pick<ResolvedSource, "known">;
 }
@@ -168,7 +174,8 @@ export class Execute {
     } else if (written.body && "object" in written.body) {
       const object = await this.store.share(id, String(part), written.body);
       if (object) locked.attempt.objects.push(object);
-      // A record has space for the checksums of one large content, not for those of many.
+      // Reuse the source's block checksums only in a record with few paths. With more paths, compute coarser ones that
+      // fit into the record.
       const sums = bases.length <= 2 && written.body.sums;
       const body = object && {
         object,
@@ -187,11 +194,11 @@ export class Execute {
     // afterwards.
     const isShut = !written.body && !(mode & OWNER_READS);
     if (!held) await handle.setAttributes(isShut ? { ...wanted, mode: mode | OWNER_READS } : wanted);
-    // Only on a local volume, and only for contents in the journal, does the record make the change durable. All other
-    // staged files are flushed themselves (I1), on a network volume while the record is journaled.
+    // The staged file needs an fsync (I1), unless recovery can rewrite it from inline bytes in the journal. Only local
+    // volumes have such a recovery. On a network volume, a small file's fsync overlaps with the journal write.
     if (written.body && !("inline" in written.body)) await handle.sync();
     else if (written.body && this.volume.kind === "network") handle.beginSync();
-    // The commit point needs the bytes on the disk. Waiting there would also hold up the calls of other operations.
+    // Write the data back now. The commit would otherwise wait for it on the I/O thread, and block other operations.
     else if (written.body && !held) await handle.writeBack();
     const { body: kept, inspected: readBack } = written.body
       ? { body: written.body, inspected: filled }
@@ -240,7 +247,7 @@ export class Execute {
     inlineBytesMax: number,
   ): Promise<Written | FoundLink> {
     const { path } = base.intent;
-    // As a file does, a link keeps the attributes of the one that it replaces.
+    // A symlink that replaces another symlink inherits its attributes.
     if (source.from === "link")
       return { target: source.target, source: source.attributes ?? (base.content?.link && base.content) };
     if (source.from === "upload") {
@@ -249,7 +256,7 @@ export class Execute {
       return { sha256, sizeBytes, body, attributes: replacedFile(base), held: undefined };
     }
     if (source.from === "bytes" && source.bytes.length <= Math.min(inlineBytesMax, this.limits.uploadBytesMax)) {
-      // Not digested once more: what reads back is compared with the digest of what was received.
+      // Reuse the digest of the received bytes. The stage `verify` compares the staged file with it.
       const { sha256, bytes } = source;
       return { sha256, sizeBytes: bytes.length, body: { inline: bytes }, attributes: replacedFile(base), held: bytes };
     }
@@ -257,7 +264,8 @@ export class Execute {
     if (stored?.link) return { target: stored.link, source: stored };
     const held =
       stored && stored.sizeBytes <= Math.min(inlineBytesMax, this.limits.uploadBytesMax) && prefill.holding(stored);
-    // The stage `verify` applies the content rules.
+    // The prefill already holds this revision. Skipping `writeChunks` is safe, since `verify` applies the content
+    // rules.
     if (held)
       return { sha256: stored.sha256, sizeBytes: held.length, body: { inline: held }, attributes: stored, held };
     const given = await resolveSource(source, base, bases, this.store);
@@ -272,8 +280,9 @@ export class Execute {
   }
 
   /**
-   * Begins again from the live file if the store's copy of it is damaged. The new content is then stored whole, so the
-   * damage goes no further. Throws `error` if the live file does not have the digest either.
+   * Handles an `error` from reading the current revision. If the stored copy is corrupt, writes the staged file again
+   * from the live file. The new content is then stored in full, not as a delta on the corrupt copy. Rethrows `error` if
+   * the live file does not match the revision's digest either.
    */
   private async copyLive(
     error: unknown,
@@ -318,8 +327,8 @@ export class Execute {
       throw new RevisionCorruptError({ path: of, revision, where: error.where }, error);
     });
     const inline = held && { inline: held };
-    // The body of a reused revision is inline only if it fits into this record. Otherwise its object is shared, if it
-    // has one.
+    // A small content is stored inline. A larger one that equals a stored revision shares that revision's object, if
+    // any.
     const body = inline ?? (known && "object" in known.content.body ? known.content.body : undefined);
     const sha256 = known?.content.sha256 ?? digest.digest();
     return { sha256, prefixes: digest.prefixes, sizeBytes, body, attributes, held };
@@ -328,8 +337,9 @@ export class Execute {
   /**
    * Copies a new content into the store before it is published (I4), while the staged file is flushed and read back.
    *
-   * On a network volume the flush comes first. There the file may get its space only when it is flushed. If the copy
-   * took the last of it, the flush would fail and end the replica; a copy that finds none is a clean error (I11).
+   * On a network volume the flush comes first. A file server may allocate space only at the flush, and a failed flush
+   * ends the process. So the copy must not take the last free space first. If the copy itself runs out of space, only
+   * this request fails (I11).
    */
   private async keep(locked: LockedOperation, handle: Handle, part: number, paths: number, sizeBytes: number) {
     const { id, signal } = locked.plan.operation;

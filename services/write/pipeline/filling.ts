@@ -1,4 +1,6 @@
-/** Helpers that fill a staged file, shared by the pipeline and large transactions. */
+/**
+ * Helpers that write the content of a staged (temporary) file. The write pipeline and large transactions share them.
+ */
 import { LimitExceededError } from "../../errors/index.js";
 import type { FilePath } from "../../model/path.js";
 import { readHandle } from "../../storage/objects/store.js";
@@ -13,9 +15,7 @@ export async function* readLive(volume: Volume, path: FilePath, sizeBytes: numbe
 }
 
 interface ChunkWriteOptions {
-  /**
-   * A content up to this size is buffered instead of written, since one call writes it together with the attributes.
-   */
+  /** A content up to this size is only buffered. The caller then writes it and sets the attributes in a single call. */
   readonly heldBytesMax: number;
   readonly uploadBytesMax: number;
   /** The field of the request that an error names. */

@@ -12,8 +12,8 @@ export const isFreeing = ({ intents, large }: Pick<Submission, "intents" | "larg
     : intents.length > 0 && intents.every(isRemoval);
 
 /**
- * Lets deletes use the reserved space of a full volume, and keeps other changes from consuming it (I20). `compact`
- * reclaims the space that the batons and journal records of earlier deletes occupy.
+ * Wraps `submit` so that deletes may use the reserved space of a full volume, and other changes may not (I20). Deletes
+ * write metadata, too, and can exhaust the reserve. `compact` is then called to reclaim that space.
  */
 export function withReserve(reserve: Reserve, submit: Submit, compact: () => Promise<void>): Submit {
   const compacting = new SingleFlight();

@@ -1,3 +1,7 @@
+/**
+ * Builds the journal records of a group commit, in which several writes or appends to one path share one staged
+ * (temporary) file. The last change is the leader, and the earlier ones are its followers. Each gets its own revision.
+ */
 import type { Content } from "../../model/content.js";
 import { addRun, baseRange, type Delta, type Run } from "../../model/delta.js";
 import type { Operation } from "../../model/operation-request.js";
@@ -13,8 +17,8 @@ type DeltaBase = Pick<Delta, "deltaBase" | "baseSha256">;
  * leader would have if it alone had made the staged file. `prefixes` are the digests of that file up to the end of each
  * follower's append.
  *
- * Each record has the whole content of its revision, or is a delta against the one before. So the first records of a
- * group are a valid history, also if a power cut has torn the rest.
+ * Each record has the whole content of its revision, or is a delta against the one before. So if a power cut keeps only
+ * the first few records of a group, those still form a valid history.
  */
 export function recordsOf(group: Group, whole: OperationRecord, prefixes: readonly Uint8Array[]): OperationRecord[] {
   const final = whole.changes[0] as PathChange;
@@ -47,7 +51,10 @@ export function recordsOf(group: Group, whole: OperationRecord, prefixes: readon
   });
 }
 
-/** The body of a content that is `baseBytes` of the staged file, and what `member` appends. */
+/**
+ * The stored form of the revision that `member` makes: the first `baseBytes` of the staged file, plus the bytes that
+ * `member` appends.
+ */
 function appended(
   member: Operation,
   { body }: Content,
@@ -58,7 +65,8 @@ function appended(
 ): Content["body"] {
   const own = payloadOf(member);
   if ("inline" in body) return { inline: body.inline.subarray(0, baseBytes + own.length) };
-  // The file has outgrown inline storage, or its base cannot be a delta base. Each revision would need a full copy.
+  // The content is too large to be inline, and has no delta base. Each revision would need a full copy, so dissolve the
+  // group and let its members run alone.
   if (!deltaBase) throw new NotGroupedError();
   const runs: Run<"own">[] = baseRange(0, baseBytes);
   addRun(runs, { source: "own", offset: 0, length: own.length });

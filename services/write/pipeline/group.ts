@@ -1,3 +1,7 @@
+/**
+ * Group commit of small writes or appends that queue for the same path. One change, the leader, runs the stages of the
+ * write pipeline for all. The others, its followers, only wait for the outcome.
+ */
 import { OutcomeUnknownError, SafeOperationError } from "../../errors/index.js";
 import type { LookUpResult } from "../../index/redis/index.js";
 import type { LeaseWait } from "../../model/lease-wait.js";
@@ -8,10 +12,10 @@ import type { Attempt } from "../../storage/protocol/attempt.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
 
-/** The one intent of a change that may be in a group. */
+/** The requested change of a group member. Only operations with exactly one intent can join a group. */
 export const intentOf = ({ intents }: Operation): Intent => intents[0] as Intent;
 
-/** The bytes that such a change writes or appends. */
+/** The bytes that a group member writes or appends. */
 export function payloadOf(operation: Operation): Uint8Array {
   const { source } = intentOf(operation);
   if (source?.from !== "bytes" && source?.from !== "append") throw new TypeError("only writes and appends are grouped");
@@ -24,11 +28,11 @@ export class GroupFollower {
 
   constructor(
     readonly operation: Operation,
-    /** The index's answer about its request id. */
+    /** The lookup of the follower's request id in the Redis index, which shows whether the request is a retry. */
     readonly known: Promise<LookUpResult>,
     readonly wait: LeaseWait,
   ) {
-    // The outcome may come before the follower waits for it.
+    // Prevent an unhandled rejection: the promise may be rejected before the follower awaits it.
     this.outcome.promise.catch(() => undefined);
   }
 
@@ -48,8 +52,9 @@ export class GroupFollower {
 
 /**
  * A group commit: changes of one path that share a lease, a staged file, an fsync and a commit point. The last change
- * is the leader. Only it runs the stages and takes the path's baton (ownership record). Its staged file is the last
- * write, or the base with all appends, so appends to a large file share one copy and one hashing pass.
+ * is the leader. Only it runs the stages and takes the path's baton (ownership record). Its staged (temporary) file
+ * holds the last write, or the old content plus all appends. So appends to a large file share one copy and one hashing
+ * pass.
  *
  * Invariant: the rename of the leader's staged file commits all members, and fencing it stops all. No member is
  * acknowledged before the publication. A group never rejects a change: one that cannot take part is retried alone, and
@@ -62,12 +67,15 @@ export class Group {
     readonly leader: Operation,
   ) {}
 
-  /** The leader's intent, which appends the followers' bytes before its own. */
+  /** The combined intent of the group. For appends, it holds the followers' bytes and then the leader's. */
   get intent(): Intent {
     return this.intentAfter(this.followers, this.leader);
   }
 
-  /** The intent that makes the revision of `member` from the group's base, when `before` go first. */
+  /**
+   * The intent that produces the revision of `member` directly from the file as it was before the group. For an append,
+   * it includes the bytes of the earlier members `before`.
+   */
   intentAfter(before: readonly GroupFollower[], member: Operation): Intent {
     const intent = intentOf(member);
     if (intent.source?.from !== "append") return intent;
@@ -110,8 +118,8 @@ export class Group {
         isUnknown ? new OutcomeUnknownError({ path, operationId, requestId }, error) : new NotGroupedError(),
       );
     }
-    // Any other error may be caused by the followers' bytes, so the leader is retried alone. Internal errors must not
-    // be hidden that way.
+    // The leader keeps an unknown outcome, an internal error or the result of its earlier attempt. Any other error may
+    // have been caused by the followers' bytes, so the leader is retried alone.
     const isOwn = isUnknown || failure?.reason === "INTERNAL" || error instanceof EarlierOutcome;
     return isOwn ? error : new NotGroupedError();
   }

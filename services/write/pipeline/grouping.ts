@@ -1,3 +1,7 @@
+/**
+ * Small changes that queue for the same path's lease (its lock) can commit together as a group. The last member, the
+ * leader, does the work. The others are its followers.
+ */
 import type { LookUpResult } from "../../index/redis/index.js";
 import type { Leases } from "../../locks/leases/leases.js";
 import type { OperationId } from "../../model/operation.js";
@@ -17,14 +21,16 @@ export interface Turn {
   readonly group?: Group;
 }
 
-/** A change that waits for its lease, and may join the group of one before it. */
+/**
+ * A change that waits for its lease. A change ahead of it in the queue may take it into a group, and then sets `role`.
+ */
 interface Candidate {
   readonly operation: Operation;
   readonly sinceMs: number;
   role: Turn | GroupFollower | undefined;
 }
 
-/** Ends the wait of a change that has joined a group. Nothing reports it. */
+/** The internal error that cancels the lease request of a change that has joined a group. Clients never see it. */
 const JOINED = new Error("the change has joined a group");
 
 /**
@@ -41,7 +47,10 @@ export class Grouping {
     private readonly limits: GroupLimits,
   ) {}
 
-  /** `acquiring` is the change's request for its lease. `lookUp` asks the index about a follower. */
+  /**
+   * Waits until the change has the lease or has joined a group. `acquiring` is its pending lease request. `lookUp`
+   * searches the index for a follower's request id, to detect a retry.
+   */
   async turnOf(
     operation: Operation,
     acquiring: Promise<OperationLease>,
@@ -53,7 +62,8 @@ export class Grouping {
     const [got] = await Promise.allSettled([acquiring]);
     this.waiting.delete(operation.id);
     if (own.role) {
-      // The lock servers have granted a second lease, because that of the group has run out.
+      // The change has joined a group, so it needs no lease of its own. It may still have been granted one, if the
+      // group's lease has expired. Release that second lease.
       if (got.status === "fulfilled") got.value.release();
       return own.role;
     }
@@ -74,8 +84,9 @@ export class Grouping {
   }
 
   /**
-   * Whether a change may join a group. One with a precondition may not: of those that expect the same revision, only
-   * the first can succeed. Nor may one under a client lock, whose holder has its own queue.
+   * Whether a change may join a group. Changes with a precondition may not, because only the first of several that
+   * expect the same revision can succeed. Changes under a client lock may not either, because they wait in a separate
+   * queue.
    */
   private mayShare({ intents, checks, isAlone, under, underLock, fencingLocks, standing }: Operation): boolean {
     const [intent] = intents;
@@ -88,7 +99,10 @@ export class Grouping {
     return isPlain && isFree && source.bytes.length <= this.limits.inlineBytesMax && this.volume.allows("groups");
   }
 
-  /** `first`, and the changes behind it up to the first that does not fit. Their waits end. */
+  /**
+   * Collects `first` and the changes queued behind it, stopping at the first incompatible one. Cancels the lease
+   * requests of the changes that join.
+   */
   private gather(first: Candidate): Candidate[] {
     const members = [first];
     let sizeBytes = payloadOf(first.operation).length;
@@ -104,7 +118,10 @@ export class Grouping {
   }
 }
 
-/** The maximum payload of a group. It fits into the space that the smallest `recordBytesMax` leaves for a delta. */
+/**
+ * The maximum total bytes that a group writes or appends. The combined appends must fit into one journal record as a
+ * delta, even with the smallest allowed `recordBytesMax`.
+ */
 const GROUP_BYTES_MAX = 480 * 1024;
 
 /**

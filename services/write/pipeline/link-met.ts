@@ -2,11 +2,11 @@ import { PathNotPlainError } from "../../errors/index.js";
 import type { Submit } from "./submit.js";
 
 /**
- * An operation has run into a symbolic link, and lacks a prerequisite. Nothing was changed, and it can be retried.
- * `needs` is:
+ * An operation lacks a prerequisite, usually because it has met a symbolic link. Nothing was changed, and the operation
+ * can be retried. `needs` is:
  *
- *     upgrade     the format of the volume allows no links yet, or no new rights of a directory
- *     directory   its source turned out to be a link, and a link is staged in a directory
+ *     upgrade     the volume's format is too old to record symlinks, or permission changes of directories
+ *     directory   the source is a symlink, which needs a temporary directory instead of a single temporary file
  */
 export class LinkMetError extends PathNotPlainError {
   constructor(

@@ -12,9 +12,9 @@ import { ignoreNotPlain, unless, type Volume } from "../../volume/volume.js";
 type Destination = { readonly path: FilePath; readonly ups: number } | { readonly problem: string };
 
 const SLASH = "/".charCodeAt(0);
-/** The `..` and `.` with which a target begins. */
+/** Matches the leading `..` and `.` components of a link target. */
 const CLIMB = /^(\.{0,2}(\/|$))*/;
-/** As many links as Linux follows. */
+/** The maximum number of symlinks to follow in one path. Linux has the same limit. */
 const HOPS_MAX = 40;
 
 /**
@@ -41,7 +41,10 @@ export function destinationOf(path: string, target: Uint8Array): Destination {
   return problem ? { problem: `leads to a path that ${problem}` } : { path: destination as FilePath, ups };
 }
 
-/** Whether a moved link leads to where it led before, or to something readable that moves with it. */
+/**
+ * Whether moving a link from `origin` exposes nothing new. That is so if its destination stays the same, or if the
+ * destination moves along with it and the caller may read it.
+ */
 function leadsAsBefore(
   { path, movedFrom }: Intent,
   origin: FilePath,
@@ -68,8 +71,9 @@ function locationAbove(path: string, count: number): string {
 }
 
 /**
- * A link may come to point to a directory. So creating, replacing or removing one requires the permission on the whole
- * subtree at its path. Throws PERMISSION_DENIED.
+ * Requires the caller's permission on the whole subtree at a link's path, in order to create, replace or remove the
+ * link. The destination may be a directory, now or later, and the link then decides what all paths below it show.
+ * Throws PERMISSION_DENIED.
  */
 export function demandLinkTree({ path, source }: Intent, rights: LinkRights | undefined): void {
   const isOwnRevision = source?.from === "revision" && source.path === path;
@@ -98,7 +102,7 @@ export async function checkLink(
   if (origin && leadsAsBefore(intent, origin, target, rights)) return;
   const destination = readable(path, target, rights);
   if ("problem" in destination) throw new LinkDeniedError({ path, problem: destination.problem });
-  // Each link on the way is judged as if the caller made it.
+  // The destination may lead through existing links. Apply the same check to each, so that they grant no extra access.
   const end = await follow(volume, path, destination.path, (name, met) => readable(name, met, rights));
   if ("problem" in end) throw new LinkDeniedError({ path, problem: end.problem });
 }
@@ -135,8 +139,7 @@ async function follow(
 }
 
 /**
- * The first symlink among the components of `location`. Undefined if there is none before `own`, the link being
- * created.
+ * The first symlink among the components of `location`, if any. The search stops at `own`, the path of the new link.
  */
 async function firstLinkIn(volume: Volume, location: FilePath, own: FilePath) {
   for (const name of [...ancestorsOf(location).reverse(), location]) {
@@ -159,7 +162,10 @@ export async function linkAt(volume: Volume, path: FilePath): Promise<Uint8Array
   return live && (await volume.readLink(live));
 }
 
-/** The target of the link that a change would make of the files as they are now; undefined when it makes none. */
+/**
+ * For a dry run: the target of the symlink that the change would create, given the current files. Undefined if the
+ * change would create no symlink.
+ */
 export async function expectedLink(volume: Volume, { source }: Intent): Promise<Uint8Array | undefined> {
   switch (source?.from) {
     case "link":
@@ -175,7 +181,7 @@ export async function expectedLink(volume: Volume, { source }: Intent): Promise<
   }
 }
 
-/** `checkLink` without a change. */
+/** Runs `checkLink` for a dry run, on the link that the change would create. */
 export async function checkExpectedLink(volume: Volume, intent: Intent, rights: LinkRights | undefined): Promise<void> {
   const target = await expectedLink(volume, intent);
   if (target) await checkLink(volume, intent, target, rights);

@@ -12,7 +12,7 @@ import { destinationOf, linkAt, linkEndOf } from "./link-rule.js";
 
 const PARALLEL = 4;
 
-/** Who makes a link. */
+/** The caller that creates a symlink, with its permissions. */
 export interface LinkMaker extends Asker {
   readonly linkRights?: LinkRights | undefined;
 }
@@ -33,8 +33,9 @@ export class LinkedContents {
   ) {}
 
   /**
-   * Throws CONTENT_REJECTED. The link is stored at `path`. `shown` is its path as seen through the new link, and
-   * selects the rules.
+   * Checks the files behind the symlink at `path`, and throws CONTENT_REJECTED. `shown` selects the rules. It equals
+   * `path` for the new link itself. For a nested link, it is the path under which that link appears through the new
+   * link.
    */
   async check(path: FilePath, target: Uint8Array, shown: string = path): Promise<void> {
     const { rules, volume, maker } = this;
@@ -47,7 +48,8 @@ export class LinkedContents {
     try {
       rules.checkLink(shown, first, type === "file");
       const key = JSON.stringify([end, names]);
-      // Resolution ends at a symlink only in a cycle.
+      // Skip a missing destination and a visited directory. `end` is a symlink only if the links form a cycle; skip
+      // that, too.
       if (!end || !type || type === "symlink" || (type === "directory" && this.entered.has(key))) return;
       this.entered.add(key);
       await this.checkEntry(end, type, shown);
@@ -63,7 +65,7 @@ export class LinkedContents {
     maker.signal.throwIfAborted();
     if (type === "file") {
       const ofFile = rules.at(shown);
-      // Another program may have deleted it since it was listed.
+      // Ignore a file that another program has deleted since the listing.
       if (ofFile) await this.checkFile(ofFile, path).catch(ignoreGone);
     } else if (type === "symlink") {
       const target = await linkAt(volume, path);

@@ -16,7 +16,11 @@ import type { Grouping, Turn } from "./grouping.js";
 import { LockedOperation, type OperationLease } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 
-/** Waits for the lease, and asks the index about the request id and the paths. Changes nothing on the volume. */
+/**
+ * The stage `lock` of the write pipeline. It acquires the lease, an expiring lock on the operation's paths. It also
+ * asks the Redis index whether the request id was used before, and for each path's last operation. It changes nothing
+ * on the volume.
+ */
 export class Lock {
   constructor(
     private readonly leases: Leases,
@@ -28,7 +32,7 @@ export class Lock {
     private readonly outcomes: Pick<Outcomes, "find">,
   ) {}
 
-  /** For an operation that is in no group. */
+  /** Acquires the lease without ever joining a group commit. */
   run(plan: Plan): Promise<LockedOperation> {
     return this.runOrJoin({ ...plan, operation: { ...plan.operation, isAlone: true } }) as Promise<LockedOperation>;
   }
@@ -42,8 +46,8 @@ export class Lock {
   }
 
   /**
-   * The retry of a request that committed before its client lock ended still gets the original outcome (I5). That needs
-   * no lease.
+   * Handles a request whose client lock has ended. If the request had already committed, this is a retry, and must get
+   * the original outcome (I5). That needs no lease, so a dummy lease is used. Otherwise rethrows `error`.
    */
   private async replayWithoutLock(plan: Plan, error: unknown): Promise<LockedOperation> {
     const { operation } = plan;
@@ -68,8 +72,9 @@ export class Lock {
     if (turn instanceof GroupFollower) return turn;
     const { lease, group }: Turn = turn;
     try {
-      // The early answer lacks operations that committed before the lease was granted. The stage `backup` finds those
-      // by the batons, with their request ids. After a wait there may be too many of them, so the index is asked again.
+      // `early` was sent along with the lease request, so it misses operations that committed before the lease was
+      // granted. The stage `backup` finds those by walking each path's records. After a wait that walk could be long,
+      // so ask the index again.
       const lookingUp = early && !lease.hasWaited && !lease.isKept ? early : this.lookUp(operation, lease);
       // Await the lookup, so that an unavailable index fails the change before it touches the volume. With a lease
       // cached from an earlier change, the lookup runs concurrently instead, unless the last one failed.
@@ -108,8 +113,8 @@ export class Lock {
   }
 
   /**
-   * Asks the index for the request id and the last indexed operations of the paths. It need not be asked when the
-   * request id is certainly new and the lease knows the last operation of the path.
+   * Asks the index for the request id and for each path's last indexed operation. Skips the query if the request id is
+   * certainly new, and a cached lease remembers the path's last operation.
    */
   private lookUp(operation: Operation, { lastOperation }: OperationLease): Promise<LookUpResult> {
     const only = (operation.intents[0] ?? operation.checks[0])?.path;
@@ -125,13 +130,15 @@ export class Lock {
     const earlier = isRepeatable ? this.announcer.operationOf(operation) : undefined;
     const asked = this.index.lookUp(ownedId(identity, requestId), paths, { msMax: lockWaitMs, signal });
     const lookingUp = earlier ? asked.then((known) => ({ ...known, earlier })) : asked;
-    // The stage that awaits the answer reports a failure.
+    // Prevent an unhandled rejection. The stage that awaits the lookup reports its failure.
     lookingUp.catch(() => undefined);
     return lookingUp;
   }
 }
 
-/** A lease that the caller holds over several operations, and releases itself. */
+/**
+ * Wraps a lease that the caller holds across several operations. `release` does nothing, since the caller releases it.
+ */
 const unowned = ({ lost, assertHeld }: Lease): OperationLease => ({
   lost,
   assertHeld,

@@ -11,13 +11,16 @@ import type { Plan } from "./plan.js";
 /** The lease of one operation: acquired for it, or supplied by its caller. */
 export type OperationLease = Lease & Omit<HeldLease, "id" | "entry" | "leave">;
 
-/** Result of `lock`: the operation holds the lease of all its paths. Its attempt has not begun. */
+/**
+ * The result of the pipeline stage `lock`: an operation that holds the lease (expiring lock) on all its paths. It has
+ * not touched the volume yet. Later stages do that through `attempt`, which runs the commit protocol.
+ */
 export class LockedOperation implements AsyncDisposable {
-  /** Live names that the stages have opened. They are closed when the operation ends. */
+  /** The directory and file handles that the stages have opened. They are closed when the operation ends. */
   readonly held = new AsyncDisposableStack();
-  /** What the index must learn of the operation; undefined until the stage `commit` hands its record to the journal. */
+  /** The pending update of the Redis index. Undefined until the stage `commit` journals the operation's record. */
   announcement: Announcement | undefined;
-  /** When the operation got its lease: the modification time of its files. */
+  /** The time at which the operation got its lease. It is the default mtime of the files that it writes. */
   readonly timeMs = Date.now();
 
   /** Emitted when the lease is released. */
@@ -30,7 +33,7 @@ export class LockedOperation implements AsyncDisposable {
     readonly attempt: Attempt,
     /** The index's answer: an earlier operation with this request id, and the last indexed operation of each path. */
     readonly known: Promise<LookUpResult>,
-    /** Whether that answer has come, and names an earlier operation. */
+    /** True if `known` has already shown that this request is the retry of a committed operation. */
     readonly isRepeated: boolean,
     /** Set if the operation is the leader of a group commit. */
     readonly group?: Group,
@@ -43,8 +46,8 @@ export class LockedOperation implements AsyncDisposable {
   }
 
   /**
-   * As `assertHeld`, for `Attempt`. Called only before the record is journaled: from then on only the commit rename
-   * decides the outcome.
+   * Throws if the lease is known to be lost, or the call was cancelled. `Attempt` uses this as its abort signal. It is
+   * not called once the record is journaled, because from then on only the commit rename decides the outcome.
    */
   throwIfAborted(): void {
     this.lease.lost.throwIfAborted();
@@ -52,7 +55,9 @@ export class LockedOperation implements AsyncDisposable {
     this.group?.throwIfAborted();
   }
 
-  /** Notes this operation as the last one on its path, so that the next one need not ask the index. */
+  /**
+   * Stores this operation's id in the lease. The next operation that reuses the lease can then skip its index lookup.
+   */
   committed(): void {
     const { id, intents, checks } = this.plan.operation;
     if (intents.length + checks.length === 1) this.lease.lastOperation = id;
@@ -67,7 +72,8 @@ export class LockedOperation implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.lease.release();
     this.released.emit(performance.now() - this.sinceMs);
-    // The answer does not wait for the files to be closed. A failed close ends the incarnation by itself (I10).
+    // Close the files in the background, so that the response need not wait. No error handling is needed here: the
+    // volume layer ends the process after a failed close (I10).
     void Promise.all([this.held.disposeAsync(), this.attempt[Symbol.asyncDispose]()]);
   }
 }

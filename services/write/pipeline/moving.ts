@@ -11,7 +11,10 @@ import { type DeltaPlanner, replacedBy } from "./delta-planner.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { StagedFile } from "./staged.js";
 
-/** Stages the file of a move so that it keeps its inode (storage/protocol/moved-files.ts). */
+/**
+ * Prepares the target of a move under a temporary (staged) name. It uses a hard link to the source where possible, so
+ * that the file keeps its inode (storage/protocol/moved-files.ts).
+ */
 export class Moving {
   constructor(
     private readonly volume: Volume,
@@ -20,7 +23,10 @@ export class Moving {
     private readonly limits: Pick<BackupLimits, "inlineBytesMax" | "recordBytesMax">,
   ) {}
 
-  /** `copy` fills the staged file with the content of the source, and stores that for the history. */
+  /**
+   * Stages the move's target, which is `bases[part]`. `copy` is the fallback: it writes the source's content into the
+   * staged file, and stores a full copy in the history.
+   */
   async stage(
     locked: LockedOperation,
     bases: readonly PathBase[],
@@ -30,8 +36,8 @@ export class Moving {
   ): Promise<StagedFile> {
     const base = bases[part] as PathBase;
     const { intent, content, inode, mtimeNs } = replacedBy(source, base, bases) as PathBase;
-    // Symlinks are recreated. Files are copied, with a warning, if other hosts' caches would still find the same inode
-    // at the source path.
+    // A symlink is always recreated. A file is copied on volumes with `keepsOldNames`, where other hosts' caches would
+    // still find a moved inode at its old path.
     if (!content || content.link || this.volume.keepsOldNames) return await copy();
     const body = await this.bodyOf(locked, source, base, bases, content);
     const copied = body ? undefined : await copy();
@@ -62,8 +68,8 @@ export class Moving {
   }
 
   /**
-   * The record's body for a content that is moved without a copy: inline bytes or a delta. Undefined if neither is
-   * possible.
+   * Tries to represent the moved content within the journal record: as inline bytes, or as a delta against the source's
+   * revision. Undefined if the history needs a full copy instead.
    */
   private async bodyOf(
     { plan: { operation } }: LockedOperation,

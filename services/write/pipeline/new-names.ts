@@ -7,8 +7,9 @@ interface Feature {
 }
 
 /**
- * Call this before storing any of `paths`. Version 0.3.0 would misread the escaped form of an unusual name, so such a
- * path enables the format feature `exact-trees`, which locks that version out. Throws OlderReplicaError while it runs.
+ * Call this before storing any of `paths`. Unusual names, such as invalid UTF-8, are stored in an escaped form that
+ * version 0.3.0 would misread. So such a name enables the format feature `exact-trees`, which locks that version out.
+ * Throws OlderReplicaError while a replica of that version is running.
  */
 export async function admitNames(
   feature: Feature,
@@ -21,7 +22,10 @@ export async function admitNames(
       return await feature.requireExactTrees("A name that version 0.3.0 does not take", signal);
 }
 
-/** `admitNames` for each change. A large transaction does that itself, when it has listed its trees. */
+/**
+ * Wraps `submit` so that it calls `admitNames` first. A large transaction makes that call itself, because its paths are
+ * known only once it has listed its trees.
+ */
 export const withNewNames =
   (submit: Submit, feature: Feature): Submit =>
   (wanted, onBegin) => {

@@ -14,7 +14,7 @@ import type { Prepared } from "./prepare.js";
 import type { Staged } from "./staged.js";
 import type { Verified } from "./verify.js";
 
-/** The stages. Each takes the results of the stages before it, so that none of them can be left out. */
+/** The stages of the write pipeline. Each takes the results of earlier stages, so the types forbid skipping a stage. */
 export interface Stages {
   validate(operation: Operation): Promise<Plan>;
   lock(plan: Plan): Promise<LockedOperation | GroupFollower>;
@@ -27,8 +27,8 @@ export interface Stages {
 }
 
 /**
- * The life of one operation. The order of the stages stands here alone: no stage knows the next one. A small write goes
- * to the volume in `prepare` and in `commit`; docs/internals/architecture.md follows it step by step.
+ * Runs one operation through the stages. Only this function and `change` define their order; no stage calls another. A
+ * small write does its file I/O in `prepare` and `commit`. docs/internals/architecture.md walks through an example.
  */
 async function run(operation: Operation, on: Stages, stage: Stage): Promise<Receipt> {
   const plan = await stage("validate", () => on.validate(operation).catch(untouched));
@@ -91,9 +91,11 @@ export class Pipeline {
   }
 
   async run(operation: Operation): Promise<Finished> {
-    // Each path takes one slot, capped at half of the limit, so that a large operation and others can run concurrently.
+    // The operation takes one of the `operationsMax` slots per path. It takes at most half of all slots, so that other
+    // operations can run beside a large one.
     const paths = Math.min(operation.intents.length + operation.checks.length, this.paths.share);
-    // Restores are not charged to their callers' quotas: together they already keep to a quarter of the limit.
+    // The slots of a restore do not count towards its caller's quota. Restores already limit themselves to a quarter of
+    // all slots.
     using _slot = this.paths.take(operation.isRestore ? OWN_WORK : permitOf(operation), paths);
     this.operations += 1;
     const timings: StageTiming[] = [];

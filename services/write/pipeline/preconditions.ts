@@ -4,14 +4,20 @@ import { type Check, type Intent, isCreateOnly } from "../../model/operation-req
 import { etagOf, type Head, outsideEtagOf } from "../../storage/protocol/heads.js";
 import type { Stat } from "../../volume/volume.js";
 
-/** What a path holds, for preconditions. `revision` is 0 for what is no revision, such as an external change. */
+/**
+ * The current entry at a path, as preconditions see it. `revision` is 0 for a directory, and for a file that another
+ * program has changed since its last revision.
+ */
 export interface FoundFile {
   readonly type?: string;
   readonly etag: string;
   readonly revision: number;
 }
 
-/** `isHead` says that `stat` is what `head` left at the path. */
+/**
+ * Describes the entry with `stat`; undefined if there is none. `head` is the path's newest revision, and `isHead` says
+ * whether the entry still matches it.
+ */
 export function foundOf({
   stat,
   isHead,

@@ -1,3 +1,8 @@
+/**
+ * To save a round trip, the write pipeline predicts a new file's content and attributes, and writes them early into the
+ * staged (temporary) file. The prediction is called a prefill. This file keeps a correct prefill, and discards a wrong
+ * one.
+ */
 import { type Content, sameBytes } from "../../model/content.js";
 import { hasOnlyModeAndOwner, sameOwner } from "../../model/file-metadata.js";
 import { fastPathCounts } from "../../storage/protocol/fast-path/counts.js";
@@ -5,7 +10,7 @@ import type { Prefill } from "../../storage/protocol/fast-path/jobs.js";
 import { volumeUser } from "../../volume/user.js";
 import type { Attributes, Handle, Inspected } from "../../volume/volume.js";
 
-/** Whether the file with `stat`, which was filled with `prefill`, holds `bytes` with the attributes `wanted`. */
+/** Whether the prefill was correct, so that the staged file already holds `bytes` with the attributes `wanted`. */
 const isRight = (prefill: Prefill, { stat }: Inspected, bytes: Uint8Array, wanted: Attributes): boolean =>
   prefill.mode === wanted.mode &&
   prefill.mtimeNs === wanted.mtimeNs &&
@@ -14,25 +19,25 @@ const isRight = (prefill: Prefill, { stat }: Inspected, bytes: Uint8Array, wante
   hasOnlyModeAndOwner(wanted) &&
   (prefill.bytes === bytes || sameBytes(prefill.bytes, bytes));
 
-/**
- * A staged file into which the stage `prepare` may have written all or part of a prefill: the predicted content and
- * attributes.
- */
+/** A staged file that may already hold all or part of a prefill. */
 export class Prefilled {
   constructor(
     readonly handle: Handle,
     private readonly prefill: Prefill | undefined,
-    /** Set if the whole prefill is in the file. */
+    /** The stat and digest that were read back from the file. Set only if the whole prefill was written. */
     private filled: Inspected | undefined,
   ) {}
 
-  /** The bytes of `content`, if they are the prefill and have read back with its digest. */
+  /**
+   * Returns the content's inline bytes if the file was prefilled with them and has the right digest. Otherwise
+   * undefined.
+   */
   holding({ body, sha256 }: Content): Uint8Array | undefined {
     const isPrefill = "inline" in body && body.inline === this.prefill?.bytes;
     return isPrefill && this.filled && sameBytes(this.filled.sha256, sha256) ? body.inline : undefined;
   }
 
-  /** `Handle.fill`, which has nothing left to do if the prefill was right. */
+  /** Writes `bytes` and sets the attributes, unless the prefill was correct. Returns the file's stat and digest. */
   async fill(bytes: Uint8Array, wanted: Attributes): Promise<Inspected> {
     if (this.prefill && this.filled && isRight(this.prefill, this.filled, bytes, wanted)) return this.filled;
     await this.discard();

@@ -14,10 +14,10 @@ const bytesOf = (content: Content | undefined): Uint8Array | undefined =>
   content ? ("inline" in content.body ? content.body.inline : undefined) : NOTHING;
 
 /**
- * Predicts the new files of an operation (prefills) from the last known revisions of their paths. `prepare` writes them
- * speculatively, in the same job of the I/O thread that takes the batons, which saves a round trip. Correctness never
- * depends on a prediction: the stage `execute` computes the real content and attributes, and rewrites the file if they
- * differ.
+ * Predicts the new files of an operation (prefills) from the last known revisions of their paths. The stage `prepare`
+ * writes them speculatively to temporary files. That saves a round trip to the I/O thread, because it shares the job
+ * that takes the batons (per-path ownership records). Correctness never depends on a prediction: the stage `execute`
+ * computes the real content and attributes, and rewrites the file if they differ.
  */
 export class Prefills {
   constructor(
@@ -28,14 +28,14 @@ export class Prefills {
   ) {}
 
   async of(intents: readonly Intent[], timeMs: number): Promise<(Prefill | undefined)[]> {
-    // On a network volume each call is a round trip, so a prefill saves nothing.
+    // Skip network volumes. Each file call there is a round trip to the server, so batching the calls saves nothing.
     if (this.volume.kind === "network" || intents.length > FAST_PATH_PATHS_MAX) return [];
     const prefills: (Prefill | undefined)[] = [];
     const nowNs = BigInt(timeMs) * 1_000_000n;
     try {
       for (const intent of intents) prefills.push(await this.prefill(intent, nowNs));
     } catch {
-      // The stage that needs the record meets the same error, and reports it.
+      // A prediction is optional, so ignore the error. A later stage that needs the same record reports it.
     }
     return prefills;
   }

@@ -1,3 +1,8 @@
+/**
+ * The stage `prepare` of the write pipeline. New files are first staged under a temporary name, and later published at
+ * their live (user-visible) paths. A baton is a path's ownership record, which an operation must take before it changes
+ * the path.
+ */
 import { type ClientLocks, namesLocks } from "../../locks/client-locks/client-locks.js";
 import { isSameRequest } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
@@ -9,26 +14,29 @@ import type { Plan } from "./plan.js";
 import { Prefilled } from "./prefilled.js";
 import type { Prefills } from "./prefills.js";
 
-/** What `prepare` left for one intent. */
+/** The result of `prepare` for one changed path. */
 export interface PreparedPath {
-  /** The staged file, which may hold a prefill; undefined where no file is made. */
+  /** The staged file, which may already hold a predicted content. Undefined if the change creates no file. */
   readonly file: Prefilled | undefined;
-  /** The live path as it was once all batons were taken; undefined where the fast path did not get that far. */
+  /** The stat of the live path, taken after all batons were acquired. Undefined if a later stage has to take it. */
   readonly probe: Omit<PathProbe, "filled"> | undefined;
 }
 
 /** Result of `prepare`: the staged name exists, and the operation owns the batons of all its paths. */
 export interface Prepared {
-  /** By index of the intent. */
+  /** One entry for each of the operation's `intents`, in the same order. */
   readonly paths: readonly PreparedPath[];
-  /** True if the operation was still staged after the probes. Then no competitor had published at their paths. */
+  /**
+   * True if the staged name still existed after the probes. A competing operation must rename that name away before it
+   * changes any of the paths, so the probes cannot have seen a competitor's change.
+   */
   readonly areProbesProven: boolean;
 }
 
 /**
- * The stage between `lock` and `backup`: creates the operation's staged (temporary) name and takes the batons (per-path
- * ownership records). For a small change, the same job also stats the live file, writes the predicted new content (the
- * prefill) and reads it back. Later stages repeat this I/O only if a result is missing or the prediction was wrong.
+ * The stage between `lock` and `backup`: creates the operation's staged name and takes the batons. For a small change,
+ * the same job also stats the live file, writes the predicted new content (the prefill) and reads it back. Later stages
+ * repeat this I/O only if a result is missing or the prediction was wrong.
  */
 export class Prepare {
   constructor(
@@ -37,11 +45,12 @@ export class Prepare {
   ) {}
 
   async run({ operation }: Plan, locked: LockedOperation): Promise<Prepared> {
-    // The stage `backup` answers a retried request with its original outcome, which needs nothing on the volume.
+    // The retry of a committed request needs no files or batons. The next stage, `backup`, returns its original
+    // outcome.
     if (locked.isRepeated) return { paths: [], areProbesProven: false };
     const { intents, checks } = operation;
     const prefills = await this.prefills.of(locked.group ? [locked.group.intent] : intents, locked.timeMs);
-    // The stage `backup` reports a failure of the index.
+    // The index only supplies a hint here, so ignore its errors. The stage `backup` reports them.
     const indexed = (path: FilePath) =>
       locked.known.then(
         ({ heads }) => heads.get(path),
@@ -50,13 +59,14 @@ export class Prepare {
     const { files, probes, isStillStaged } = await locked.attempt
       .enter(locked, prefills, indexed)
       .catch((error: unknown) => {
-        // The unpublished operation that blocks the path may be an earlier attempt of this same request (I5).
+        // A committed operation that could not be published blocks the path. If it is an earlier attempt of this same
+        // request, return its outcome instead of an error (I5).
         const isOwn = error instanceof UnpublishedError && isSameRequest(error.record, operation);
         throw isOwn ? new EarlierOutcome(error.record) : error;
       });
     for (const { live } of probes) locked.held.use(live);
-    // The lease lasted until the batons were taken. From here on a competitor must take them, and so resolve this
-    // operation, before it can publish (I3).
+    // Check that the lease lasted until the batons were taken. From here on the batons protect the paths: a competitor
+    // must abort or complete this operation before it can change them (I3).
     locked.assertHeld();
     if (namesLocks(operation))
       await this.clientLocks.assertInForce(operation, intents[0]?.path ?? checks[0]?.path ?? "");

@@ -16,8 +16,9 @@ export const notPublished = (error: UnpublishedError): NotPublishedError =>
   );
 
 /**
- * Throws if the change is committed but not visible in the live files. The pipeline returns a receipt for every commit,
- * so that the audit trail and metrics count it; handlers call this before they report success.
+ * Throws if the change is committed, but could not be applied to the user-visible files. The pipeline treats that case
+ * as a success, so that the audit trail and metrics count the commit. So handlers must call this before they report
+ * success to the client.
  */
 export function assertPublished(finished: Finished): Finished {
   if (finished.receipt.unpublished) throw finished.receipt.unpublished;

@@ -17,8 +17,9 @@ const FINISH_RETRY_MS = 100;
 const FINISH_RETRY_MS_MAX = 5_000;
 
 /**
- * For an operation that failed: finds out from the volume whether it committed, and stops it if it did not.
- * A committed change is never undone.
+ * The pipeline stage that runs after another stage has failed. It finds out from the volume whether the operation has
+ * committed. If not, it aborts the operation. If so, it publishes the operation, which applies it to the user-visible
+ * files. A committed change is never undone.
  */
 export class Recover {
   constructor(
@@ -26,7 +27,7 @@ export class Recover {
     private readonly store: Store,
     private readonly waiting: WaitingOperations,
     private readonly onError: (error: unknown) => void,
-    /** Called when an operation is finished whose receipt said that it was not published. */
+    /** Called when this class has published an operation, possibly long after the client was told of the delay. */
     private readonly onPublished: (operation: OperationId) => void,
   ) {}
 
@@ -41,13 +42,12 @@ export class Recover {
     try {
       outcome = attempt.hasCommitted ? "COMMITTED" : await attempt.stop(reason);
     } catch (error) {
-      // The volume does not tell whether the operation was stopped, or the journal did not take the abort record.
+      // The abort has failed, on the volume or in the journal. If a record may exist, the outcome is unknown for now.
       if (attempt.record) {
         this.resolveLater(locked, reason, error);
         throw new OutcomeUnknownError(names, new AggregateError([failure, error]));
       }
-      // Without a record it has not tried to commit and never will. The replica that meets its staged name next stops
-      // it.
+      // An operation without a journal record cannot have committed. The path's next writer fences its temporary file.
       this.onError(error);
       outcome = "NOT_COMMITTED";
     }
@@ -86,8 +86,8 @@ export class Recover {
   }
 
   /**
-   * Publishes a committed operation, and repeats that until it succeeds. Only the first try delays the answer. Any
-   * operation that meets one of its batons may finish it, too. Returns the error of the first try.
+   * Publishes a committed operation, and returns the error of the first attempt, if any. Further attempts run in the
+   * background. The next writer of one of its paths may also complete the publication.
    */
   private async finish(locked: LockedOperation, waitMs = FINISH_RETRY_MS): Promise<unknown> {
     try {
@@ -97,7 +97,8 @@ export class Recover {
       return undefined;
     } catch (error) {
       if (error instanceof UnpublishedError && (await this.waiting.begin(error).catch(this.onError))) {
-        // No baton names it as its owner any more, so checkpoints may pass its record.
+        // The blocked paths are now marked as waiting on the volume. Recovery no longer needs to replay the record, so
+        // report the operation as finished, which lets the journal's checkpoint advance.
         locked.announcement?.finished();
         this.publishLater(locked.attempt.operation);
         return error;

@@ -2,8 +2,8 @@ import { hash } from "node:crypto";
 import type { Check, Intent, Precondition, Source } from "../../model/operation-request.js";
 
 /**
- * Digests all that a request asks for. A request id that comes again with another digest was used for something else
- * (I5). Intents and checks must be sorted by path. `asked` replaces both (see `Submission`).
+ * Hashes the parameters of a request. A repeated request id with the same digest is a retry; with another digest it is
+ * an error (I5). `intents` and `checks` must be sorted by path. If `asked` is given, it is hashed instead of them.
  */
 export function requestSha256(intents: readonly Intent[], checks: readonly Check[] = [], asked?: unknown): Uint8Array {
   const checked = checks.map(({ path, precondition }) => [path, ...conditions(precondition)]);
@@ -13,7 +13,10 @@ export function requestSha256(intents: readonly Intent[], checks: readonly Check
 
 const conditions = ({ etag, ifRevision }: Precondition): unknown[] => [etag ?? null, ifRevision ?? null];
 
-/** What a request asks of one path, as JSON. Its form must not change: a retry may reach a newer version. */
+/**
+ * The canonical JSON form of one path's change. The form must never change, because a retry may reach a newer version
+ * of the service, and must get the same digest there.
+ */
 function canonicalFormOf({ path, kind, source, mode, precondition, mtimeNs, xattrs, createOnly }: Intent): unknown {
   const plain = [path, kind, source ? contentOf(source) : null, mode ?? null, ...conditions(precondition)];
   if (mtimeNs === undefined && !xattrs && !createOnly) return plain;

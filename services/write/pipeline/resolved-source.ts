@@ -8,7 +8,7 @@ import type { PathBase } from "./base.js";
 /** The bytes for a new file, and the attributes that it takes over from its source. */
 export interface ResolvedSource {
   readonly chunks: AsyncIterable<Uint8Array>;
-  /** For a group commit of appends: the content's length after each follower's append. */
+  /** Set if several appends commit together: the content's length after each append except the last. */
   readonly ends?: readonly number[];
   /** Set when the bytes are exactly those of a revision that the store has. */
   readonly known: { readonly content: Content; readonly path: FilePath; readonly revision: number } | undefined;
@@ -18,10 +18,16 @@ export interface ResolvedSource {
 
 export type FillSource = Exclude<Source, { from: "upload" | "link" }>;
 
-/** The file that a new one takes its attributes from. A link has none that would suit a file. */
+/**
+ * The replaced file, whose attributes the new file inherits. Undefined for a symlink, whose attributes do not suit a
+ * file.
+ */
 export const replacedFile = ({ content }: PathBase): Content | undefined => (content?.link ? undefined : content);
 
-/** Finds the bytes and attributes for a source. `bases` are those of all paths, since a move reads another path's. */
+/**
+ * Finds the bytes and attributes of a new file. `base` is the current state of its path. `bases` has the states of all
+ * paths of the operation, because a move reads from another path.
+ */
 export async function resolveSource(
   source: FillSource,
   base: PathBase,
@@ -82,7 +88,7 @@ export function checkEdits(edits: readonly Edit[], sizeBytes: number): void {
 export async function* edited(chunks: AsyncIterable<Uint8Array>, edits: readonly Edit[]): AsyncGenerator<Uint8Array> {
   let next = 0;
   let start = 0;
-  /** The offset after the last edit, where the old content goes on. */
+  /** The offset in the old content from which copying continues. */
   let from = 0;
   for await (const chunk of chunks) {
     const end = start + chunk.length;

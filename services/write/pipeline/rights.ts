@@ -1,3 +1,4 @@
+/** Decides the rights of new files and directories: their owner, mode, ACLs and extended attributes. */
 import { PathNotFoundError } from "../../errors/index.js";
 import { type DirectoryRights, NO_ACL, permissionsIn, withMode } from "../../model/acl.js";
 import {
@@ -30,7 +31,7 @@ import {
 
 /** The attributes that a new file is to get. */
 export interface FileRights extends Omit<FileMetadata, "owner">, Pick<Attributes, "demandsXattrs" | "isGroupBound"> {
-  /** Undefined for the user and the group that the service runs as. */
+  /** The intended owner. Undefined means the user and group of the service. */
   readonly owner: FileOwner | undefined;
   /** The source has privileges, such as setuid bits or capabilities, that the new file must not get. */
   readonly isStripped: boolean;
@@ -39,9 +40,9 @@ export interface FileRights extends Omit<FileMetadata, "owner">, Pick<Attributes
 type Placed = Pick<Intent, "path" | "kind" | "source" | "owner" | "xattrs">;
 
 /**
- * Whether the new file is a revision of the same path, or is moved here, with no new owner. Only such a file keeps its
- * special bits and capabilities, so that no caller can attach them to bytes or an owner of its choice. A copy loses
- * them, as with cp(1).
+ * Whether the change only restores, moves or updates the attributes of a file, without a new owner. Only then does the
+ * file keep its setuid bits and capabilities. This keeps a caller from attaching those privileges to bytes or an owner
+ * of its choice. A copy loses them, as with cp(1).
  */
 const isSameFile = ({ path, kind, source, owner }: Placed): boolean =>
   owner === undefined &&
@@ -66,15 +67,15 @@ export interface NewDirectory {
 }
 
 /**
- * Decides owner, mode and ACL of new files and directories: the same as if a program had created them at their live
- * path. The kernel does not, because they are created below `.safefile/` and renamed from there.
+ * Gives new files and directories the owner, mode and ACL that they would get if created at their final path. The
+ * kernel cannot apply that inheritance, because they are staged (created) below `.safefile/` and then renamed.
  */
 export class FilePermissions {
   constructor(private readonly volume: Volume) {}
 
   /**
-   * Rights of a file. `mode` is what the request asks for. The rest comes from `source`, the content that the file
-   * repeats or replaces. Without one it is inherited from the directory.
+   * Computes the rights of a new file. `mode` is the requested mode. All else comes from `source`, the file that is
+   * copied, restored or replaced. Without a source, the rights are inherited from the directory.
    */
   async ofFile(
     intent: Placed,
@@ -92,7 +93,8 @@ export class FilePermissions {
         : await this.inheritedBy(intent.path, bits, inheritsNothing);
     const xattrs = { ...source?.xattrs, ...intent.xattrs?.set };
     for (const name of intent.xattrs?.remove ?? []) delete xattrs[name];
-    // A mode or an owner that the caller names is applied as it is. A restore only repeats the mode of its revision.
+    // `isGroupBound` means that the group permissions are reduced if the source's group cannot be assigned. That does
+    // not apply if the caller chose the mode or owner. The mode of a restored revision is no such choice.
     const isChosen = intent.owner !== undefined || (mode !== undefined && intent.source?.from !== "revision");
     const isGroupBound = kept && !isChosen && favoursGroup(placed) && kept.owner.gid !== volumeUser().gid;
     return {
@@ -103,7 +105,8 @@ export class FilePermissions {
       xattrs,
       acl: placed.acl,
       systemXattrs: kept?.systemXattrs ?? NO_XATTRS,
-      // A write with xattrs comes from an archive, and succeeds even if the file system refuses them.
+      // Whether the change fails if the file system refuses the xattrs. A write does not, since its xattrs only come
+      // from an archive.
       demandsXattrs: intent.xattrs !== undefined && intent.kind !== "WRITE",
       isStripped: !!known && !!kept && !hasOnlyModeAndOwner(known) && lacksAttributes(kept, known),
     };
@@ -129,7 +132,7 @@ export class FilePermissions {
     };
   }
 
-  /** `source` with what its record lacks, which is read from the file itself. */
+  /** Completes `source` from the live file, because records of older versions lack some attributes. */
   private async completed({ path, source: from }: Placed, source: FileMetadata): Promise<FileMetadata> {
     const isOfLive = from?.from !== "revision" && from?.from !== "copy";
     // A change of only the SELinux level makes no new revision, so take the label from the live file to preserve it.
@@ -149,7 +152,10 @@ export class FilePermissions {
     return { owner, ...permissionsIn(parent, "file", mode) };
   }
 
-  /** Rights of a directory: the given ones, those of `like`, which is being moved here, or else inherited ones. */
+  /**
+   * Computes the rights of a new directory. Uses `intent.rights` if set, or else the rights of the source directory
+   * `intent.like`. Without either, they are inherited from the parent.
+   */
   async ofDirectory(intent: Pick<Intent, "path" | "mode" | "like" | "rights" | "xattrs">): Promise<NewDirectory> {
     const { path, mode, like } = intent;
     const moved = intent.rights ?? (like && (await this.volume.rights(like)));
@@ -177,7 +183,7 @@ export class FilePermissions {
     if (!isGroupBound || given.owner.gid === rights.owner.gid || !favoursGroup(got))
       return { mode: got.mode, rights: given };
     const narrow = withoutGroup(got);
-    // An NFSv4 ACL would set the wider mode again.
+    // Drop any NFSv4 ACL, because setting it would restore the group permissions that were just reduced.
     const systemXattrs = given.systemXattrs && xattrsWithout(given.systemXattrs, (each) => each.startsWith(NFS4_ACL));
     return await this.setOnStaged(name, narrow.mode, { ...given, acl: narrow.acl, systemXattrs }, false);
   }
@@ -194,7 +200,10 @@ export class FilePermissions {
     return { mode: stat.mode, rights };
   }
 
-  /** Rights of the nearest existing directory above `path`. Missing ones in between inherit and pass them on. */
+  /**
+   * The rights of the nearest existing ancestor of `path`. Missing directories in between would pass on the same
+   * rights.
+   */
   private async inheritedAt(path: FilePath): Promise<DirectoryRights> {
     const parent = parentOf(path) as FilePath;
     return (await this.volume.rights(parent)) ?? this.inheritedAt(parent);

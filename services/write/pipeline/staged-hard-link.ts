@@ -1,3 +1,7 @@
+/**
+ * Recreates a hard link between two files. The new file has first been written as an independent copy under a temporary
+ * (staged) name. That copy remains the fallback if the link cannot be made.
+ */
 import { sameBytes } from "../../model/content.js";
 import { metadataOf, sameMetadata } from "../../model/file-metadata.js";
 import type { FilePath } from "../../model/path.js";
@@ -45,8 +49,9 @@ export async function stageHardLink(
 }
 
 /**
- * The content that the linked file should have. It may have the group that the copy could not be given, and then has
- * the unreduced mode and ACL.
+ * The content and attributes to expect of the existing file. If the service could not give the copy its intended group,
+ * it has reduced the copy's group permissions. An existing file in another group than the copy's is expected to have
+ * the original mode and ACL instead.
  */
 const contentFor = ({ gid }: FileOwner, { content }: StagedFile, { isGroupBound, mode, acl }: FileRights) =>
   isGroupBound && gid !== content.owner.gid ? { ...content, mode, acl } : content;

@@ -6,12 +6,14 @@ import type { LockedOperation } from "./locked-operation.js";
 import { FilePermissions } from "./rights.js";
 import type { StagedFile } from "./staged.js";
 
-/** A content that has turned out to be a symbolic link. `source` is as in `FilePermissions.makeLink`. */
+/** A symlink to create. `source` has the attributes of the link that it copies or replaces, if any. */
 export type FoundLink = { readonly target: Uint8Array; readonly source: PartialMetadata | undefined };
 
 /**
- * Replaces the staged file of one part with a symlink. This works only inside a staged directory. A competitor fences
- * an operation by renaming its top-level staged name, and recreating that name would undo the fence (I3).
+ * Replaces the staged (temporary) file of the operation's change number `part` with a symlink.
+ *
+ * The file must be inside a staged directory. A competitor aborts an operation by renaming its top-level staged name
+ * away. If the file itself had that name, creating the symlink could bring the name back and undo the abort (I3).
  */
 export async function stageLink(
   volume: Volume,

@@ -12,8 +12,9 @@ import { type Name, type Stat, unless, type Volume } from "../../volume/volume.j
 import type { FileRights } from "./rights.js";
 
 /**
- * The attributes that a staged file has got, for its record. The file system may have refused some and added others,
- * and with a record that differs the file would count as changed from outside.
+ * Returns the attributes that a staged (temporary) file really has, for its journal record. The file system may have
+ * refused some of `rights`, and added others. If the record differed from the file, the file would later seem to have
+ * been changed by another program.
  */
 export async function stagedMetadataOf(
   volume: Volume,
@@ -23,10 +24,10 @@ export async function stagedMetadataOf(
 ): Promise<{ metadata: FileMetadata; isStripped: boolean }> {
   const wanted = rights.isGroupBound && stat.owner.gid !== rights.owner?.gid ? withoutGroup(rights) : rights;
   const isRead = volume.assignsXattrs || hasExtendedAttributes(wanted);
-  // The mode may keep the service from reading `user.` attributes.
+  // The file's mode may forbid reading its `user.` xattrs. In that case, assume that it has the wanted ones.
   const found = (isRead && (await unless(["EACCES"], volume.extended(name)))) || wanted;
-  // Adjust the expected mode, which the caller verifies, if the ACL was refused. A missing ACL alone does not show
-  // that: the file of a fenced operation also reads as having none.
+  // If the file system has refused the ACL, the file has a different mode, so adjust the mode that the caller will
+  // verify. Require the mode to differ, too: an ACL also reads as missing if a competitor has renamed the file away.
   const hasLostAcl = found.acl && !hasEntries(found.acl) && stat.mode !== wanted.mode;
   const mode = hasLostAcl ? modeUnder(wanted.mode, wanted.acl, undefined) : wanted.mode;
   const metadata = metadataOf({ mode, owner: stat.owner, specialBits: stat.specialBits }, found);

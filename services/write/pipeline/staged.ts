@@ -3,14 +3,20 @@ import type { Handle, Inspected, LiveName } from "../../volume/volume.js";
 import type { PathBase } from "./base.js";
 import type { NewDirectory } from "./rights.js";
 
-/** The new file or link of one path, complete under its staged name. */
+/** The new file or link for one path. It is staged: completely written, but still under a temporary name. */
 export interface StagedFile {
   readonly base: PathBase;
-  /** Set only for an operation on one path. Files of a transaction are located again when they are published. */
+  /**
+   * The target path with its open parent directory. Set only for an operation on one path. An operation on several
+   * paths opens the directories when it renames the files into place.
+   */
   readonly live: LiveName | undefined;
-  /** Undefined for a symbolic link, and for a move that is staged as a hard link. */
+  /** The open staged file. Undefined for a symbolic link, and for a move that is staged as a hard link. */
   readonly handle: Handle | undefined;
-  /** For a move that is staged as a hard link: its content in a form that the store can read before the commit. */
+  /**
+   * For a move that is staged as a hard link: the same bytes as `content`, in a form that can be read already.
+   * `content` itself may be a delta that is readable only once its record is journaled.
+   */
   readonly readable?: Content;
   /**
    * For a move whose source cannot be hard-linked: the inode of the staged copy, which the source replaces after the
@@ -24,17 +30,17 @@ export interface StagedFile {
   readonly prefixes?: readonly Uint8Array[] | undefined;
   /** The file could not be given the intended owner or group. */
   readonly isUnowned: boolean;
-  /** The file lacks some other attribute of its source. */
+  /** The file lacks an attribute of its source other than the owner, such as an xattr or a setuid bit. */
   readonly isStripped?: boolean;
   readonly inode: bigint;
   readonly mtimeNs: bigint;
-  /** What was read back after the last write; undefined if the stage `verify` has to read it. */
+  /** The stat and digest that were read back after the last write. If undefined, the stage `verify` reads them. */
   readonly inspected: Inspected | undefined;
 }
 
 /** Result of `execute`: every new file is complete under its staged name. Deletes have none. */
 export interface Staged {
   readonly files: readonly (StagedFile | undefined)[];
-  /** By index of the path; undefined where no directory is made. */
+  /** The mode and rights of each directory that is created or removed, indexed like the operation's paths. */
   readonly directories: readonly (NewDirectory | undefined)[];
 }

@@ -15,19 +15,19 @@ import { requestSha256 } from "./request-digest.js";
 /** A change as a handler or a restore requests it. */
 export interface Submission
   extends Omit<Operation, "id" | "isRepeatable" | "requestSha256" | "checks" | "under" | "isAlone"> {
-  /** Intents and checks may be in any order. */
+  /** The change of each path, in any order. `checks`, the preconditions on unchanged paths, may be unsorted, too. */
   readonly intents: readonly Intent[];
   readonly checks?: readonly Check[];
   /**
-   * Instead of `intents` and `checks`: a large transaction, which does not go through the pipeline. It needs `asked`.
+   * A large transaction, which replaces `intents` and `checks` and bypasses the pipeline. `asked` must be set with it.
    */
   readonly large?: LargeChange | undefined;
   /**
-   * JSON that identifies the request for idempotency, if a retry may produce different intents. By default the intents
-   * identify it.
+   * A JSON value by which a retry is recognized as the same request. By default the intents are compared. Set this if a
+   * retry may produce different intents, for example because they come from a directory listing.
    */
   readonly asked?: unknown;
-  /** Empty when the caller gave none. The operation gets one then, and a repeated call is a new operation. */
+  /** The idempotency key. If it is empty, a random id is generated, so a repeated call runs as a new operation. */
   readonly requestId: string;
 }
 
@@ -41,8 +41,8 @@ export type Submit = (wanted: Submission, onBegin?: (operation: Operation) => vo
 const ATTEMPTS_MAX = 3;
 
 /**
- * The entry point for handlers and restores: assigns ids, runs the pipeline, and retries where that is safe. Captures
- * call the stages directly.
+ * The entry point for handlers and restores: assigns ids, runs the pipeline, and retries where that is safe. Captures,
+ * which back up existing files, bypass this function and call the stages directly.
  */
 export const submitTo =
   (pipeline: Pipeline, incarnation: Incarnation, resolver: Resolver): Submit =>
@@ -69,15 +69,15 @@ export const submitTo =
   };
 
 /**
- * Whether a stage after `lock` failed because the index is moving, which happens with a cached lease. The retry waits
- * for the move.
+ * Whether the change failed because the index is moving to another Redis server. The stage `lock` normally waits for
+ * such a move. With a cached lease it does not await the index, so a later stage fails instead. The retry then waits.
  */
 const hasMetMove = (error: unknown): boolean =>
   error instanceof IndexUnavailableError && error.stage !== "lock" && isRefusedByMove(error);
 
 /** For a retried request: tries to finish publishing the original operation, and notes in the receipt if that fails. */
 async function withPublication({ receipt, timings }: Finished, resolver: Resolver): Promise<Finished> {
-  // Its outcome is certain, so a volume that does not answer here must not turn it into an error (I5).
+  // Ignore errors of the volume. The original operation has committed, and its retry must report that (I5).
   const left = await resolver.publishAll(receipt.operation).catch(() => undefined);
   return { receipt: left ? { ...receipt, unpublished: notPublished(left) } : receipt, timings };
 }

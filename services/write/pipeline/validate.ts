@@ -19,7 +19,7 @@ import { needsFile } from "./preconditions.js";
 
 const PARALLEL = 16;
 
-/** Refuses what can be refused without a lease, cheapest first. Changes nothing. */
+/** The first stage of the write pipeline. It runs the checks that need no lock, cheapest first, and changes nothing. */
 export class Validate {
   constructor(
     private readonly volume: Volume,
@@ -33,8 +33,8 @@ export class Validate {
     await eachOf(operation.intents, PARALLEL, (intent) => this.checkLive(intent, operation));
     const { contents } = this;
     if (contents) await eachOf(operation.intents, PARALLEL, (intent) => contents.checkSent(intent, operation));
-    // For a real change, links are checked in the stage `verify`, after a retried request has been given its original
-    // outcome (I5).
+    // Check symlinks here only for a dry run. A real change checks them in the stage `verify`, so that the retry of a
+    // committed request gets its original outcome before this check can fail (I5).
     if (operation.validateOnly)
       await eachOf(operation.intents, PARALLEL, (intent) =>
         checkExpectedLink(this.volume, intent, operation.linkRights),
@@ -43,17 +43,17 @@ export class Validate {
   }
 
   /**
-   * Refuses a path that leads through a symlink, mount or special file, or is one that the change cannot work on. None
-   * is ever followed or opened (I12).
+   * Refuses a path that leads through a symlink, mount or special file, or whose entry has the wrong type for the
+   * change. Such entries are never followed or opened (I12).
    *
-   * An obstacle may also be the result of an earlier call with the same request id, which must be answered with its
-   * original outcome (I5). So a path that was changed before is left to the stage `backup`, which looks up the id
-   * first. Only `validate_only` reports all obstacles here, and missing files, because it ends here.
+   * The entry may stem from an earlier attempt of the same request, whose retry must get the original outcome (I5). So
+   * for a path with a history, the error is left to the stage `backup`, which looks up the request id first. A
+   * `validate_only` request has no later stages, so it gets all errors here, including those for missing files.
    */
   private async checkLive(intent: Intent, operation: Operation): Promise<void> {
     const { path } = intent;
     const isLastStage = operation.validateOnly;
-    // The path has a baton, so it was changed before.
+    // A cached baton (ownership record) shows that the path has a history, so leave the check to `backup`.
     if (!isLastStage && this.batons.guess(pathHash(path))) return;
     const needed = needsFile(intent) && isLastStage;
     try {
@@ -85,7 +85,10 @@ export function dryRunOptionsOf(intent: Intent, operation: Operation): DryRunOpt
   return { isGuarded: isGuarded(intent, operation), restoredEntry };
 }
 
-/** The kinds that act on a symlink itself. Callers would expect all others to change the file that it points to. */
+/**
+ * The kinds of change that act on a symlink itself. Other kinds are refused on a symlink, because callers would expect
+ * them to follow the link, which the service never does.
+ */
 const FOR_LINKS: ReadonlySet<Intent["kind"]> = new Set(["DELETE", "MOVE", "COPY", "ROLLBACK", "RESTORE"]);
 
 /** Throws PATH_INVALID unless the change fits what is there. */

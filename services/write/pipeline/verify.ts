@@ -14,7 +14,7 @@ const PARALLEL = 4;
 
 declare const verified: unique symbol;
 
-/** Result of `verify`: the staged files hold what was received. */
+/** The result of the pipeline stage `verify`: the staged (temporary) files hold the bytes that the client sent. */
 export interface Verified extends Staged {
   readonly [verified]: true;
 }
@@ -46,7 +46,7 @@ export class Verify {
   private async check({ handle, content, inspected, readBack }: StagedFile, signal: AbortSignal): Promise<void> {
     if (content.link) return assert(sameTarget(readBack, content.link), "the staged link reads back another target");
     const read = inspected ?? (await cancellable(signal, () => handle?.inspect(content.sizeBytes)));
-    // Nothing was written for a move that is staged as a hard link.
+    // A move that is staged as a hard link has written no bytes, so there is nothing to verify.
     if (!read) return;
     const { stat, sha256 } = read;
     assert.equal(stat.sizeBytes, content.sizeBytes, "the staged file has another size than what was received");

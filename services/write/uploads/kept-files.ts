@@ -1,3 +1,7 @@
+/**
+ * The files of resumable uploads. A client sends an upload over a stream, and after an interruption resumes it over a
+ * new stream. Each stream has a data file and a `.state` file. All streams of one upload share a `key`.
+ */
 import { z } from "zod";
 import { type Permit, Shares } from "../../access/shares.js";
 import type { OperationId } from "../../model/operation.js";
@@ -21,16 +25,19 @@ export interface TrustedUpload {
 }
 
 /**
- * Keeps the files of uploads that can be resumed. Several streams may write one upload at the same time, on several
- * replicas, and some may be paused. So each stream has its own file, and the one with the highest name is the upload.
+ * Manages the files of resumable uploads. Several streams may write the same upload at once, on different replicas.
+ * Their file names are ordered by a generation number (see `outranks`), and only the highest may commit.
  *
- * Each stream creates its file before it looks for others, so of any two streams at least one sees the other. If the
- * lower one sees the higher, it gives up. If the higher one sees the lower, it removes the lower's file, without which
- * that stream cannot commit.
+ * Each stream creates its file before it looks for others, so of any two streams at least one sees the other. A stream
+ * that sees a higher file gives up. A stream that sees a lower file removes it, which keeps that file's stream from
+ * committing.
  */
 export class KeptFiles {
   private readonly shares: Shares<"uploads">;
-  /** The identity that began each upload that this replica has seen, by key. The files do not record it. */
+  /**
+   * Maps an upload's key to the identity of its client, for quotas. The files do not record the identity, so this
+   * covers only the uploads that this replica has received.
+   */
   private readonly owners = new Map<string, string>();
 
   constructor(
@@ -97,8 +104,9 @@ export class KeptFiles {
   }
 
   /**
-   * After the death of a process, its host still has everything that it wrote. After a power cut, and on other hosts,
-   * only flushed bytes are certain. Without a readable state none are, because the file may be an unfinished copy.
+   * How many bytes of a data file a new stream may reuse. On a local volume within the same boot, all of them, since
+   * the page cache survives the death of a process. Otherwise only the flushed bytes. Without a readable `.state` file
+   * none, because the data file may be an unfinished copy.
    */
   private async trustedBytes(name: KeptName): Promise<number> {
     const stats = await this.volume.stat(this.control(keptLeaf(name)));
@@ -109,7 +117,7 @@ export class KeptFiles {
     return Math.min(stats.sizeBytes, state.syncedBytes);
   }
 
-  /** Makes `name` the upload by removing all lower files of its key. Returns false when a higher one exists. */
+  /** Makes `name` the only file of its upload by removing all lower files. Returns false if a higher file exists. */
   async supersede(name: KeptName): Promise<boolean> {
     const others = (await this.of(name.key)).filter(({ operation }) => operation !== name.operation);
     if (others.some((other) => outranks(other, name))) return false;
@@ -117,7 +125,10 @@ export class KeptFiles {
     return true;
   }
 
-  /** Removes the bytes first. A state left alone is harmless; bytes without their state could not be resumed. */
+  /**
+   * Removes a stream's files, the data file first. A crash in between then leaves only a small `.state` file, instead
+   * of data that cannot be resumed.
+   */
   async remove(name: KeptName): Promise<void> {
     for (const leaf of [keptLeaf(name), stateLeaf(name), stateDraftLeaf(name)])
       await succeeded(this.volume.unlink(this.control(leaf)), ["ENOENT"]);
@@ -132,7 +143,8 @@ export class KeptFiles {
       if (parseKept(leaf)) {
         await this.remove(name);
         removed += 1;
-        // A state is removed only when its bytes are gone: that of a slow upload may be older than the last byte.
+        // Remove an old `.state` file only if its data file is gone. A slow upload may be active although its state is
+        // old.
       } else if (!(await this.exists(name))) await succeeded(this.volume.unlink(this.control(leaf)), ["ENOENT"]);
     }
     return removed;

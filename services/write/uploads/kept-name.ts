@@ -8,7 +8,10 @@ import { isOperationId, type OperationId } from "../../model/operation.js";
 export interface KeptName {
   /** A hash of volume, path and upload_id. */
   readonly key: string;
-  /** One more than the highest generation that the stream found, so that a later stream outranks an earlier one. */
+  /**
+   * Orders the streams of one upload. A new stream takes the highest existing generation plus one, and the highest
+   * wins.
+   */
   readonly generation: number;
   /** The stream's operation id, which is unique. It decides between two streams that chose the same generation. */
   readonly operation: OperationId;
@@ -27,7 +30,10 @@ export const keptKey = (volume: string, path: string, uploadId: string): string 
 /** The file's name below `uploads/`. The prefix `r-` marks uploads that outlive their replica. */
 export const keptLeaf = ({ key, generation, operation }: KeptName): string => `r-${key}.${generation}.${operation}`;
 
-/** The file that says how many bytes are durable, and the draft that is renamed to it. */
+/**
+ * The name of the state file, which records how many bytes are durable. It is written as `stateDraftLeaf` and then
+ * renamed.
+ */
 export const stateLeaf = (name: KeptName): string => `${keptLeaf(name)}.state`;
 export const stateDraftLeaf = (name: KeptName): string => `${stateLeaf(name)}.new`;
 
@@ -37,7 +43,7 @@ export function parseKept(leaf: string): KeptName | undefined {
   return { key, generation: Number(generation), operation };
 }
 
-/** Parses the name of a state or its draft; returns the upload that it belongs to. */
+/** Parses the name of a state file or its temporary form, and returns the name of the data file that it describes. */
 export const parseState = (leaf: string): KeptName | undefined =>
   STATE.test(leaf) ? parseKept(leaf.replace(STATE, "")) : undefined;
 

@@ -14,7 +14,7 @@ export interface KeptUploadFacts {
   readonly key: string;
   readonly operation: OperationId;
   readonly permit: Permit;
-  /** Only for error messages, like `uploadId`. */
+  /** `path` and `uploadId` are used only in error messages. */
   readonly path: string;
   readonly uploadId: string;
 }
@@ -27,8 +27,8 @@ const OPEN_ATTEMPTS_MAX = 10;
  * journal record stays in memory and is lost with the stream, because to keep it would cost more than to send it again.
  *
  * A stream that resumes never writes into the old stream's file. The old stream may belong to a paused replica that
- * goes on writing later, even after the new one has published. So the new stream copies the trusted bytes into its own
- * file and then removes the old name. Without that name the old stream cannot commit.
+ * goes on writing later, even after the new one has published. So the new stream copies the bytes that are known to be
+ * intact into its own file, and then unlinks the old file. Without its file, the old stream cannot commit.
  *
  *     empty      nothing received; `takeOver` copies what an earlier stream left, if it left anything
  *     in memory  up to `inlineBytesMax`; `write` adds bytes
@@ -57,7 +57,7 @@ export class KeptUpload implements AsyncDisposable {
     private readonly limits: UploadLimits,
   ) {}
 
-  /** How many bytes are held, from the start. */
+  /** The number of bytes received so far, including those taken over from an earlier stream. */
   get sizeBytes(): number {
     return this.received;
   }
@@ -66,7 +66,10 @@ export class KeptUpload implements AsyncDisposable {
     return this.file !== undefined;
   }
 
-  /** Where the next chunk must begin. Undefined before the first chunk, which may begin at any byte that is held. */
+  /**
+   * The offset at which the next chunk must begin. Undefined before the first chunk, which may overlap bytes that were
+   * already received.
+   */
   get nextOffset(): number | undefined {
     return this.due;
   }
@@ -91,7 +94,10 @@ export class KeptUpload implements AsyncDisposable {
     throw this.takenOver();
   }
 
-  /** Makes a new file, fills it, then removes the older ones. In this order, so that the bytes always have a name. */
+  /**
+   * Creates and fills this stream's file, and only then removes the files of earlier streams. So a crash at any step
+   * leaves a file to resume from.
+   */
   private async claim(fill: (handle: Handle) => Promise<void>): Promise<void> {
     const name = await this.files.next(this.facts.key, this.facts.operation, this.facts.permit);
     const handle = await this.files.create(name);
@@ -151,12 +157,13 @@ export class KeptUpload implements AsyncDisposable {
     if (!this.file && end > this.limits.inlineBytesMax)
       await this.claim((handle) => handle.write(Buffer.concat(this.small.splice(0)), 0));
     if (!this.file) this.small.push(bytes);
-    // Another thread writes the bytes while this one digests them. A failed write ends the stream, and with it the
-    // digest.
+    // Hash the bytes while the I/O thread writes them. If the write fails, the digest is wrong, but the stream then
+    // ends and never uses it.
     const written = this.file && appendWithHoles(this.file.handle, bytes, this.received);
     this.digest?.update(bytes);
     await written?.catch((error: unknown) => {
-      // No flush after that: on a full volume it could fail as well, which would end this incarnation (I10).
+      // Do not fsync after a failed write. On a full volume the fsync could fail, too, which would end the
+      // process (I10).
       this.canSync = false;
       throw error;
     });
@@ -178,7 +185,8 @@ export class KeptUpload implements AsyncDisposable {
     const { received } = this;
     if (!(await this.files.exists(this.file.name))) throw this.takenOver();
     await this.file.handle.sync().catch((error: unknown) => {
-      // The bytes may be lost, and another flush could succeed anyway (I10). So they are not kept for resuming.
+      // After a failed fsync the data may be lost, even if a later fsync succeeds (I10). So do not keep the file for
+      // resuming.
       this.worthKeeping = false;
       throw error;
     });
@@ -187,11 +195,11 @@ export class KeptUpload implements AsyncDisposable {
   }
 
   private async remember(name: KeptName, syncedBytes: number): Promise<void> {
-    // A missing file means that another stream took over: it also removes a state that is just being written.
+    // ENOENT means that another stream has taken over, and has removed the temporary state file before its rename.
     if (!(await succeeded(this.files.remember(name, syncedBytes), ["ENOENT"]))) throw this.takenOver();
   }
 
-  /** For a caller that checks the parts itself, and never calls `finish`. */
+  /** Turns off hashing, for a caller that verifies the data itself. `finish` must not be called afterwards. */
   skipDigest(): void {
     this.digest = undefined;
   }
@@ -206,8 +214,8 @@ export class KeptUpload implements AsyncDisposable {
   }
 
   /**
-   * Finds the error for a change that failed. When another stream removed the file's name at the last moment, the
-   * change fails on a missing file. The caller then gets LOCK_FENCED instead.
+   * Maps the failure of the write that used this upload to the client's error. If another stream took the upload over
+   * just before, the write has failed with ENOENT, which becomes LOCK_FENCED. Other failures are returned unchanged.
    */
   async explain(failure: unknown): Promise<unknown> {
     const cause =
@@ -216,7 +224,7 @@ export class KeptUpload implements AsyncDisposable {
     return this.takenOver();
   }
 
-  /** Marks the bytes as useless: they were committed, or are wrong. They are removed at the end. */
+  /** Marks the upload for removal on disposal, because it has been committed or is invalid. */
   drop(): void {
     this.worthKeeping = false;
   }
@@ -235,7 +243,8 @@ export class KeptUpload implements AsyncDisposable {
     if (!this.file) return;
     const { name, handle } = this.file;
     await this.syncing?.catch(() => undefined); // a flush on a closed descriptor could reach another file
-    // A failure costs a later stream some bytes, or leaves a file for the cleaner. It does not concern this caller.
+    // Ignore errors, which do not affect this request. At worst a later stream resends some bytes, or a file stays
+    // until the periodic cleanup.
     await this.putDown(name).catch(() => undefined);
     await handle[Symbol.asyncDispose]();
   }

@@ -22,8 +22,8 @@ export function checkUploadBytes(sizeBytes: number, { uploadBytesMax }: UploadLi
 
 /**
  * Receives an upload before its operation begins, so that a slow client never holds a lease. Content that fits into a
- * journal record stays in memory. Larger content goes to a file below `uploads/`, which becomes the staged file by a
- * link.
+ * journal record stays in memory. Larger content goes to a file below `uploads/`, which the write pipeline takes over
+ * by a hard link instead of a copy.
  */
 export class Upload implements AsyncDisposable {
   private readonly digest: Hash = createHash("sha256");
@@ -49,7 +49,7 @@ export class Upload implements AsyncDisposable {
   }
 
   async write(chunk: Uint8Array): Promise<void> {
-    // Empty chunks would be kept in memory without counting towards any limit (I14).
+    // Drop empty chunks. They would pile up in `small` without counting towards any limit (I14).
     if (chunk.length === 0) return;
     const end = this.received + chunk.length;
     checkUploadBytes(end, this.limits);
@@ -67,8 +67,8 @@ export class Upload implements AsyncDisposable {
   }
 
   /**
-   * Keeps the disk busy while more bytes arrive, so that the flush under the lease has little left to do. Not on a
-   * network volume: a full one may tell only at a flush, and a failed flush ends the replica.
+   * Starts an fsync while more bytes arrive, so that the final fsync, which runs while the path is locked, is short.
+   * Network volumes are skipped: they may report a full disk only at an fsync, and a failed fsync ends the process.
    */
   private async flush(): Promise<void> {
     if (this.volume.kind !== "local") return;
@@ -90,8 +90,9 @@ export class Upload implements AsyncDisposable {
   }
 
   /**
-   * Removes the file; the staged link to the same content stays. Never throws: the change has its outcome by now, and
-   * an error would hide that from the caller (I5). A file that cannot be removed goes when its incarnation is closed.
+   * Unlinks the upload's file, which does not affect the pipeline's hard link to it. Never throws, because an error
+   * would hide the outcome of the write from the caller (I5). A leftover file is cleaned up after this process has
+   * ended.
    */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.syncing?.catch(() => undefined); // a flush on a closed descriptor could reach another file

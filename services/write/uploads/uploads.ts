@@ -23,7 +23,7 @@ export interface UploadIdentity {
   readonly uploadId: string;
 }
 
-/** Receives uploads, and reads entries that have no path, before their operations begin. */
+/** Manages the directory `uploads/`, which holds incoming contents before their write operations begin. */
 export class Uploads {
   private readonly files: KeptFiles;
   private readonly leaver = new AbortController();
@@ -42,7 +42,10 @@ export class Uploads {
     return new Upload(this.volume, this.incarnation.nextOperation(), this.limits);
   }
 
-  /** Finds a directory entry whose name is no valid path. While it is read, it has a second name below `uploads/`. */
+  /**
+   * Locates a directory entry whose name cannot be expressed as a valid API path. To be read, the entry gets a
+   * temporary second name below `uploads/`.
+   */
   entry(directory: FilePath | "", name: Uint8Array): Promise<UnnamedEntry> {
     return UnnamedEntry.locate(this.volume, directory, name, () => uploadName(this.incarnation.nextOperation()));
   }
@@ -52,7 +55,10 @@ export class Uploads {
     return (await this.files.best(keptKey(volume, path, uploadId)))?.trustedBytes ?? 0;
   }
 
-  /** Takes over the upload, runs `work` with it, and keeps the bytes unless `work` drops them. */
+  /**
+   * Takes the upload over from any earlier stream, and runs `work` with it. The bytes stay for a later stream unless
+   * `work` calls `drop`.
+   */
   async resume<T>(
     identity: UploadIdentity,
     permit: Permit,
@@ -73,12 +79,12 @@ export class Uploads {
     }
   }
 
-  /** How many resumable uploads are under way. A replica that leaves waits until they have stored their bytes. */
+  /** The number of resumable uploads in progress. At shutdown, the replica waits until they have stored their bytes. */
   get size(): number {
     return this.underWay;
   }
 
-  /** Aborted when this replica leaves, so that clients resume on another one at once. */
+  /** Fires when this replica begins to shut down, so that clients resume their uploads on another replica at once. */
   get leaving(): AbortSignal {
     return this.leaver.signal;
   }

@@ -1,3 +1,8 @@
+/**
+ * The fast path batches the file calls of a small change into two jobs. This file has the job that runs before the
+ * journal write. A baton is a path's ownership record, which an operation must take before it changes the path. New
+ * files are first staged under a temporary name, and later published at their live (user-visible) paths.
+ */
 import { hasEntries } from "../../../model/acl.js";
 import type { OperationId } from "../../../model/operation.js";
 import { type FilePath, parentOf } from "../../../model/path.js";
@@ -7,7 +12,10 @@ import { type Baton, isFinished } from "../baton.js";
 import { BatonFiles, type Warming } from "../baton-files.js";
 import { type Entered, type EnterJob, type PathProbe, takesPrefill, type Unseen } from "./jobs.js";
 
-/** The mode of most files, which then need no call to set it. Only the service may enter a staging directory. */
+/**
+ * The mode with which staged files are created. Most files end up with this mode, which saves a chmod. It exposes
+ * nothing, because only the service may enter a staging directory.
+ */
 export const LIKELY_MODE = 0o644;
 
 /**
@@ -20,7 +28,8 @@ export async function enter<File extends DiskFile, Live extends DiskLive>(
 ): Promise<Entered<File, Live>> {
   const entered: Entered<File, Live> = { files: [], batons: [], probes: [] };
   try {
-    // Staged before a baton is taken: a competitor stops the operation by renaming that name (I3).
+    // Create the staged name before taking any baton. A competitor that finds the baton taken stops this operation by
+    // renaming the staged name, so the name must exist by then (I3).
     if (job.directory !== undefined) await disk.makeDirectory(disk.control(job.directory));
     for (const [name, , isFile] of job.parts) {
       if (!isFile) await disk.makeDirectory(disk.control(name));
@@ -44,7 +53,8 @@ async function probeAndFill(
   entered: Entered<DiskFile, DiskLive>,
 ): Promise<void> {
   const { files, probes } = entered;
-  // On a network volume a stat may be stale, so the stage `backup` needs the open name to repeat it.
+  // Whether to keep each path's parent directory open. A single file needs it for the commit. On a network volume a
+  // stat may be stale, and the pipeline needs the open directory to repeat it.
   const holdsNames = directory === undefined || disk.kind === "network";
   try {
     for (const [, path, , prefill] of parts) {
@@ -63,8 +73,8 @@ async function probeAndFill(
     }
     if (!holdsNames) entered.isStillStaged = (await disk.stat(disk.control(directory))) !== undefined;
   } catch {
-    // Ignored, because a retried request must still get its original outcome (I5). A stage that needs the failed call
-    // repeats it.
+    // Ignore the error. This may be the retry of a committed request, which must get its original outcome (I5). A later
+    // pipeline stage repeats the failed call if it needs the result.
   }
 }
 

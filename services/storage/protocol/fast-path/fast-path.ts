@@ -18,7 +18,8 @@ const callByCall = (volume: Volume): FastPath => ({
  * I/O thread if there is one, and otherwise call by call.
  */
 export function fastPathOf(volume: Volume): FastPath {
-  // The I/O thread cannot use the space that is reserved for a full volume.
+  // Work that may use the reserved space of a full volume runs call by call, because batched jobs cannot use that
+  // space.
   if (mayUseReserve()) return callByCall(volume);
   let fastPath = fastPaths.get(volume);
   if (fastPath) return fastPath;
@@ -28,7 +29,9 @@ export function fastPathOf(volume: Volume): FastPath {
   return fastPath;
 }
 
-/** Loads the fast path's code at the start. At the first write, the process may have no descriptor left to read it. */
+/**
+ * Loads the I/O thread's code at startup. Loading it at the first write could fail if file descriptors have run out.
+ */
 export async function openFastPath(volume: Volume): Promise<void> {
   const fastPath = fastPathOf(volume);
   if (fastPath instanceof ThreadFastPath) await fastPath.loaded;

@@ -1,6 +1,10 @@
 /**
- * What the fast path is asked to do, and what it reports. `File` and `Live` are handles, or descriptors between
- * threads.
+ * The jobs and results of the fast path, which batches the file calls of a small change (see `FastPath`). New files are
+ * first staged under a temporary name, and later published at their live (user-visible) paths. A baton is a path's
+ * ownership record, which an operation must take before it changes the path.
+ *
+ * The type parameters `File` and `Live` stand for an open file and a live path with its open parent directory. They are
+ * objects within a thread, and plain descriptors in messages between threads.
  */
 
 import type { OperationId } from "../../../model/operation.js";
@@ -23,8 +27,8 @@ export interface Prefill extends DiskAttributes {
 }
 
 /**
- * A baton whose current name is unknown. With `cold`, the path's packed state, the job creates the baton if there is
- * none.
+ * A baton whose current file name is unknown. `cold` is the path's state according to its compacted history. If `cold`
+ * is set and the path has no baton, the job creates one from it.
  */
 export interface Unseen extends BatonLocation {
   readonly cold?: ColdGuess | undefined;
@@ -33,23 +37,28 @@ export interface Unseen extends BatonLocation {
 /** All that an operation does to the volume before its record is journaled. Names are below `.safefile/`. */
 export interface EnterJob<Content = Prefill> {
   readonly operation: OperationId;
-  /** The staged name, if that is a directory with the names of the parts in it. */
+  /** The staged directory that holds one entry per changed path (part). Undefined if a single file is staged. */
   readonly directory: string | undefined;
   readonly parts: readonly (readonly [name: string, path: FilePath, isFile: boolean, prefill: Content | undefined])[];
-  /** Sorted by path: each baton (ownership record) as last seen with a committed owner, or only its location. */
+  /** One entry per path, sorted by path: the cached baton, or only its location if none is cached. */
   readonly batons: readonly (Baton | Unseen)[];
 }
 
 /** A live path as it was after all batons were taken. */
 export interface PathProbe<Live = LiveName> {
-  /** Undefined for a staged directory on a local volume, whose paths are located again when they are published. */
+  /**
+   * The path with its open parent directory. Undefined for an operation with a staged directory on a local volume,
+   * which opens the parents again when it publishes.
+   */
   readonly live: Live | undefined;
   readonly stat: Stat | undefined;
   /** True if `Volume.dryRun` found that the path can be changed. Checked only if `live` is undefined. */
   isChangeable: boolean;
-  /** True if nothing is there, and a new file would inherit neither a group nor an ACL. */
+  /**
+   * True if the path does not exist, and a new file there would inherit neither a group nor an ACL from its directory.
+   */
   inheritsNothing: boolean;
-  /** The staged file as it read back, if its prefill was written whole. */
+  /** The stat and digest that were read back from the staged file. Set only if the whole prefill was written. */
   filled: Inspected | undefined;
 }
 
@@ -62,13 +71,19 @@ export interface Entered<File = Handle, Live = LiveName> {
   readonly files: (File | undefined)[];
   readonly batons: Baton[];
   readonly probes: PathProbe<Live>[];
-  /** True if the staged directory was still there after all probes. Then no competitor has published at their paths. */
+  /**
+   * True if the staged directory still existed after all probes. A competitor must rename that directory away before it
+   * changes any of the paths, so the probes cannot have seen a competitor's change.
+   */
   isStillStaged?: boolean;
   /** Why a name could not be staged or a baton taken. */
   error?: unknown;
 }
 
-/** How an operation commits: its one file gets the live name, or its staged directory the name `committed`. */
+/**
+ * How an operation commits. A single staged file is renamed or linked to its live path. A staged directory is renamed
+ * to `committed`, and its `writes` and `deletes` are then applied to the live paths.
+ */
 export type CommitTarget<Live> =
   | { readonly by: "rename" | "link"; readonly live: Live }
   | {
@@ -87,9 +102,12 @@ export interface PublishJob<File = Handle, Live = LiveName> {
 }
 
 export interface Published {
-  /** `published`: every live path is changed, and no name of the operation is left. */
+  /**
+   * How far the job got. "published": every live path is changed, and the temporary names are removed. "finished": the
+   * batons are released, too.
+   */
   reached: "staged" | "committed" | "published" | "finished";
-  /** The files right after they were published; the list may end early. */
+  /** The stats of the job's `files` right after publication. The list is shorter if the job stopped early. */
   readonly stats: Stat[];
   /** What ended the publication before it was finished. */
   error?: unknown;
@@ -105,6 +123,6 @@ export interface Published {
  */
 export interface FastPath {
   enter(job: EnterJob): Promise<Entered>;
-  /** May close the files and the live name of a publication that it has finished. */
+  /** Commits and publishes. If the job reaches "finished", it may already have closed `files` and `target.live`. */
   publish(publication: PublishJob): Promise<Published>;
 }

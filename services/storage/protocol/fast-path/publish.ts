@@ -4,8 +4,9 @@ import { passCommitPoint } from "../commit-point.js";
 import type { CommitTarget, Published, PublishJob } from "./jobs.js";
 
 /**
- * Passes the commit point, changes the live paths and releases the batons. It ends at the first call that fails. What
- * it leaves then is what a killed replica would leave, so any replica can go on from there.
+ * Commits a journaled operation, changes its live (user-visible) paths, and releases its batons (per-path ownership
+ * records). Stops at the first call that fails. The volume is then in the same state as after a crash at that step, so
+ * any replica can complete the operation.
  */
 export async function publish(disk: Disk, publication: PublishJob<DiskFile, DiskLive>): Promise<Published> {
   const { files, target, batons } = publication;
@@ -45,7 +46,7 @@ async function empty(
     await using live = found.live;
     if (found.stat?.type === "directory") throw new NotPlainError(path, "directory");
     await disk.rename(live, inside(gone));
-    // This fails for a directory that has just taken the file's place, and the resolver puts that back.
+    // If a directory has replaced the file since the stat, this unlink fails. `Resolver` then moves the directory back.
     await disk.unlink(inside(gone));
     await disk.removeDirectory(inside(leaf));
   }

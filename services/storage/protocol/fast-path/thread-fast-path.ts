@@ -17,7 +17,10 @@ const sentPrefill = ({ bytes, mode, mtimeNs, owner }: Prefill): SentPrefill => [
   owner?.gid,
 ];
 
-/** The fast path of a local volume. The jobs of one turn of the event loop go to the volume's thread together. */
+/**
+ * Runs the fast path (the batched file calls of a small change) on a local volume's I/O thread. All jobs from one turn
+ * of the event loop are sent to the thread together.
+ */
 export class ThreadFastPath implements FastPath {
   /** Resolves when the thread has loaded the code of the jobs, without which the replica cannot work. */
   readonly loaded = loadJobs(new URL("./on-thread.js", import.meta.url));

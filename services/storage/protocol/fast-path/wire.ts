@@ -14,7 +14,7 @@ export type SentPrefill = readonly [
 
 export type SentLive = readonly [directory: number, name: string];
 
-/** `losesData` marks a failed write-back or close, which ends the incarnation (I10). */
+/** A serialized error. `losesData` marks a failed write-back or close, after which the process must exit (I10). */
 export type SentError = readonly [code: string, message: string, losesData: boolean];
 
 export type SentEntered = readonly [

@@ -8,17 +8,20 @@ export interface Failure {
   readonly demand: string;
 }
 
-/** A keyword keeps this many failures of its subschemas, so that a long list of wrong items takes no memory. */
+/** The maximum number of subschema failures that are kept per keyword. It bounds the memory for long invalid arrays. */
 const KEPT_MAX = 20;
 
 interface Context extends ValidationContext {
-  /** For each keyword of a subschema that failed, its reasons. */
+  /** One list of failures for each failed keyword in the subschemas. */
   failed?: Failure[][];
   /** How many subschemas fit. */
   fitting?: number;
 }
 
-/** Collects the first failure of an evaluation; of an `anyOf` or `oneOf`, those of all alternatives. */
+/**
+ * A validator plugin that collects the first failure. If that is an `anyOf` or `oneOf`, it collects the failures of all
+ * alternatives.
+ */
 export class SchemaFailures implements EvaluationPlugin<Context> {
   private outermost: Context | undefined;
 
@@ -48,7 +51,10 @@ function keep(context: Context, reasons: () => Failure[]): void {
   if (context.failed.length < KEPT_MAX) context.failed.push(reasons());
 }
 
-/** The library marks the pointer of a property's name by a star. */
+/**
+ * Builds a failure. A pointer with a leading `*` is the validator's notation for a property's name instead of its
+ * value, so that property is reported as not allowed.
+ */
 const failureAt = ({ pointer }: JsonNode, demand: string): Failure =>
   pointer.startsWith("*") ? { pointer: pointer.slice(1), demand: NOT_ALLOWED } : { pointer, demand };
 
@@ -60,7 +66,10 @@ const BOUNDS: Readonly<Record<string, string>> = {
 };
 const UNITS: Readonly<Record<string, string>> = { Length: "characters", Items: "items", Properties: "properties" };
 
-/** `compiled` is the keyword's value as the library keeps it. */
+/**
+ * Phrases the requirement of a failed keyword. `compiled` is the keyword's value in the validator's compiled schema,
+ * and `found` is the document's value.
+ */
 function demandOf(keyword: string, compiled: unknown, found: unknown): string {
   const list = [compiled].flat();
   const lacks = (name: unknown): boolean => !Object.hasOwn(found as object, String(name));

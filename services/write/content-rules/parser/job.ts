@@ -1,7 +1,7 @@
 import type { Violation } from "../../../errors/index.js";
 import type { SchemaFile, Syntax } from "../rule.js";
 
-/** Parts of a content. The first begins at offset 0. */
+/** Byte ranges of a file, from which its media type is detected. The first range begins at offset 0. */
 export interface ContentView {
   readonly sizeBytes: number;
   readonly pieces: readonly { readonly offset: number; readonly bytes: Uint8Array }[];
@@ -9,7 +9,7 @@ export interface ContentView {
 
 export interface Detected {
   readonly type?: string | undefined;
-  /** The offset of bytes that the view lacks, and without which the type is not known. */
+  /** Set if detection needs more data: the offset of the bytes that the caller must add to the `ContentView`. */
   readonly needs?: number | undefined;
 }
 
@@ -23,7 +23,7 @@ export type ParseJob =
       readonly syntax: Syntax;
       readonly timeMsMax: number;
       readonly schemaKey: string | undefined;
-      /** The files of the schema, once the process has asked for them. */
+      /** The files of the schema. They are sent only after the parser process has answered with `needsSchema`. */
       readonly files?: readonly SchemaFile[] | undefined;
     };
 
@@ -31,7 +31,10 @@ export type ParseJob =
 export interface ParseResult extends Detected {
   /** Why the schema does not compile. */
   readonly problem?: string;
-  /** A file that the schema refers to, and the URI of the schema itself. */
+  /**
+   * Set if the schema refers to a file that was not supplied. `uri` names that file, and `base` is the root schema's
+   * URI.
+   */
   readonly missing?: { readonly uri: string; readonly base: string };
   readonly needsSchema?: boolean;
   readonly violation?: Violation;

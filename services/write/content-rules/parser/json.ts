@@ -31,7 +31,8 @@ export function parseJson(text: string): Parsed[] {
     onObjectBegin: () => void objects.push(new Set()),
     onObjectEnd: () => void objects.pop(),
     onObjectProperty: (key, offset) => {
-      // Parsers disagree on which duplicate wins, and the schema would validate only one.
+      // Reject duplicate keys. Parsers disagree on which value wins, so a consumer might use one that was never
+      // validated.
       if (objects.at(-1)?.has(key)) refuse(`the key ${JSON.stringify(key)} is there twice`, offset);
       objects.at(-1)?.add(key);
     },

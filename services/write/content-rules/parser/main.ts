@@ -13,8 +13,8 @@ const SCHEMAS_MAX = 256;
 const SHOWN_CHARS_MAX = 300;
 
 const validators = new LRUCache<string, Validator>({ max: SCHEMAS_MAX });
-// Only a `vm` script timeout can interrupt a regular expression that backtracks without end. It works even if the
-// replica was killed.
+// Checks run inside a `vm` script, because only its timeout can interrupt a regular expression that backtracks without
+// end. Unlike a timer in the parent process, it also works after the parent was killed.
 const timed = new Script("work()");
 const context = createContext();
 
@@ -65,5 +65,6 @@ function shown(text: string): string {
 }
 
 process.on("message", async (job: ParseJob) => process.send?.(await answer(job)));
-// Terminals and systemd signal all processes of a replica, which still needs this one while it drains.
+// Ignore these signals. Terminals and systemd send them to child processes, too, but the replica still needs its
+// parsers during a graceful shutdown.
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => undefined);

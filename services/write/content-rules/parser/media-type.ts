@@ -2,8 +2,8 @@ import { fileTypeFromBlob, fileTypeFromBuffer } from "file-type";
 import type { ContentView, Detected } from "./job.js";
 
 /**
- * The detected types that are accepted for text. `file-type` can mistake other text for an image or executable by its
- * first letters.
+ * The detected media types that are believed for a content that looks like text. Other results are discarded, because
+ * `file-type` can mistake the first letters of a text for the signature of an image or executable.
  */
 const TEXT_TYPES =
   /^(text\/.*|application\/(xml|rtf|pdf|postscript|eps|pgp-encrypted|x-ms-regedit|x-unix-archive)|model\/stl)$/;
@@ -15,14 +15,17 @@ export async function detect(view: ContentView): Promise<Detected> {
   const head = view.pieces[0]?.bytes ?? new Uint8Array();
   const text = textIn(head);
   const detected = text === undefined && view.sizeBytes > head.length ? await detectIn(view) : undefined;
-  // The library throws for some damaged archives.
+  // `file-type` throws for some damaged archives. Treat their type as unknown.
   const { type, needs } = detected ?? { type: (await fileTypeFromBuffer(head).catch(() => undefined))?.mime };
   if (text === undefined) return { type, needs };
   const isText = TEXT_TYPES.test(type ?? "") && (type !== "model/stl" || /^\s*(facet|endsolid)\b/m.test(text));
   return { type: isText ? type : undefined };
 }
 
-/** Text in UTF-16 with its byte-order mark, or in any encoding that extends ASCII. Undefined for other contents. */
+/**
+ * Decodes `head` if it looks like text: UTF-16 with a byte-order mark, or any encoding that extends ASCII. Returns
+ * undefined for binary data.
+ */
 function textIn(head: Uint8Array): string | undefined {
   const mark = Buffer.from(head.subarray(0, 2)).toString("hex");
   const encoding = mark === "fffe" ? "utf-16le" : mark === "feff" ? "utf-16be" : "latin1";
@@ -35,8 +38,8 @@ function textIn(head: Uint8Array): string | undefined {
 }
 
 /**
- * Detects the type through a fake Blob that records the first missing offset. TIFF and ZIP-based formats need random
- * access, since their directory may be anywhere.
+ * Detects the type with random access, which TIFF and ZIP-based formats need. The library reads from a fake Blob that
+ * serves `pieces`. If it asks for other bytes, their offset is returned as `needs`.
  */
 async function detectIn({ sizeBytes, pieces }: ContentView): Promise<Detected> {
   let needs: number | undefined;

@@ -7,7 +7,9 @@ export interface TextPosition {
 export interface Parsed {
   /** Its data in the types of JSON. */
   value(): unknown;
-  /** Where the value with these keys and indexes is written, or the nearest one above it. */
+  /**
+   * The source position of the value at the path `keys`. If that value cannot be located, the position of an ancestor.
+   */
   positionOf(keys: readonly string[]): TextPosition | undefined;
 }
 

@@ -1,9 +1,9 @@
 /** Normalizes a real-world JSON Schema into an equivalent one that the validator library accepts. */
 
-/** The drafts by their names in `$schema`, with the dialect for each. */
+/** Maps a draft's name, as it appears in `$schema`, to the URI of the validator dialect that handles it. */
 const DIALECTS: Readonly<Record<string, string>> = {
   "draft-04": "http://json-schema.org/draft-04/schema",
-  // Draft 7 only adds keywords to draft 6.
+  // Draft 6 is validated as draft 7, which only adds keywords.
   "draft-06": "http://json-schema.org/draft-07/schema",
   "draft-07": "http://json-schema.org/draft-07/schema",
   "draft/2019-09": "https://json-schema.org/draft/2019-09/schema",
@@ -40,8 +40,8 @@ export function dialectOf(schema: unknown, inherited: string): string {
 }
 
 /**
- * Normalizes `schema` recursively, leaving the targets of `$ref` where they are. `position` is "unknown" below a
- * keyword that no draft defines.
+ * Normalizes `schema` recursively. Definitions keep their locations, so that `$ref` pointers stay valid. `position` is
+ * "unknown" inside a keyword that no draft defines, whose value may not be a schema.
  */
 export function portable(schema: unknown, inherited: string, position: "root" | "known" | "unknown" = "root"): unknown {
   const below = position === "root" ? "known" : position;
@@ -66,8 +66,9 @@ export function portable(schema: unknown, inherited: string, position: "root" | 
 }
 
 /**
- * Up to draft 7 the keywords beside `$ref` are ignored. The validator drops them whole, also the `definitions` that the
- * reference points into. So the reference moves into an `allOf`, and only such containers stay.
+ * Rewrites a `$ref` that has sibling keywords. Up to draft 7, the siblings must be ignored. The validator does so by
+ * dropping them, including any `definitions` that the reference points into. So this function wraps the `$ref` in an
+ * `allOf`, and keeps only the siblings that may hold definitions or identify the root schema.
  */
 function withoutSiblings({ $ref, ...siblings }: Fields, isRoot: boolean): Fields {
   const stays = ([key, value]: [string, unknown]): boolean =>
@@ -77,7 +78,10 @@ function withoutSiblings({ $ref, ...siblings }: Fields, isRoot: boolean): Fields
   return { ...Object.fromEntries(Object.entries(siblings).filter(stays)), allOf: [{ $ref }] };
 }
 
-/** Draft 2019-09 split `dependencies` in two. A schema without `$schema` may still have it. */
+/**
+ * Converts `dependencies` to `dependentRequired` and `dependentSchemas`, which replaced it in draft 2019-09. A schema
+ * without `$schema` is read as the newest draft, but may still use the old keyword.
+ */
 function withDependencies(fields: Fields): Fields {
   if (!isObject(fields.dependencies)) return fields;
   const all = Object.entries(fields.dependencies);
@@ -96,7 +100,7 @@ function withTuple(fields: Fields): Fields {
   return { ...others, ...(items.length > 0 && { prefixItems: items }), ...rest };
 }
 
-/** In draft 4, `exclusiveMinimum` and `exclusiveMaximum` only said whether the bound beside them is exclusive. */
+/** Converts the boolean `exclusiveMinimum` and `exclusiveMaximum` of draft 4 to the numeric form of later drafts. */
 function withBounds(fields: Fields): Fields {
   const bounds: Fields = { exclusiveMinimum: fields.minimum, exclusiveMaximum: fields.maximum };
   const entries = Object.entries(fields).flatMap(([key, value]): [string, unknown][] => {
@@ -110,8 +114,8 @@ const TOKEN = /\[(?:\\.|[^\]\\])*\]|\\k<\w+>|\\(?:c[A-Za-z]|x[\da-fA-F]{2}|u[\da
 const ESCAPE = /\\(?:c[A-Za-z]|x[\da-fA-F]{2}|u[\da-fA-F]{4}|.)/gs;
 
 /**
- * Many published patterns, such as `\_` or `[\w-.]`, are valid only without the flag for Unicode, which the validator
- * sets.
+ * Rewrites a pattern so that it compiles with the RegExp flag `u`, which the validator sets. Many published patterns,
+ * such as `\_` or `[\w-.]`, are valid only without that flag.
  */
 function unicodePattern(pattern: string): string {
   try {

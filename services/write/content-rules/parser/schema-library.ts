@@ -1,5 +1,6 @@
 /**
- * Sets the validator up: all drafts, formats that are checked, exact multiples, and no way to the network or the disk.
+ * Configures the JSON Schema library. It loads all supported drafts, enforces `format`, makes `multipleOf` exact, and
+ * keeps `$ref` from accessing the network or the disk.
  */
 import { addUriSchemePlugin, RetrievalError } from "@hyperjump/browser";
 import "@hyperjump/json-schema/draft-04";
@@ -29,7 +30,8 @@ export class MissingSchemaError extends Error {
 /** The schemas of the compilation under way, by their URIs. */
 let given: ReadonlyMap<string, unknown> = new Map();
 
-// This replaces the library's own ways to fetch a reference. It refuses every other scheme.
+// Replace the library's loaders, so that references resolve only from `given`. The library rejects all other URI
+// schemes.
 for (const scheme of ["file", "http", "https", "urn", "tag"])
   addUriSchemePlugin(scheme, {
     async retrieve(reference) {
@@ -51,7 +53,7 @@ for (const draft of ["draft-04", "draft-07"])
       `https://json-schema.org/format/${format}`,
     );
 
-// The library's own test has a tolerance, with which everything is a multiple of a small number.
+// Replace `multipleOf`. The library's version has a fixed tolerance, so it accepts any value if the divisor is tiny.
 addKeyword<number>({
   ...getKeyword("https://json-schema.org/keyword/multipleOf"),
   interpret(divisor, instance) {
@@ -75,7 +77,10 @@ function decimalOf(number: number): [digits: bigint, exponent: number] {
   return [BigInt(whole + fraction), Number(exponent) - fraction.length];
 }
 
-/** Compiles the schema at `root`. Each has its `$schema`. Calls must not overlap. Throws MissingSchemaError. */
+/**
+ * Compiles the schema with the URI `root`. Every entry of `schemas` must have a `$schema`. Calls must not overlap,
+ * because they share `given`. Throws MissingSchemaError.
+ */
 export async function compileSchema(root: string, schemas: ReadonlyMap<string, unknown>): Promise<CompiledSchema> {
   given = schemas;
   try {

@@ -1,7 +1,10 @@
 import { parse, TomlError } from "smol-toml";
 import { MalformedError, type Parsed, type TextPosition } from "./parsed.js";
 
-/** How much text the search for a line may parse. After that, the error names the value alone. */
+/**
+ * The total number of characters that `positionOf` may parse to find a value's line. Beyond that, the error has no line
+ * number.
+ */
 const SEARCH_CHARS_MAX = 32 * 1024 * 1024;
 
 const tableOf = (text: string): unknown => parse(text, { integersAsBigInt: "asNeeded" });
@@ -54,7 +57,7 @@ function positionOf(text: string, keys: readonly string[]): TextPosition | undef
   return { line: lacking + 1 };
 }
 
-/** Undefined when the text does not parse. */
+/** Whether the TOML text has a value at the path `keys`. Undefined if the text does not parse. */
 function has(text: string, keys: readonly string[]): boolean | undefined {
   try {
     const below = (value: unknown, key: string) => Object.getOwnPropertyDescriptor(value ?? {}, key)?.value;

@@ -44,7 +44,8 @@ export class Validator {
     if (interpret(this.compiled, instance).valid) return undefined;
     const failures = new SchemaFailures();
     interpret(this.compiled, instance, { plugins: [failures] });
-    // Of the alternatives of an anyOf, the one that got deepest is most likely the one that was meant.
+    // Report the failure that lies deepest in the document. Among the alternatives of an `anyOf`, it most likely
+    // belongs to the one that the author intended.
     const [pointer = ""] = failures.found
       .map((each) => each.pointer)
       .sort((a, b) => keysOf(b).length - keysOf(a).length);
@@ -61,7 +62,7 @@ function schemaIn({ syntax, text }: SchemaFile): Record<string, unknown> {
   throw new Error("must hold one JSON Schema, which is an object");
 }
 
-/** The URI that a schema gives itself; that of its file if it gives none. */
+/** The URI in the schema's `$id` (`id` in draft 4), or else the URI of its file. */
 function idOf(file: SchemaFile): string {
   const { $id, id, $schema } = schemaIn(file);
   const own = /draft-04/.test(String($schema)) ? id : $id;

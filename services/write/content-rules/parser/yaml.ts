@@ -2,11 +2,11 @@ import { type Document, isAlias, isMap, isNode, isScalar, isSeq, parseAllDocumen
 import { MalformedError, type Parsed, positionAt } from "./parsed.js";
 
 /**
- * The library's default of 100 aliases rejects long CI configurations. This limit still stops exponential expansion
- * ("billion laughs").
+ * The limit on alias expansions in one document. The library's default of 100 aliases rejects long CI configurations.
+ * This limit still stops exponential expansion ("billion laughs").
  */
 const ALIASES_MAX = 10_000;
-/** YAML allows none of these anywhere, but the library takes them. */
+/** Control characters that YAML forbids. The `yaml` library accepts them, so they are checked here. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what it refuses
 const CONTROL = /[\x00-\x08\x0b\x0c\x0e-\x1f]/;
 
@@ -14,15 +14,18 @@ type Refuse = (problem: string, offset: number) => never;
 
 const offsetOfNode = (node: unknown): number => (isNode(node) ? (node.range?.[0] ?? 0) : 0);
 
-/** Parses all documents of a YAML 1.2 stream. Empty ones, as after a last `---`, count only when all are empty. */
+/**
+ * Parses all documents of a YAML 1.2 stream. Skips empty documents, such as the one after a trailing `---`. If all are
+ * empty, returns a single null document.
+ */
 export function parseYaml(source: string): Parsed[] {
-  // The library does not take a lone carriage return for the line break that it is.
+  // YAML treats a lone carriage return as a line break, but the library does not. So convert it to a line feed.
   const text = source.replace(/^\ufeff/, "").replace(/\r(?!\n)/g, "\n");
   const refuse: Refuse = (problem, offset) => {
     throw new MalformedError(problem, positionAt(text, offset));
   };
   if (CONTROL.test(text)) refuse("a control character must be escaped", text.search(CONTROL));
-  // The library's own search for repeated keys takes quadratic time.
+  // Turn off `uniqueKeys`, which takes quadratic time. `checkNames` finds duplicate keys instead.
   const documents = parseAllDocuments(text, { prettyErrors: false, merge: true, uniqueKeys: false, logLevel: "error" });
   const [error] = "empty" in documents ? documents.errors : documents.flatMap(({ errors }) => errors);
   if (error) refuse(error.message, error.pos[0]);
@@ -51,9 +54,10 @@ function checkNames(document: Document, refuse: Refuse): void {
     },
     Pair(_, { key }, above) {
       const named = isAlias(key) ? anchors.get(key.source) : key;
-      // The merge key `<<` is a symbol.
+      // Check only scalar keys. Skip the merge key `<<`, which may repeat, and which the library represents as a
+      // symbol.
       if (!isScalar(named) || typeof named.value === "symbol" || !isMap(above.at(-1))) return;
-      // Long numbers that differ may be rounded to one value.
+      // Compare numeric keys by their source text, because different long numbers may round to the same value.
       const name = String(typeof named.value === "number" ? named.source : named.value);
       const keys = keysOf.get(above.at(-1)) ?? new Set();
       if (keys.has(name)) refuse(`the key ${JSON.stringify(name)} is there twice`, offsetOfNode(key));
