@@ -8,14 +8,17 @@ import { CaptureRunner } from "./runner.js";
 
 /** The jobs that capture trees, for callers and for schedules. */
 export class CaptureJobs extends Jobs<CaptureJobRequest, CaptureEntry> {
-  /** The trees that are being checked for an alarm outside of a job. */
+  /** The trees that `judge` is checking for mass deletion or damage because their capture job could not be stored. */
   private readonly judging = new Set<string>();
 
   constructor(private readonly dependencies: CaptureJobDependencies) {
     super(dependencies, new Shares("captures", dependencies.limits));
   }
 
-  /** An attack may fill the volume, so that the job cannot be stored. The tree is then still checked for an alarm. */
+  /**
+   * Starts a capture job. If the volume is too full to store the job, the tree is still checked for mass deletion or
+   * damage, since an attack may be what has filled the volume.
+   */
   override async startAs(key: string | undefined, order: JobOrder<CaptureJobRequest>, permit: Permit) {
     try {
       return await super.startAs(key, order, permit);

@@ -9,10 +9,11 @@ import { jobKeyOf, nameOf, type Schedule, type ScheduleStore, type StoredSchedul
 
 /** The poll interval grows by this much per schedule, since each poll reads all schedule files. */
 const POLL_MS = 100;
-/** A capture that holds up the next one, and has logged no progress for this long, is an incident. */
+/** An incident is opened if a capture delays the next scheduled capture, and has logged no progress for this long. */
 const STALLED_MS = 15 * 60_000;
 /**
- * The pauses between the entries of a job's log grow with its age, so an old job may be silent for this share of it.
+ * The fraction of its running time for which a job may log nothing, if that is longer than STALLED_MS. Jobs log less
+ * often the longer they run.
  */
 const STALLED_SHARE = 0.05;
 
@@ -32,7 +33,9 @@ interface Seen {
   readonly startMs: number;
   /** The id of the schedule that has started this capture, or has tried to. */
   readonly scheduleId: string | undefined;
-  /** While this capture delays the next one: its newest log entry, and when that was first seen. */
+  /**
+   * Set while this capture delays the next one: the number of its newest log entry, and when that entry was first seen.
+   */
   silent?: { readonly entry: number; readonly sinceMs: number };
 }
 
@@ -41,11 +44,13 @@ interface Seen {
  * replica can create the job for a number, and only after the previous run has ended.
  *
  * Intervals are measured by the monotonic clock, from the poll that first sees a run. The wall clock is used only at
- * the first poll of a schedule. If it is wrong, one capture comes early, or at most one interval late.
+ * the first poll of a schedule. If the wall clock is wrong, one capture comes early, or at most one interval late.
  */
 export class DueCaptures {
   private readonly seen = new Map<string, Seen>();
-  /** The schedules with an open incident of this replica: what is wrong, and as of which capture. */
+  /**
+   * The schedules for which this replica has an open incident. The success of a run after `run` closes the incident.
+   */
   private readonly failing = new Map<string, { readonly problem: string; readonly run: number }>();
   private nextPollMs = Number.NEGATIVE_INFINITY;
 
@@ -85,7 +90,7 @@ export class DueCaptures {
     const name = nameOf(path);
     if (state === "SUCCEEDED") this.recovered(name);
     if (state !== "FAILED" && state !== "PARTIALLY_FAILED") return;
-    // The error itself may name a path that a reader of the incident must not see.
+    // Report only the reason code. The error's message may name a path that a reader of the incident must not see.
     const failure = status.error?.reason === "PATH_NOT_FOUND" ? "found it gone" : `failed with ${status.error?.reason}`;
     const what = status.error ? failure : "could not capture some entries";
     const problem = `The scheduled capture of ${path || "the volume"} ${what}.`;
@@ -97,7 +102,7 @@ export class DueCaptures {
     const { schedules, clocks } = this.dependencies;
     const run = runs.at(-1) ?? 0;
     const seen = this.seen.get(name);
-    // A listing from the cache of a network volume may lack a number that this replica knows.
+    // Never go back to a lower run number: a cached listing on a network volume may lack a run that was already seen.
     if (seen && seen.run >= run) return seen;
     const last = await schedules.capture(name, runs.at(-1));
     const agoMs = last ? Math.max(0, clocks.wallMs() - last.job.createTimeMs) : Number.POSITIVE_INFINITY;
@@ -117,7 +122,7 @@ export class DueCaptures {
     const startMs = clocks.monotonicMs();
     try {
       await schedules.prune(stored);
-      // The log of a tree joins the operations of a capture by their trace id.
+      // Give each capture its own trace id, because the log of a tree groups the operations of a capture by trace id.
       const order = {
         request: await schedules.resolve(request),
         asked: {},
@@ -149,11 +154,11 @@ export class DueCaptures {
     const { path } = job.request;
     const problem = `The scheduled capture of ${path || "the volume"} makes no progress, and no later one begins.`;
     const advice = ` Unless it is copying a huge file, end it with \`safefile jobs cancel ${job.id}\`, or restart its replica.`;
-    // The success of this very capture ends the incident, too.
+    // Record the failure under the previous run number, so that the incident closes if the stalled run still succeeds.
     this.failed(name, seen.run - 1, path, problem, advice);
   }
 
-  /** A later capture may have succeeded in another replica. */
+  /** Closes a schedule's incident if a later capture has succeeded. That capture may have run in another replica. */
   private async checkRecovery({ name, runs }: StoredSchedule): Promise<void> {
     const failing = this.failing.get(name);
     if (!failing) return;
@@ -165,7 +170,8 @@ export class DueCaptures {
   }
 
   /**
-   * Reuses the open incident while the problem stays the same, so that frequent captures do not evict other incidents.
+   * Opens an incident for a schedule. While the problem stays the same, the open incident is reused. Only a limited
+   * number of incidents is kept, so one per failed capture would evict the others.
    */
   private failed(name: string, run: number, path: string, problem: string, advice = ""): void {
     if (this.failing.get(name)?.problem !== problem) this.recovered(name);

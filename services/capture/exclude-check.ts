@@ -6,11 +6,17 @@ import { TreeGlobs } from "../read/query/tree-globs.js";
 import type { CaptureDependencies } from "./engine/dependencies.js";
 import { knownOf } from "./engine/pairing.js";
 
-/** A command waits for the check before its own work, so a large tree is only sampled. */
+/**
+ * The limits on the paths, the time and the .gitignore lines of one check of exclude globs. A CLI command waits for the
+ * check before it starts its own work, so a large tree is only sampled.
+ */
 const PATHS_MAX = 20_000;
 const CHECK_MS_MAX = 2_000;
 const LINES_MAX = 100;
-/** Jobs and schedules store their warnings. */
+/**
+ * The maximum number of warnings about the text of patterns. It is small because jobs and schedules store their
+ * warnings.
+ */
 const WARNINGS_MAX = 10;
 
 /** One glob under test, and what it has matched so far. */
@@ -20,7 +26,7 @@ interface Trial {
   /** The glob with .gitignore semantics, as `safefile sync` reads it; undefined if the two are not comparable. */
   readonly inSync: TreeGlobs | undefined;
   hasMatched: boolean;
-  /** A file that only `sync` would leave out. */
+  /** An example of a file that `safefile sync` would exclude by this glob, but that a capture does not exclude. */
   missed?: string;
 }
 
@@ -50,7 +56,8 @@ export class ExcludeCheck {
       const inSync = isNegated(glob) ? undefined : globsOf([GITIGNORE + glob]);
       trials.push({ glob, alone: globsOf([glob]), inSync, hasMatched: false });
     }
-    // Most .gitignore lines match nothing, so test only those that seem to be relative to the wrong directory.
+    // It is normal for a .gitignore line to match nothing, and that deserves no warning. So test only the lines that
+    // seem to be written relative to the wrong directory.
     const lines = exclude.map(parseExclude).flatMap(({ isGitignore, text }) => (isGitignore ? text.split("\n") : []));
     for (const glob of lines.filter((line) => behindTree(root, line)).slice(0, LINES_MAX))
       trials.push({
@@ -89,8 +96,8 @@ export class ExcludeCheck {
     const live = new Set<string>();
     const wanted = [tree];
     const excluded = [] as FilePath[];
-    // What is excluded comes last. It may be most of the tree, and tells only whether a second glob matches, too.
-    // The command itself reports what cannot be listed.
+    // Visit excluded directories last. They may be most of the tree and use up the limits, and they only show whether a
+    // second glob matches too. Listing errors are ignored, because the command that follows this check reports them.
     for (const directories of [wanted, excluded])
       for (const directory of directories)
         for (const { name, type } of await volume.listLive(directory).catch(() => [])) {

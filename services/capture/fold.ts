@@ -1,6 +1,9 @@
 import type { PathDifference } from "./engine/difference.js";
 
-/** An entry that differs from its history. A folded directory also counts what is below it. */
+/**
+ * An entry that differs from its history. A wholly new or wholly deleted directory can be "folded": it is shown as one
+ * entry, whose `sizeBytes` and `entriesBelow` sum up its contents.
+ */
 export interface StatusEntry {
   readonly path: string;
   readonly state: "new" | "changed" | "deleted";
@@ -13,13 +16,16 @@ export interface StatusEntry {
 /** A directory that may still be folded: all entries seen below it have the same state as the directory. */
 interface Candidate {
   readonly entry: StatusEntry;
-  /** Its direct entries, each folded already. They are listed if an entry of another state follows. */
+  /** The directory's children, each already folded. They are output individually if the directory cannot be folded. */
   readonly below: StatusEntry[];
 }
 
 const isBelow = (path: string, { entry }: Candidate): boolean => path.startsWith(`${entry.path}/`);
 
-/** In byte order, "a.txt" lies between "a" and "a/b". So entries of a directory may follow such a path, too. */
+/**
+ * Whether more entries of the candidate directory may follow `path`. That is possible even if `path` is outside the
+ * directory: in byte order, "a.txt" lies between "a" and "a/b".
+ */
 const mayContinue = (path: string, { entry }: Candidate): boolean =>
   path.startsWith(entry.path) && path.charAt(entry.path.length) <= "/";
 
@@ -28,10 +34,12 @@ const mayContinue = (path: string, { entry }: Candidate): boolean =>
  * order, and keeps only the entries of the directories above the present one.
  */
 export class Fold {
-  /** The outermost first. */
+  /** The stack of directories that may still be folded, the outermost first. */
   private open: Candidate[] = [];
 
-  /** Takes the next path, with no entry if it is unchanged. Returns the entries that are final now. */
+  /**
+   * Adds the next path. `entry` is undefined if the path is unchanged. Returns the entries that are ready for output.
+   */
   add(path: string, entry: StatusEntry | undefined): StatusEntry[] {
     let final = this.close(path);
     const mixed = this.open.filter((each) => isBelow(path, each) && each.entry.state !== entry?.state);
@@ -44,7 +52,7 @@ export class Fold {
     return final;
   }
 
-  /** Returns the rest. */
+  /** Returns the remaining entries. Call this after the last path. */
   end(): StatusEntry[] {
     return this.close("");
   }

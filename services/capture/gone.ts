@@ -15,7 +15,9 @@ export async function isTreeGone(volume: Volume, tree: FilePath | ""): Promise<b
   }
 }
 
-/** A snapshot of a tree that is gone would be empty, and pass for a good one. */
+/**
+ * Throws PATH_NOT_FOUND if the tree no longer exists. A snapshot of it would be empty, yet look like a valid backup.
+ */
 export async function refuseGone(volume: Volume, path: FilePath | ""): Promise<void> {
   if (!(await isTreeGone(volume, path))) return;
   throw new PathNotFoundError({ path }, "the tree is gone. Restore it from its history, or name its new path.");

@@ -44,9 +44,9 @@ export type JobProgress = typeof NO_COUNTS & {
 
 export interface CaptureStatus extends jobs.JobStatus {
   readonly progress: JobProgress;
-  /** Only in the last entry of the log. */
+  /** The first paths that could not be captured. Set only in the final entry of the job's log. */
   readonly problems?: readonly Problem[];
-  /** Only in the last entry, too: files that changed while they were read. */
+  /** The first files that changed while they were read. Set only in the final entry of the job's log. */
   readonly unsteadyPaths?: readonly string[];
 }
 

@@ -9,13 +9,13 @@ import type { Schedule } from "./schedule-store.js";
 const SCHEDULE_OR_RUN = /^([0-9a-f]{64})(?:\.(\d+))?$/;
 
 /**
- * Keeps an incident open for each schedule whose file is gone although no caller has removed it. The evidence is an
- * earlier listing by this replica, or a capture that the schedule has started.
+ * Keeps an incident open for each capture schedule whose file has vanished without being removed through the API. A
+ * schedule is known to have existed if this replica has listed it before, or if one of its capture jobs remains.
  */
 export class LostSchedules {
-  /** By name: the tree of a schedule, and a time at which it existed. */
+  /** For each schedule name: the path of the scheduled tree, and a time at which the schedule existed. */
   private readonly known = new Map<string, { readonly path: string; readonly timeMs: number }>();
-  /** The names that the last listing had. */
+  /** The schedule names that appeared in the previous listing of the schedules directory. */
   private listed = new Set<string>();
 
   constructor(
@@ -42,7 +42,7 @@ export class LostSchedules {
     }
   }
 
-  /** Brings `known` up to date, and returns the names of the schedules that have their file. */
+  /** Brings `known` up to date, and returns the names of the schedules whose file exists. */
   private async list(): Promise<Set<string>> {
     const { jobs, known } = this;
     const timeMs = Date.now();

@@ -7,12 +7,12 @@ import { volumeUser } from "../volume/user.js";
 import type { PathDifference } from "./engine/difference.js";
 
 /**
- * Recognizes the directories that Safefile has made as parents. They have no revision, and need none: a restore makes
- * them again in the same way.
+ * Recognizes the directories that Safefile has created implicitly, as parents of a path that it wrote. They have no
+ * revision, but should not be shown as new: a restore would create them implicitly again.
  */
 export class MadeParents {
   private pager: ReturnType<PastParts["managed"]["pager"]> | undefined;
-  /** The last directory without any history below it. */
+  /** The most recent directory found to have no history below it. Its subdirectories need no lookup. */
   private untouched: string | undefined;
 
   constructor(
@@ -20,7 +20,10 @@ export class MadeParents {
     private readonly tree: FilePath | "",
   ) {}
 
-  /** Call it for new directories in walk order. False also if the index is unavailable. */
+  /**
+   * Whether Safefile has created this directory implicitly. Call this for directories without a revision, in walk
+   * order. Returns false if the lookup fails, as when the index is unavailable.
+   */
   async has({ path, stat }: PathDifference): Promise<boolean> {
     if (!stat || stat.owner.uid !== volumeUser().uid) return false;
     if (this.untouched !== undefined && isBelow(path, this.untouched)) return false;

@@ -2,17 +2,17 @@ import { baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../model/
 import { bytesOfSpelling } from "../model/spelling.js";
 import type { LeftOutEntry } from "./engine/difference.js";
 
-/** How many of each kind a job names. */
+/** How many failed entries and how many skipped entries a capture job lists by path. The rest are only counted. */
 const FAILED_MAX = 100;
 const SKIPPED_MAX = 10;
 
-/** An entry that has got no revision, or can get none. It is stored as JSON. */
+/** An entry of the tree that cannot be captured. The problem is stored as JSON. */
 export interface Problem {
-  /** With `name`, the path of its directory. */
+  /** The path of the entry. If `name` is set, this is the path of the parent directory instead. */
   readonly path: string;
   /** The name on the disk, in base64, of an entry that has no valid path. */
   readonly name?: string;
-  /** The rest of a sentence that begins with the path. */
+  /** The explanation for the user. The message is `<path> <reason>`. */
   readonly reason: string;
   /** The entry holds no user data, such as a socket, so omitting it is no failure. */
   readonly isSkipped: boolean;

@@ -5,7 +5,10 @@ import { codeOf, type Volume } from "../volume/volume.js";
 import type { PathDifference } from "./engine/difference.js";
 
 const NAMED_MAX = 3;
-/** How many checked directories are cached. The walk returns to a directory after each of its subdirectories. */
+/**
+ * The maximum size of the set of directories already checked. The set avoids repeated checks, since the walk returns to
+ * a directory after each of its subdirectories.
+ */
 const REMEMBERED_MAX = 100_000;
 
 const OBSTACLES: Readonly<Record<string, string>> = {
@@ -30,7 +33,10 @@ export class Restorability {
 
   constructor(private readonly volume: Volume) {}
 
-  /** Tests only the first file of each directory. */
+  /**
+   * Adds a file's size to the total. For the first file of each directory, also tests whether a restore could write
+   * there.
+   */
   async add({ path, type, state, sizeBytes, stat }: PathDifference): Promise<void> {
     if (type === "directory" || state === "deleted") return;
     this.sizeBytes += sizeBytes / (stat?.links || 1);
@@ -42,7 +48,9 @@ export class Restorability {
     if (why && ++this.refused <= NAMED_MAX) this.named.push(`files in ${directory || "."} cannot be restored: ${why}`);
   }
 
-  /** `unstoredBytes` is what the next capture will take. */
+  /**
+   * Returns the obstacles found. `unstoredBytes` is the space that the next capture needs, which a restore cannot use.
+   */
   async end(unstoredBytes: number): Promise<RestoreObstacles> {
     const warnings = [...this.named];
     if (this.refused > NAMED_MAX) warnings.push(`further directories like these: ${this.refused - NAMED_MAX}`);
@@ -59,7 +67,7 @@ export class Restorability {
   private obstacleAt(path: FilePath): Promise<string | undefined> {
     return this.volume.dryRun(path, "in", { restoredEntry: { sizeBytes: 0 } }).then(
       () => undefined,
-      // The comparison reports a path that cannot be reached.
+      // Other errors are ignored here, because `status` already reports the paths that it cannot reach.
       (error: unknown) => OBSTACLES[codeOf(error) ?? ""],
     );
   }

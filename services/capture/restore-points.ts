@@ -6,14 +6,15 @@ import { type CaptureJob, scheduledPathOf } from "./job.js";
 import type { ScheduleStore } from "./schedule-store.js";
 
 /**
- * The snapshot name prefix for a schedule on a deployed path, which captures whichever release is served. It keeps
- * those snapshots apart from those of a schedule on the release directory itself.
+ * The snapshot name prefix for a schedule on a path that `safefile deploy` manages. Such a schedule captures the
+ * directory of the current release. That directory may have a schedule of its own, and the prefix tells the snapshots
+ * of the two schedules apart.
  */
 const OF_RELEASE = "auto-release";
 
 const scheduleOf = ({ name, path }: Snapshot) => (name.startsWith(OF_RELEASE) ? shownOf(path)?.path : path);
 
-/** Keeps the captures of schedules as snapshots. */
+/** Takes a snapshot, called a restore point, after each scheduled capture. */
 export class RestorePoints {
   constructor(
     private readonly history: Pick<History, "snapshotting">,
@@ -28,7 +29,7 @@ export class RestorePoints {
   ): Promise<void> {
     const { path, exclude, keep: keptAtStart, deployed } = job.request;
     const scheduled = scheduledPathOf(job.request);
-    // Use the current schedule's rules: it may have been replaced by one that keeps more.
+    // Read the retention rules again: since the job started, the schedule may have been changed to keep more snapshots.
     const keep = keptAtStart && (await this.schedules.of(scheduled))?.request.keep;
     if (!keep) return;
     const thin = (all: readonly Snapshot[]): readonly Snapshot[] => {

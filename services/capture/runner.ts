@@ -88,12 +88,13 @@ export class CaptureRunner extends Runner<CaptureJobRequest, CaptureEntry> {
         entriesDeleted: before.entriesDeleted + deleted,
         entriesFailed: problems.failed,
         entriesSkipped: problems.skipped,
-        // The tree may have grown since it was counted.
+        // Raise the totals to at least the work done, because the tree may have grown since it was counted.
         ...{ entriesDone, entriesTotal: entriesDone, bytesDone, bytesTotal: bytesDone },
       });
     };
     const onItem = (each: CaptureDifference) => each.state === "left out" && problems.add(problemOf(each));
-    // Capture a deployment's symlink, too, to record which release was served even if another program switched it.
+    // In a deployment, a symlink points to the served release. Capture the symlink too, so that the history shows which
+    // release was served even if another program has switched the link.
     const tree = job.request.deployed?.link;
     if (tree) await this.dependencies.captureGuard.capture({ tree, identity, labels, onItem, signal: this.stop });
     const summary = await this.dependencies.captureGuard.capture({
@@ -113,12 +114,15 @@ export class CaptureRunner extends Runner<CaptureJobRequest, CaptureEntry> {
     // Complete the progress: the totals included entries that turned out to be unchanged.
     this.raise({ entriesDone: recorder.progress.entriesTotal, bytesDone: recorder.progress.bytesTotal });
     if (!job.request.isScheduled) return;
-    // Fail if the tree is gone, now that the deletions are recorded: empty restore points would evict good ones.
+    // The deletions are recorded by now. If the whole tree is gone, fail instead of adding a restore point, because
+    // empty restore points would push the useful ones out of retention.
     await refuseGone(this.dependencies.volume, job.request.path);
     await this.dependencies.restorePoints.add(job, { ...left, unsteady: unsteady.count || undefined }, this.stop);
   }
 
-  /** Raises counts. A runner that begins the walk again must not show less than the one before it. */
+  /**
+   * Updates the progress counts, but never lowers them. So progress does not go backwards when the walk is restarted.
+   */
   private raise(counts: Partial<typeof NO_COUNTS>): void {
     const { progress } = this.recorder;
     for (const [name, count] of Object.entries(counts) as [keyof typeof counts, number][])

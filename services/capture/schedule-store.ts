@@ -15,12 +15,15 @@ import { shownName } from "../volume/history-root.js";
 import type { CaptureEntry, CaptureJobRequest, CaptureView } from "./job.js";
 
 export const SCHEDULES_MAX = 100;
-/** How many captures of a schedule stay listed. */
+/** How many capture jobs ("runs") of a schedule are kept. */
 export const RUNS_KEPT = 20;
-/** Limits for restore points: every manifest update rewrites them all, each with its path and excludes. */
+/**
+ * The limits on the number and size of the restore points (scheduled snapshots) of all schedules. Each is stored in the
+ * manifest with its path and excludes, and so is rewritten by every manifest update.
+ */
 const POINTS_MAX = 500;
 const POINT_BYTES_MAX = 512 * 1024;
-/** A draft of this age was left by a replica that died. */
+/** The age at which a temporary `draft.*` file is removed, as the leftover of a replica that died while writing it. */
 const DRAFT_MS_MAX = 3_600_000;
 
 const DIRECTORY = "schedules";
@@ -37,7 +40,7 @@ export interface StoredSchedule {
   readonly name: string;
   /** Undefined when its file is damaged. */
   readonly schedule: Schedule | undefined;
-  /** The numbers of its captures that are kept, the newest last. */
+  /** The run numbers of the schedule's retained capture jobs, the newest last. */
   readonly runs: readonly number[];
 }
 
@@ -46,7 +49,7 @@ const byPath = (left: StoredSchedule, right: StoredSchedule): number =>
 
 export const nameOf = (path: string): string => hash("sha256", path);
 
-/** The key of a job, so that only one replica starts the capture of this number. */
+/** The idempotency key of the job for one run of a schedule. It ensures that only one replica starts that run. */
 export const jobKeyOf = (name: string, run: number): string => `${DIRECTORY}/${name}.${run}`;
 
 /** The schedules on the volume, and which captures they have started. docs/internals/jobs.md lists their files. */
@@ -56,7 +59,9 @@ export class ScheduleStore {
     private readonly deploymentOf: (path: string) => Promise<Deployment | undefined>,
   ) {}
 
-  /** What a schedule captures now. For a deployed path, that is the served release. */
+  /**
+   * Returns the request to run now. A path that `safefile deploy` manages is replaced by that of its served release.
+   */
   async resolve(request: CaptureJobRequest): Promise<CaptureJobRequest> {
     const found = await this.deploymentOf(request.path);
     return found ? { ...request, path: found.served, deployed: { path: request.path, link: found.link } } : request;
@@ -70,12 +75,12 @@ export class ScheduleStore {
     return found.sort(byPath);
   }
 
-  /** For messages. */
+  /** The path of a schedule's file, as shown in messages. */
   fileOf(name: string): string {
     return shownName(this.jobs.files.volume, `captures/schedules/${name}`);
   }
 
-  /** Sorted by path. Where there is no schedule, this costs one listing. */
+  /** Returns all schedules, sorted by path. On a volume without schedules this costs only one directory listing. */
   async all(): Promise<StoredSchedule[]> {
     const { files } = this.jobs;
     const names = (await files.list(DIRECTORY)).map((each) => NAME.exec(each) ?? []);
@@ -94,14 +99,15 @@ export class ScheduleStore {
     return found.sort(byPath);
   }
 
-  /** Undefined when the path has none, or a damaged one. */
+  /** Returns the schedule of `path`. Undefined if there is none, or if its file is damaged. */
   of(path: string): Promise<Schedule | undefined> {
     return this.jobs.files.find<Schedule>(`${DIRECTORY}/${nameOf(path)}`).catch(ignoreDamagedJob);
   }
 
   /**
-   * Returns `exclude` plus the excludes of the nearest schedule at or above `path`, or else of the schedules below it.
-   * If that schedule excludes all of `path`, nothing is added: the caller has asked for this directory explicitly.
+   * Returns `exclude` plus the excludes that schedules have for `path`. They come from the nearest schedule at or above
+   * `path`. If there is none, they come from all schedules below `path`. If the schedule above excludes `path`
+   * entirely, nothing is added, because the caller has asked for this directory explicitly.
    */
   async withStored(path: string, exclude: readonly string[]): Promise<readonly string[]> {
     const all = (await this.resolved()).flatMap(({ schedule }) => schedule?.request ?? []);
@@ -114,7 +120,8 @@ export class ScheduleStore {
   }
 
   /**
-   * Stores or replaces a schedule. Run numbers continue, so its first capture waits for the old schedule's last one.
+   * Stores or replaces a schedule. A replacement continues the run numbers of the old schedule, so its first capture
+   * starts only after the old schedule's last capture has ended.
    */
   async set(schedule: Schedule): Promise<void> {
     const { files } = this.jobs;
@@ -139,7 +146,7 @@ export class ScheduleStore {
     }
   }
 
-  /** False when `path` has no schedule. Its captures stay until they expire. */
+  /** Removes the schedule of `path`, and returns whether there was one. The schedule's jobs stay until they expire. */
   async remove(path: string): Promise<boolean> {
     const { files } = this.jobs;
     const file = `${DIRECTORY}/${nameOf(path)}`;
@@ -148,7 +155,7 @@ export class ScheduleStore {
     return true;
   }
 
-  /** Undefined when the job is gone or damaged. */
+  /** Returns the capture job of one run of a schedule. Undefined if the job is gone or damaged. */
   async capture(name: string, run: number | undefined): Promise<CaptureView | undefined> {
     const { jobs } = this;
     const linked = run === undefined ? undefined : await jobs.byKey(jobKeyOf(name, run)).catch(ignoreDamagedJob);

@@ -16,7 +16,7 @@ export interface StatusRequest {
   readonly fold: boolean;
   /** How many entries to list for each state, and for each kind of problem. */
   readonly entriesMax: number;
-  /** Gets each entry that differs, whatever `fold` and `entriesMax` say. */
+  /** Called for every entry that differs from its history, regardless of `fold` and `entriesMax`. */
   readonly onEntry?: (entry: StatusEntry) => void;
   readonly signal: AbortSignal;
 }

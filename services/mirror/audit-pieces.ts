@@ -1,4 +1,7 @@
-/** Audit segments grow, but mirror files are immutable. So each appended byte range is uploaded as one "piece". */
+/**
+ * The audit trail is stored in append-only files called segments, but files in the mirror are immutable. So each byte
+ * range that is appended to a segment is uploaded as a file of its own, called a "piece".
+ */
 import { AUDIT_DIRECTORY } from "../monitoring/audit/segment.js";
 import type { MirrorSource } from "./stores/store.js";
 
@@ -12,7 +15,7 @@ export interface AuditPiece {
 }
 
 export interface MirroredSegment {
-  /** Its name below `.safefile/`. */
+  /** The segment's file name on the volume, relative to `.safefile/`. */
   readonly place: string;
   readonly firstMs: number;
   /** A subset of `pieces`, in order, that covers the longest contiguous prefix of the segment. They may overlap. */
@@ -24,7 +27,7 @@ export interface MirroredSegment {
 
 export const pieceKey = (place: string, from: number, to: number): string => `${place}.${from}-${to}`;
 
-/** Undefined for any other file. */
+/** Parses the mirror key of a piece. Returns undefined if `key` does not name a piece. */
 export function parsePieceKey(key: string): (AuditPiece & { place: string; firstMs: number }) | undefined {
   const [, place, firstMs, from, to] = KEY.exec(key) ?? [];
   return place ? { key, place, firstMs: Number(firstMs), from: Number(from), to: Number(to) } : undefined;
@@ -40,7 +43,9 @@ export function coverOf(pieces: readonly AuditPiece[]): AuditPiece[] {
   return cover;
 }
 
-/** By chain, and oldest first. */
+/**
+ * Lists the segments in the mirror, sorted by audit chain (one per run of a replica), and oldest first within a chain.
+ */
 export async function mirroredSegments(store: MirrorSource, signal?: AbortSignal): Promise<MirroredSegment[]> {
   const found = [];
   for await (const { key } of store.list(AUDIT_DIRECTORY, signal)) {

@@ -16,11 +16,14 @@ interface Tail {
   readonly isOpen: boolean;
 }
 
-/** Sends what the segments of the audit trail have gained. */
+/**
+ * Uploads new audit entries to the mirror. Each run of a replica writes one hash chain of entries, in append-only files
+ * called segments. The unsent tail of a segment is uploaded as a separate mirror file, called a piece.
+ */
 export class AuditShipper {
   /** By segment name: how many bytes the mirror has. Infinity if the segment is closed and fully uploaded. */
   private shipped: Map<string, number> | undefined;
-  /** By segment name: the offset up to which the unsent tail is known to record no API call. */
+  /** For each segment: the offset up to which `isDue` has searched the unsent tail without finding an API call. */
   private readonly quiet = new Map<string, number>();
 
   constructor(
@@ -48,13 +51,16 @@ export class AuditShipper {
     return false;
   }
 
-  /** Uploads the unsent tails of all audit chains together, since each chain's seals refer to entries of the others. */
+  /**
+   * Uploads the unsent tails of all chains. They go together because a seal refers to entries of other chains, and
+   * verification fails if those entries are missing.
+   */
   async ship(signal: AbortSignal): Promise<void> {
     this.shipped ??= await this.listShipped(signal);
     const { shipped } = this;
     if (!(await this.isDue())) return;
     await eachOf(await this.tails(shipped), TRANSFERS_PARALLEL, async ({ segment, from, isOpen }) => {
-      // Whole entries only: a writer may cut a torn one off, and rewrite it.
+      // Upload only complete entries, because the writer may still truncate and rewrite a partly written entry.
       const to = (await readSegment(this.dependencies.volume, segment, from))?.endOffset ?? from;
       const isSent = to > from && (await this.send(segment.name, from, to, signal));
       shipped.set(segment.name, isOpen ? (isSent ? to : from) : Number.POSITIVE_INFINITY);
@@ -62,7 +68,10 @@ export class AuditShipper {
     this.quiet.clear();
   }
 
-  /** Uploads a segment again as one piece. False unless the volume's copy is intact up to `sizeBytes`. */
+  /**
+   * Uploads the first `sizeBytes` of a segment again, as one piece. Returns false if the volume's copy is missing,
+   * damaged or too short.
+   */
   async resend(place: string, sizeBytes: number, signal: AbortSignal): Promise<boolean> {
     const { volume } = this.dependencies;
     const segment = (await segmentsOf(volume, place.split("/")[1]!)).find(({ name }) => name === place);
@@ -92,7 +101,7 @@ export class AuditShipper {
     return shipped;
   }
 
-  /** False if retention has removed the segment. */
+  /** Uploads one byte range of a segment. Returns false if retention has removed the segment meanwhile. */
   private async send(place: string, from: number, to: number, signal: AbortSignal): Promise<boolean> {
     const { volume, store, sealer } = this.dependencies;
     const read = async (): Promise<Buffer> => {
@@ -117,7 +126,7 @@ export class AuditShipper {
         const isOpen = segment === segments.at(-1);
         if (from === Number.POSITIVE_INFINITY) continue;
         const stat = async () => {
-          // The cache of a network volume may have an old size for a name.
+          // Open the file to get its size, because a stat by name may return a stale cached size on a network volume.
           await using handle = await volume.openFollowed(volume.control(segment.name));
           return await handle.stat();
         };

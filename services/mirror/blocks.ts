@@ -2,7 +2,10 @@ import { crc32c } from "@node-rs/crc32";
 import { BLOCK_HEADER_BYTES } from "../history/packs/block.js";
 import { ByteReader } from "../model/byte-reader.js";
 
-/** No writer makes a larger block. The limit keeps a damaged length from filling the memory. */
+/**
+ * The largest accepted size of a pack block. Real blocks are smaller; the limit keeps a damaged length field from
+ * exhausting the memory.
+ */
 const BLOCK_BYTES_MAX = 256 * 1024 * 1024;
 
 /** A file fails its integrity check: either the mirror's copy, or the volume's copy during an upload. */
@@ -16,7 +19,7 @@ export class MirrorDamagedError extends Error {
   }
 }
 
-/** Reads a file in the layout of a pack from its beginning to its end, as a store sends it. */
+/** Reads the blocks of a file in pack format sequentially from a byte stream, such as a download from the mirror. */
 export class BlockReader extends ByteReader implements AsyncDisposable {
   constructor(
     private readonly key: string,
@@ -31,7 +34,9 @@ export class BlockReader extends ByteReader implements AsyncDisposable {
     return bytes;
   }
 
-  /** The next block as it is stored, after a check of its CRC. It must end by the byte `end`. */
+  /**
+   * Reads the next block without decoding it, and checks its CRC. A block that extends past the offset `end` is damage.
+   */
   async block(end = Number.POSITIVE_INFINITY): Promise<Buffer> {
     const offset = this.position;
     const damaged = () => new MirrorDamagedError(this.key, `the block at byte ${offset} does not match its checksum`);

@@ -7,12 +7,13 @@ import type { PackKey } from "../history/packs/keys.js";
 import type { PackRef } from "../history/packs/pack.js";
 import { BlockReader, MirrorDamagedError } from "./blocks.js";
 
-/** Small blocks are passed on together. */
+/** Small blocks are combined into chunks of at least this size before they are yielded. */
 const YIELD_BYTES = 256 * 1024;
 
 /**
  * Streams a pack or head table while verifying it against `ref`. On a mismatch it throws MirrorDamagedError before it
- * yields the last bytes. It checks the CRC of each block, and the SHA-256 of each that the pack's directory lists.
+ * yields the last bytes. It checks the CRC of each block, and the SHA-256 of each block that the pack's directory
+ * lists.
  */
 export async function* checkedPack(
   ref: PackRef,
@@ -42,7 +43,8 @@ export async function* checkedPack(
   if (!sha256Of(end).equals(ref.sha256) || !sha256Of(concatenated([header, last])).equals(trailer.sha256))
     throw new MirrorDamagedError(ref.name, "its header, directory or trailer does not match its digest");
   const keyId = keyIdOf(header);
-  // Without the encryption key the directory cannot be read. Accept the pack anyway: the key may be found later.
+  // Without the encryption key the directory cannot be read, so the SHA-256 checks are skipped. The pack is still
+  // accepted, because the operator may supply the key later.
   if (keyId === undefined || keys.some(({ id }) => id === keyId)) {
     const cipher = { key: openHeader(ref.name, header, keys), block: trailer.block };
     const raw = unseal({ stored: last, sha256: sha256Of(last) }, cipher);

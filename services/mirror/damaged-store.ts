@@ -11,7 +11,9 @@ import { formatLeft } from "../storage/protocol/format.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 import { unless, type Volume } from "../volume/volume.js";
 
-/** Reads what is left of a store that another program has deleted, overwritten or replaced. */
+/**
+ * Reads what is left of a store (the `.safefile/` directory) that another program has deleted, overwritten or replaced.
+ */
 export class DamagedStore {
   constructor(private readonly volume: Volume) {}
 

@@ -27,17 +27,21 @@ export interface MirroredParts {
   readonly scheduler: Scheduler;
 }
 
-/** What the steps of shipping share. */
+/** The dependencies shared by the components that upload the history to the mirror. */
 export interface MirrorDependencies extends MirroredParts {
   readonly limits: MirrorLimits;
   readonly store: MirrorStore;
   readonly reader: MirrorReader;
   readonly sealer: Sealer;
-  /** A digest of the mirror's URL. It is part of the names of this mirror's files in `.safefile/mirror/`. */
+  /**
+   * A digest of the mirror's URL. File names in `.safefile/mirror/` include it, to show which mirror they belong to.
+   */
   readonly locationId: string;
 }
 
-/** The directory below `.safefile/` with the mirror's status file and intent records. */
+/**
+ * The directory below `.safefile/` with the mirror's status file, and with a record of each manifest that is uploaded.
+ */
 export const NOTES = "mirror";
-/** How many files are sent or removed at once. Each that is sent to S3 holds up to two parts in memory. */
+/** How many files are uploaded or removed concurrently. Each S3 upload buffers up to two multipart parts in memory. */
 export const TRANSFERS_PARALLEL = 4;

@@ -11,19 +11,21 @@ import { type MirrorDependencies, NOTES } from "./dependencies.js";
  */
 const ShipperNote = z.object({
   shipper: z.custom<IncarnationId>((id) => typeof id === "string" && isIncarnationId(id)),
-  /** When that replica took over. */
+  /** When the replica in `shipper` became the shipper. */
   takenMs: z.number(),
-  /** When a replica first used this mirror, or last found it emptied. */
+  /**
+   * When a replica first used this mirror, or last found it emptied. Without `wholeMs`, the lag is measured from here.
+   */
   sinceMs: z.number(),
-  /** All that was acknowledged before this time is in the mirror. */
+  /** All changes that were acknowledged before this time are in the mirror. */
   wholeMs: z.number().optional(),
-  /** The time of the newest state. */
+  /** The time of the newest manifest in the mirror. */
   stateMs: z.number().optional(),
   pendingBytes: z.number(),
-  /** Why the last round failed. */
+  /** Why the last upload attempt failed, if it did. */
   problem: z.string().optional(),
   isRefused: z.boolean().optional(),
-  /** When expiry last began, and why it failed. */
+  /** When the removal of old mirror data last began. `expiryProblem` says why it failed, if it did. */
   expiryMs: z.number(),
   expiryProblem: z.string().optional(),
 });
@@ -49,7 +51,7 @@ export class NoteFile {
     }
   }
 
-  /** False if the write fails, as on a full volume. */
+  /** Replaces the status file. Returns false if the write fails, as on a full volume. */
   write(note: ShipperNote): Promise<boolean> {
     const draft = `draft.${this.dependencies.incarnation.id}`;
     return this.writes
@@ -60,7 +62,7 @@ export class NoteFile {
       );
   }
 
-  /** Removes the drafts of replicas that died while they wrote one. */
+  /** Removes the temporary files of replicas that died while writing the status file. */
   async clean(): Promise<void> {
     for (const name of await this.files.list())
       if (

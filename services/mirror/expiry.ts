@@ -24,18 +24,21 @@ export const NOTHING_EXPIRED: ExpiryCounts = { states: 0, files: 0, sizeBytes: 0
 /**
  * Garbage-collects the mirror: old states (mirrored manifests), the files that only they need, and old audit segments.
  *
- * Invariant: every state that is left keeps all its files. States are removed first, and if the store refuses that, no
- * file is removed. A file's name begins with a manifest generation, and the file can only enter the manifest that
- * follows that generation. So if a file is from before the oldest kept state, and that state does not list it, no later
- * state needs it. Each step may therefore be interrupted, and may run concurrently with an upload.
+ * Invariant: every remaining state keeps all its files. States are removed first, and if the store refuses that, no
+ * file is removed.
  *
- * Exceptions: a state between the oldest and the newest may lose an old pack that a repair had brought back or, if the
- * state is partial, files that a prune removes.
+ * A file's name begins with the manifest generation G in which it was written, and the file can only be added to the
+ * manifest in generation G + 1. So if the oldest kept state is newer than G and does not list the file, no later state
+ * lists it either. Each step may therefore be interrupted, and may run concurrently with an upload.
+ *
+ * The invariant has two exceptions, both for states between the oldest and the newest. Such a state may lose an old
+ * pack that a repair had added again. And if the state was already incomplete when it was uploaded, a manual prune may
+ * remove more of its files.
  */
 export class Expiry {
   constructor(private readonly dependencies: MirrorDependencies) {}
 
-  /** The background run. It measures `mirrorKeepMs` by the trusted time, which ignores jumps of the wall clock. */
+  /** Removes what is older than `mirrorKeepMs`. Ages are measured by `time`, which ignores jumps of the wall clock. */
   async run(signal: AbortSignal): Promise<void> {
     const { time, limits, store } = this.dependencies;
     await this.removeStates(time.nowMs - limits.mirrorKeepMs, signal);
@@ -44,7 +47,7 @@ export class Expiry {
   }
 
   /**
-   * Keeps the state that was current at `sinceMs` and all later ones, so a state's age runs from its successor's time.
+   * Removes old states and their files. The state that was current at `sinceMs` is kept, and so are all later states.
    *
    * Given `present`, the volume's current manifest, it also removes files that failed uploads have left and that the
    * volume has since replaced. The caller must ensure that no replica is still shipping an older manifest.
@@ -59,7 +62,7 @@ export class Expiry {
     if (oldest?.format.volumeId !== sealer.volumeId) return NOTHING_EXPIRED;
     const newest = names[0] && names[0].key !== oldest.key ? await reader.open(names[0], signal) : oldest;
     const inventory = await reader.inventory(signal);
-    // If both states lack files, an earlier one may be the only one that a rebuild can use.
+    // Remove nothing if both `oldest` and `newest` lack files: an earlier state may be the only complete one.
     if (![oldest, newest].some((state) => filesOf(state).every((file) => holds(inventory, file))))
       return NOTHING_EXPIRED;
     const states = at < 0 ? [] : names.slice(at + 1).reverse();
@@ -91,8 +94,8 @@ export class Expiry {
     for (const [at, segment] of segments.entries()) {
       const { place, firstMs, pieces } = segment;
       const chain = place.split("/")[1]!;
-      // A segment spans at most a day. It must be old as well as gone from the volume, so that wiping the volume's
-      // audit trail does not delete the mirror's copy.
+      // Remove a segment only if it is both expired and gone from the volume. The age check keeps a wiped audit trail
+      // on the volume from causing the deletion of the mirror's copy. DAY_MS is the longest time that a segment spans.
       const isOld = firstMs + DAY_MS + limits.auditKeepMs + limits.mirrorKeepMs < time.nowMs;
       if (isOld && !(await volume.stat(volume.control(place))))
         await eachOf(pieces, TRANSFERS_PARALLEL, ({ key }) => store.remove(key, signal));
@@ -103,7 +106,8 @@ export class Expiry {
   }
 
   /**
-   * Replaces the pieces of a finished segment by one. It reads the mirror's bytes: the volume's may have been changed.
+   * Merges the pieces (separately uploaded byte ranges) of a finished audit segment into one file. The bytes are read
+   * from the mirror, because the volume's copy may have been tampered with.
    */
   private async join(segment: MirroredSegment, signal: AbortSignal): Promise<void> {
     const { reader, store, sealer } = this.dependencies;

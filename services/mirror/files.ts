@@ -11,7 +11,10 @@ import { MirrorDamagedError } from "./blocks.js";
 import { checkedPack } from "./checked-pack.js";
 import type { LooseObject, MirrorFile } from "./state.js";
 
-/** Streams `chunks` while verifying them against `file`. Throws MirrorDamagedError before the stream completes. */
+/**
+ * Streams `chunks` while verifying them against `file`. On a mismatch it throws MirrorDamagedError before the stream
+ * completes.
+ */
 export async function* checked(
   file: MirrorFile,
   keys: readonly PackKey[],
@@ -33,7 +36,7 @@ export const readOwn = (volume: Volume, keys: readonly PackKey[], file: MirrorFi
 export const isBroken = (error: unknown): boolean =>
   error instanceof MirrorDamagedError || isUnreadable(error) || GONE_OR_STALE.includes(codeOf(error) ?? "");
 
-/** Whether the volume has `file` as it was written. */
+/** Whether the volume's copy of `file` exists and matches its digests. */
 export async function isSound(volume: Volume, keys: readonly PackKey[], file: MirrorFile, signal?: AbortSignal) {
   try {
     for await (const _chunk of readOwn(volume, keys, file)) signal?.throwIfAborted();

@@ -4,7 +4,7 @@ import { holds, type Inventory, isOutOfReach } from "./reader.js";
 import { filesOf, type MirrorFile, type MirrorState } from "./state.js";
 import { MirrorFileDeniedError, MirrorStoreError, type StoredFile } from "./stores/store.js";
 
-/** How many files a background shipping round checks with `stat`. Checking a larger state takes several rounds. */
+/** How many mirror files each periodic upload round checks with `stat`. Later rounds check the remaining files. */
 const CHECKED_MAX = 64;
 const CHECKS_PARALLEL = 8;
 
@@ -17,17 +17,18 @@ function ignoreDenied(error: unknown): undefined {
 }
 
 /**
- * Caches which files the mirror has, since a full listing in each shipping round would cost too much.
+ * Caches which files the mirror has, since a full listing in each upload round would cost too much.
  *
- * Mirror files are immutable, so the cache keeps a tag for each: its ETag, or its size and mtime. A file with another
- * tag is read back, and is uploaded again unless it matches its digests. A new cache knows no tags. It trusts the files
- * that the newest state (mirrored manifest) lists and that are no younger than that state, by the store's clock. It
- * reads back any other file that is needed.
+ * Mirror files must never change. To detect an overwrite, the cache keeps a tag for each file: its ETag, or its size
+ * and mtime. If the tag changes, the file is read back, and is uploaded again unless it matches its digests.
+ *
+ * A new cache has no tags. It trusts a file if the newest state (mirrored manifest) lists the file, and the store dates
+ * the file no later than that state. Any other needed file is read back.
  */
 export class InventoryCache {
   isListed = false;
   private inventory: Inventory = new Map();
-  /** By key: the tag that a file had when it was sound. It outlasts `forget`. */
+  /** For each key: the tag that the file had when it was known to be intact. `forget` does not clear this map. */
   private readonly tags = new Map<string, string>();
   /** By key: the value of `checks` when the file was last checked with `stat`. */
   private asked = new Map<string, number>();
@@ -39,7 +40,7 @@ export class InventoryCache {
     this.isListed = false;
   }
 
-  /** Those of `files` that the mirror does not have as they were sent, as far as listing and checks have shown. */
+  /** Returns those of `files` that are missing or damaged in the mirror, according to the cache. */
   async lackingOf(files: readonly MirrorFile[], signal: AbortSignal): Promise<MirrorFile[]> {
     const { inventory } = this;
     await eachOf(files, TRANSFERS_PARALLEL, async (file) => {
@@ -73,7 +74,10 @@ export class InventoryCache {
     this.isListed = true;
   }
 
-  /** Returns the keys of `state` that the mirror no longer has as they were put. Its own key may be one. */
+  /**
+   * Returns the keys of the files of `state` that are now missing or damaged in the mirror. The result includes
+   * `state.key` if the state itself is affected.
+   */
   async check(state: MirrorState, isThorough: boolean, signal: AbortSignal): Promise<string[]> {
     const { inventory, dependencies } = this;
     const { store, reader } = dependencies;
@@ -82,7 +86,7 @@ export class InventoryCache {
       const known = inventory.get(key);
       const found = await store.stat(key, signal).catch(ignoreDenied);
       if (!found) return void inventory.delete(key);
-      // Some servers name the class of an object only in listings.
+      // Keep the archived flag from the listing, because some servers omit the storage class from HEAD replies.
       const staysArchived = known?.isArchived === true && secondOf(known) === secondOf(found);
       inventory.set(key, staysArchived ? { ...found, isArchived: true } : found);
     });
@@ -93,7 +97,7 @@ export class InventoryCache {
     return isThere ? gone : [...gone, state.key];
   }
 
-  /** Call this after each put. Throws MirrorStoreError if the store does not show the file. */
+  /** Adds an uploaded file to the cache. Throws MirrorStoreError if the store does not show the file after the put. */
   async arrived(key: string, signal: AbortSignal): Promise<void> {
     const { store } = this.dependencies;
     const found = await store.stat(key, signal);
@@ -115,7 +119,7 @@ export class InventoryCache {
     return due;
   }
 
-  /** Calls `read` only for a file whose tag is not the known one. */
+  /** Whether a file is intact. An unchanged tag is trusted. Otherwise `read` is called to verify the file. */
   private async isSound({ key, tag }: StoredFile, read: () => Promise<unknown>): Promise<boolean> {
     if (!tag) return true;
     try {

@@ -1,3 +1,7 @@
+/**
+ * Checks that a mirror belongs to this volume. A "state" is a manifest that was uploaded to the mirror. An "intent
+ * record" is a file that the volume stores before each such upload. A manifest's epoch is its sequence number.
+ */
 import { hash } from "node:crypto";
 import { numberOf } from "../history/manifest/manifests.js";
 import { shellWord } from "../model/shell-word.js";
@@ -10,14 +14,14 @@ import type { MirrorState, StateName } from "./state.js";
 
 const NOTE = /^offered\.([0-9a-f]+)\.(.+)$/;
 /**
- * Attempts to identify the newest state. Between our listing and our read of the intent records, another replica may
- * ship a newer state and delete the record of the one that we listed.
+ * The maximum number of attempts to match the newest state with an intent record. An attempt fails if another replica
+ * uploads a newer state right after the listing, and deletes the intent record of the listed state.
  */
 const READS_MAX = 5;
-/** Some file systems keep whole seconds only. */
+/** The tolerance for comparing an mtime, since some file systems store whole seconds only. */
 const COARSE_MS = 1_000;
 
-/** The mirror holds a history that this volume does not continue. Nothing is written to it, or removed. */
+/** The mirror holds the history of another volume, or of a diverged copy of this one. The mirror is left untouched. */
 export class MirrorRefusedError extends Error {
   constructor(url: string, what: string) {
     super(
@@ -37,16 +41,16 @@ export interface NewestState {
 
 /**
  * Decides whether this volume continues the history in the mirror, so that a copy or an old backup of the volume never
- * overwrites or expires that history. A "state" is a manifest that was uploaded to the mirror.
+ * overwrites or expires that history.
  *
- * Invariant: before a state is uploaded, the volume durably stores an intent record ("note") for its manifest, the file
- * `offered.<id>.<manifest>`. A copy or backup has no record of a state that was shipped after it was made. So the
- * mirror is written only if it is empty, or its newest state has this volume's id, an epoch that the volume has
- * reached, and an intent record.
+ * Invariant: before a state is uploaded, the volume durably stores its intent record ("note" in the code), the file
+ * `offered.<id>.<manifest>`. A copy of the volume lacks the records of all states uploaded after the copy was made. So
+ * a non-empty mirror is written only if its newest state meets three conditions: it has this volume's id, the volume
+ * has reached its epoch, and the volume has its intent record.
  *
- * Records of earlier states are deleted. So a state without one is also accepted if the mirror was rolled back
- * (`wasPassed`). Objects that are only named like a state are reported and skipped (`isForeign`). `confirm` resolves
- * the race of two volumes that both find the mirror empty.
+ * Old intent records are deleted, so a mirror that was rolled back has a newest state without a record. `wasPassed`
+ * recognizes and accepts that case. Objects that are only named like a state are reported and skipped (`isForeign`).
+ * `confirm` resolves the race of two volumes that both find the mirror empty.
  */
 export class MirrorLineage {
   constructor(
@@ -55,8 +59,8 @@ export class MirrorLineage {
   ) {}
 
   /**
-   * Returns the mirror's newest state, ignoring `besideKey`. If that is still `known`, it costs one short listing.
-   * Throws MirrorRefusedError.
+   * Returns the mirror's newest state, ignoring the state `besideKey`. `known` is the previous result: if it is still
+   * the newest, the call costs one short listing. Throws MirrorRefusedError if the state is not this volume's.
    */
   async newest(
     known: NewestState | undefined,
@@ -103,7 +107,7 @@ export class MirrorLineage {
     try {
       await this.newest(before, signal, name.key);
     } catch (error) {
-      // If the delete fails, one of the two volumes is refused at its next upload.
+      // A failed delete is safe: the volume that does not own the newest state is refused at its next upload.
       if (error instanceof MirrorRefusedError)
         await this.dependencies.store.remove(name.key, signal).catch(() => undefined);
       throw error;
@@ -111,7 +115,10 @@ export class MirrorLineage {
     if (before) await this.arrived(name, before.name);
   }
 
-  /** Whether a later manifest has an intent record. Another replica's prune may then remove files of this state. */
+  /**
+   * Whether a later manifest than this state's has an intent record. If so, another replica may be pruning the mirror,
+   * and may remove files that this state needs.
+   */
   async isOvertaken({ epoch }: StateName): Promise<boolean> {
     const { archive, locationId } = this.dependencies;
     const later = (await this.notes()).filter(
@@ -129,8 +136,8 @@ export class MirrorLineage {
   }
 
   /**
-   * After an upload, deletes the intent records from `before` up to, but excluding, the new state. Older records stay:
-   * if we are writing to an empty mount point, one of them may belong to the real, unmounted mirror.
+   * After an upload, deletes the intent records from `before` up to, but excluding, the new state. Older records stay.
+   * The upload may have gone to an empty mount point, and an older record is needed once the real mirror is mounted.
    */
   private async arrived({ epoch }: StateName, before: StateName): Promise<void> {
     const { volume, locationId } = this.dependencies;
@@ -143,7 +150,8 @@ export class MirrorLineage {
   private async isOwn({ manifestName, epoch }: StateName): Promise<boolean> {
     const { name } = await this.dependencies.archive.manifests.current();
     if (name === manifestName) return true;
-    // An intent record ahead of the volume's epoch means that `history/` alone was restored from a backup.
+    // The volume must also have passed the state's epoch. If it has the intent record but a lower epoch, `history/` was
+    // restored from a backup, and the mirror has the newer history.
     return numberOf(name) > epoch && (await this.notes()).some((note) => note.manifestName === manifestName);
   }
 
@@ -152,9 +160,10 @@ export class MirrorLineage {
   }
 
   /**
-   * Whether the mirror was rolled back to `name`: all intent records for its URL are later, by epoch and by time. A
-   * diverged copy of the volume fails this test, since it keeps the record at which it diverged. So does a state that
-   * such a copy has shipped since, which is younger than our records.
+   * Whether the mirror was rolled back to the state `name`. That is assumed if all intent records for this mirror are
+   * later than the state, both by epoch and by time. The two comparisons rule out diverged volumes. If this volume is
+   * an old copy, it still has a record with an earlier epoch. If another copy has uploaded the state since, the state
+   * is younger than this volume's records.
    */
   private async wasPassed(name: StateName): Promise<boolean> {
     const { volume, locationId } = this.dependencies;
@@ -199,7 +208,7 @@ async function writeIntent(volume: Volume, locationId: string, manifestName: str
     if (await succeeded(volume.makeDirectory(volume.control(NOTES)), ["EEXIST"]))
       await volume.syncDirectory(volume.control("."));
     const note = volume.control(`${NOTES}/offered.${locationId}.${manifestName}`);
-    // Tools that tidy up delete empty files.
+    // Only the name matters. The file has content because cleanup tools delete empty files.
     await succeeded(volume.createWith(note, "The mirror may have the manifest in this name.\n", true), ["EEXIST"]);
   });
   await volume.syncDirectory(volume.control(NOTES));

@@ -1,6 +1,7 @@
 /**
- * After a new disk, a missing mount or `rm -rf`, the directory of a volume looks like that of a new one. Only the
- * mirror can tell them apart.
+ * Keeps a replica from silently starting a new volume where one was lost. After a disk replacement, a missing mount or
+ * `rm -rf`, the directory looks like that of a new volume. Only the mirror shows that a volume existed: it still has
+ * "states", the manifests that the volume has uploaded.
  */
 import type { Config } from "../config/config.js";
 import { rebuildCommand } from "../config/rebuild-command.js";
@@ -17,7 +18,7 @@ import { MirrorReader } from "./reader.js";
 import { openMirrorStore } from "./stores/open-store.js";
 import { type MirrorStore, MirrorStoreError, VersionsRefusedError } from "./stores/store.js";
 
-/** These errors are ignored here: `openRoot` refuses such a directory later, and says why. */
+/** The error codes for an unusable volume directory. They are ignored here, because `openRoot` reports them later. */
 const UNUSABLE = ["ENOENT", "ENOTDIR", "EACCES"];
 
 const OUTDATED = "outdated";
@@ -27,10 +28,11 @@ type Loss = "absent" | "wiped" | "outdated";
 export class NewVolumeRefusedError extends Error {}
 
 /**
- * Call this before opening the directory, since that initializes a volume there. A new volume is allowed only if its
- * mirror is reachable and empty, or has not been created yet. An existing volume may start with an unreachable mirror,
- * but is refused if its store is wiped or outdated and the mirror has data. Changes nothing. Throws
- * NewVolumeRefusedError or NamedFileError.
+ * Throws NewVolumeRefusedError if the volume seems to be lost, and NamedFileError for an invalid setting. It changes
+ * nothing. Call it before opening the directory, since that initializes a volume there.
+ *
+ * A new volume is allowed only if its mirror is known to be empty, or has not been created yet. An existing volume is
+ * refused only if its `.safefile/` is wiped or outdated while the mirror is known to have data.
  */
 export async function assertNotLost(config: Config): Promise<void> {
   await assertNewTreeMayBegin(config);
@@ -38,7 +40,8 @@ export async function assertNotLost(config: Config): Promise<void> {
   if (!found) return;
   const store = (await openMirrorStore(config))!;
   const refusal = await refusalOf(store, config, found).finally(() => store.close());
-  // A replica that started at the same time may have made the volume, and shipped its first state.
+  // Check the directory again: a replica that started concurrently may have just created the volume and uploaded the
+  // state that was found.
   if (refusal && (await lossIn(config))) throw new NewVolumeRefusedError(refusal);
 }
 
@@ -70,7 +73,7 @@ async function refusalOf(store: MirrorStore, config: Config, loss: Loss): Promis
     // A listing needs no encryption key, and even a damaged state proves that a volume existed.
     const [newest] = await new MirrorReader(store, []).names();
     const deletedMs = newest ? undefined : await lastArrivalIn(store).catch(unlessRefused);
-    // The server's times may be whole seconds.
+    // Add a second to the suggested time, because the server may round its timestamps down to whole seconds.
     const asOf = deletedMs === undefined ? undefined : new Date(deletedMs + 1_000).toISOString();
     if (!newest && !asOf) return undefined;
     const way = `Stop all replicas, and run ${rebuildCommand(config, asOf)}.`;
@@ -91,7 +94,7 @@ async function refusalOf(store: MirrorStore, config: Config, loss: Loss): Promis
   } catch (error) {
     if (!(error instanceof MirrorStoreError)) throw error;
     if (loss !== "absent") return undefined;
-    // If this fails, too, the first error tells more.
+    // Ignore a failure of this check, and report the original error, which is more informative.
     if (await store.isNotMadeYet?.().catch(() => false)) return undefined;
     return (
       `${volumeRoot} holds no volume, and only its mirror can tell whether one was lost. ${error.message} ` +
@@ -100,12 +103,12 @@ async function refusalOf(store: MirrorStore, config: Config, loss: Loss): Promis
   }
 }
 
-/** The replicas do not need the right to list versions. */
+/** Ignores a refusal to list object versions, because replicas are not required to have that permission. */
 function unlessRefused(error: unknown): undefined {
   if (!(error instanceof VersionsRefusedError)) throw error;
 }
 
-/** How to get back the volume of a directory that holds none. */
+/** Returns the advice, for an error message, on how to rebuild a lost volume. */
 export function rebuildAdvice(config: Config, asOf?: string): string {
   const general = `\`safefile-server rebuild ${shellWord(config.volumeRoot)} --from MIRROR_URL --in-place\``;
   return `If the volume or its ${CONTROL} is lost, run ${rebuildCommand(config, asOf) ?? general}.`;

@@ -1,3 +1,4 @@
+/** The mirror is a second copy of the history. Each upload "round" sends the new files, then a manifest (a "state"). */
 import { once } from "node:events";
 import { DrainingError } from "../errors/index.js";
 import type { Manifest } from "../history/manifest/manifest.js";
@@ -24,11 +25,14 @@ const HOUR_MS = 3_600_000;
 const RETRY_MS = 1_000;
 /** After failures for this many times `mirrorMs`, a replica that can reach the mirror may take over. */
 const HANDOVER_FACTOR = 3;
-/** On a full mirror, the state may only fit at attempt 2, and the audit trail at 3, once the old state is removed. */
+/**
+ * The upload attempts of a prune. On a full mirror each attempt frees space: the state may fit only at the second
+ * attempt, and the audit trail only at the third.
+ */
 const PRUNE_ATTEMPTS_MAX = 3;
 
 export interface MirrorListener extends DependencyReport {
-  /** A damaged or missing file of the volume is back from the mirror. */
+  /** Called after a damaged or missing file of the volume was restored from the mirror. */
   fetched(place: string): void;
   /** Another program has damaged the mirror; the round repairs it. `what` completes the sentence "The mirror …". */
   harmed(what: string): void;
@@ -57,12 +61,12 @@ export class Mirror {
   private readonly expiry: Expiry;
   private readonly closing = new AbortController();
   private note: ShipperNote;
-  /** Set while this replica ships, and aborted when it no longer does. */
+  /** Set while this replica is the shipper, and aborted when it gives up that role. */
   private term: AbortController | undefined;
   private rounds: Promise<unknown> = Promise.resolve();
-  /** The round that has not begun yet, which further callers share. */
+  /** The queued round, if any. All callers that arrive before it starts wait for this same round. */
   private next: Promise<void> | undefined;
-  /** The rounds that run or wait, and the callers that wait for one. */
+  /** The number of running or queued rounds, and the number of callers that wait for a round. */
   private readonly busy = { rounds: 0, callers: 0 };
   /** The newest round that has begun. */
   private shipping: Task | undefined;
@@ -108,7 +112,7 @@ export class Mirror {
     return this.shipper.sentBytes;
   }
 
-  /** As of the last `poll`. */
+  /** How far the mirror is behind the volume, based on the status that the last `poll` has read. */
   get lagMs(): number {
     return Math.max(0, Date.now() - (this.note.wholeMs ?? this.note.sinceMs));
   }
@@ -124,7 +128,7 @@ export class Mirror {
     return { ...this.note, ...own, lagMs: this.lagMs };
   }
 
-  /** The shipper's current problem. A wait for another replica becomes one after `incarnationDeadMs`. */
+  /** The shipper's current problem. Waiting for another replica counts as a problem after `incarnationDeadMs`. */
   private get problem(): string | undefined {
     const awaited = this.shipping?.obstacle;
     if (!awaited?.incarnation || performance.now() - awaited.sinceMs < this.limits.incarnationDeadMs)
@@ -132,7 +136,7 @@ export class Mirror {
     return `The mirror waits for the replica ${awaited.incarnation} to end its changes under way, or its snapshot.`;
   }
 
-  /** Call this at each heartbeat. It begins what is due, and does not wait for that. */
+  /** Call this at each heartbeat. It elects the shipper, and starts a round in the background if one is due. */
   async poll(): Promise<void> {
     const found = await this.notes.read();
     const isHeld = await isLivingRival(this.dependencies, found?.shipper);
@@ -149,9 +153,7 @@ export class Mirror {
     if (found?.shipper !== this.note.shipper || found.pendingBytes !== pendingBytes) await this.publish({});
   }
 
-  /**
-   * Resolves when all that was acknowledged before the call is in the mirror. Rejects with the failure of its round.
-   */
+  /** Resolves when all changes acknowledged before the call are in the mirror. Rejects if the round fails. */
   async wait(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     this.busy.callers += 1;
@@ -184,10 +186,11 @@ export class Mirror {
       } catch (error) {
         if (!(error instanceof MirrorStoreError) && !isFull(error)) throw error;
         if (attempt === PRUNE_ATTEMPTS_MAX) throw this.unpruned(error as Error);
-        // A full mirror has space for the current state only after the old states are removed.
+        // The mirror may be full, so remove old states before retrying. First check that the mirror is this volume's.
         await this.shipper.lineage.newest(undefined, signal);
         const { name, manifest } = await archive.manifests.durable();
-        // No round may still ship an earlier manifest. Wait for our own; other replicas see the intent record.
+        // No round may upload an earlier manifest, whose files are about to be removed. Wait for this replica's rounds.
+        // Those of other replicas stop when they see the intent record (lineage.ts) written next.
         await abandoning(this.rounds, signal);
         const isOffered = await this.shipper.lineage.recordIntent(name).then(
           () => true,
@@ -200,7 +203,7 @@ export class Mirror {
     return total;
   }
 
-  /** Reads the mirror back, and unless it is a dry run sends again what is damaged there. */
+  /** Verifies the mirror's files. Unless this is a dry run, the damaged files are uploaded again. */
   async *verify(wanted: { allStates: boolean; dryRun: boolean }, signal: AbortSignal): AsyncGenerator<MirrorEvent> {
     // Fails if the mirror belongs to another volume: even if intact, it does not protect this one.
     await this.shipper.lineage.newest(undefined, signal);
@@ -220,7 +223,7 @@ export class Mirror {
     this.dependencies.store.close();
   }
 
-  /** The error of a failed prune. The last complete state stays until it is replaced, even with purged data (I22). */
+  /** Builds the error for a failed prune. It warns that the mirror may still have purged data (I22). */
   private unpruned(error: Error): MirrorStoreError {
     if (!(error instanceof MirrorStoreError)) {
       const why =
@@ -248,8 +251,8 @@ export class Mirror {
   }
 
   /**
-   * Makes this replica the shipper, even if the current one is alive. Returns false if the status file cannot be
-   * written, as on a full volume, and an older replica is elected instead.
+   * Makes this replica the shipper, even if the current one is alive. If the status file cannot be written, as on a
+   * full volume, the oldest replica is elected. Returns whether this replica is elected.
    */
   private async takeDuty(): Promise<boolean> {
     await this.notes.clean();
@@ -279,7 +282,7 @@ export class Mirror {
     if (!isStuck || performance.now() < this.dueMs.probe) return false;
     this.dueMs.probe = performance.now() + waitMs;
     const signal = AbortSignal.any([this.closing.signal, AbortSignal.timeout(this.limits.mirrorMs / 2)]);
-    // No state sorts behind this key, so the listing is empty.
+    // Test the connection with a cheap listing: no state sorts after this key, so the result is empty.
     return await this.dependencies.reader.names(signal, "manifests/~").then(Boolean, () => false);
   }
 
@@ -319,7 +322,7 @@ export class Mirror {
       throw error;
     } finally {
       if (!signal.aborted) this.report();
-      // Also after a failure: the mirror may be full.
+      // Run expiry after a failed round too, because the round may have failed for lack of space in the mirror.
       if (!signal.aborted && isExpiryDue && !this.note.isRefused)
         this.expiring = this.dependencies.scheduler.start("expiry of the mirror", () => this.expire(signal));
     }
@@ -328,7 +331,7 @@ export class Mirror {
   /** Runs expiry. A failure opens no incident: the mirror only grows, and its owner may forbid deletes on purpose. */
   private async expire(signal: AbortSignal): Promise<void> {
     const expiryMs = Date.now();
-    // A round that has failed may not have found out whose mirror this is.
+    // A failed round may not have checked that the mirror belongs to this volume, so check before deleting anything.
     const accepted = this.failures > 0 ? this.shipper.lineage.newest(undefined, signal) : Promise.resolve();
     const expiryProblem = await accepted.then(() => this.expiry.run(signal)).then(() => undefined, mirrorProblemOf);
     if (expiryProblem && !signal.aborted) this.listener.warn("the mirror keeps what has expired", expiryProblem);
@@ -376,7 +379,7 @@ export class Mirror {
   }
 }
 
-/** A sentence for an operator. */
+/** Describes a mirror error in one sentence for an operator. */
 export function mirrorProblemOf(error: unknown): string {
   const isWorded = [MirrorStoreError, MirrorRefusedError, MirrorIncompleteError].some((type) => error instanceof type);
   const message = error instanceof Error ? error.message : String(error);

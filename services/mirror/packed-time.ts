@@ -1,6 +1,6 @@
 /**
- * With a separate history root, the journals still live on the served tree's file system, and are lost with it. Such a
- * volume therefore compacts them into packs frequently.
+ * A volume can keep its packs on a second file system, the history root. The journals still lie beside the live files,
+ * and would be lost with them. Such a volume therefore compacts its journals into packs frequently.
  */
 import { BarrierHeldError } from "../history/coordination/barrier.js";
 import { ExpendableFiles } from "../volume/expendable.js";
@@ -10,14 +10,14 @@ import { ignoreRefusal, type Volume } from "../volume/volume.js";
 import type { MirroredParts } from "./dependencies.js";
 import { Shipments } from "./shipments.js";
 
-/** In the history root: the time before which all acknowledged changes are in packs. It may lag. */
+/** The name of a file in the history root. It stores a time before which all acknowledged changes are in packs. */
 export const PACKED_TIME = "packed";
 
 export async function readPackedMs(volume: Volume): Promise<number | undefined> {
   return Number(await volume.readSmall(volume.control(inHistory(volume, PACKED_TIME)))) || undefined;
 }
 
-/** Packs all that any replica has acknowledged, and notes the time. */
+/** Compacts all changes that any replica has acknowledged so far, and stores the time in the file PACKED_TIME. */
 export async function packUpToNow(parts: MirroredParts, signal: AbortSignal): Promise<void> {
   const { volume, history, incarnation } = parts;
   if (!incarnation.hasEntered) return;
@@ -28,7 +28,8 @@ export async function packUpToNow(parts: MirroredParts, signal: AbortSignal): Pr
     const files = new ExpendableFiles(volume, inHistory(volume, "."));
     await files.replace(PACKED_TIME, `${timeMs}\n`, `fenced/${incarnation.id}.${PACKED_TIME}`);
   } catch (error) {
-    // A stalled barrier, a full volume and refused writes are ignored: compaction reports them if they persist.
+    // Ignore a timeout waiting for another replica, a full volume and refused writes. The regular compaction reports
+    // these problems if they persist.
     if (!(error instanceof BarrierHeldError) && !isFull(error)) ignoreRefusal(error);
   }
 }

@@ -3,13 +3,13 @@ import { parsePieceKey } from "./audit-pieces.js";
 import { OBJECTS, PACKS, parseStateKey, STATES, type StateName } from "./state.js";
 import type { MirrorSource, MirrorStore, StoredFile, StoredVersion } from "./stores/store.js";
 
-/** The id of an object that was put while the bucket kept no versions. */
+/** The version id that S3 gives an object that was stored while the bucket's versioning was off. */
 const NO_ID = "null";
 
 /** By object key: all its versions and delete markers, oldest first. */
 type Histories = Map<string, StoredVersion[]>;
 
-/** A mirror state dated before the target time but uploaded after it. */
+/** A mirror state (an uploaded manifest) that is dated before the time to rebuild, but was uploaded after that time. */
 export interface LateState {
   readonly name: StateName;
   readonly storedMs: number;
@@ -19,9 +19,9 @@ export interface LateState {
  * A read-only view of a versioned bucket as it was at a target time (docs/internals/rebuild.md).
  *
  * Anyone with the replicas' credentials can delete or overwrite every file, and upload backdated states (mirrored
- * manifests). The view relies on two facts that this cannot change: only the server timestamps a version, and Safefile
- * never changes a mirror file. So states are selected by the server's timestamps, and the oldest version of each key is
- * tried first.
+ * manifests). The view relies on two facts that such an attacker cannot change: only the server timestamps a version,
+ * and Safefile never changes a mirror file. So states are selected by the server's timestamps, and the oldest version
+ * of each key is tried first.
  */
 export class PastBucket implements MirrorSource {
   readonly url: string;
@@ -38,7 +38,10 @@ export class PastBucket implements MirrorSource {
     this.url = store.url;
   }
 
-  /** Undefined for a store that keeps no versions. Throws VersionsRefusedError. */
+  /**
+   * Returns the view at `timeMs`, or undefined if the store keeps no versions. Throws VersionsRefusedError if the
+   * versions cannot be listed.
+   */
   static async at(store: MirrorStore, timeMs: number): Promise<PastBucket | undefined> {
     const states = await statesIn(store);
     if (![...states.values()].flat().some(({ id }) => id !== NO_ID)) return undefined;
@@ -46,11 +49,13 @@ export class PastBucket implements MirrorSource {
       const storedMs = history.find(({ isDeletion }) => !isDeletion)?.storedMs;
       return storedMs === undefined ? [] : { name: parseStateKey(key)!, storedMs };
     });
-    // A mirror that was copied into this bucket has only later versions.
+    // If every state was uploaded after the target time, assume that the mirror was copied into this bucket later. The
+    // upload times then mean nothing, so no state is hidden.
     const isCopy = arrivals.every(({ storedMs }) => storedMs > timeMs);
     const untilMs = isCopy ? Number.POSITIVE_INFINITY : timeMs;
     const lastMs = arrivals.reduce((last, { storedMs }) => (storedMs > timeMs ? last : Math.max(last, storedMs)), 0);
-    // What was deleted before the last state arrived has expired, or is of an earlier volume.
+    // Hide keys that were deleted before `lastMs`, the last upload of a state up to the target time. Such keys expired
+    // normally, or belong to an earlier volume.
     const isKept = (history: StoredVersion[]) => !history.findLast(({ storedMs }) => storedMs < lastMs)?.isDeletion;
     const files: Histories = new Map();
     const add = (versions: StoredVersion[]): void => {
@@ -101,15 +106,16 @@ async function historiesIn(store: MirrorStore, directory: string): Promise<Histo
   const histories: Histories = new Map();
   for await (const version of store.versions?.(directory) ?? [])
     if (!histories.get(version.key)?.push(version)) histories.set(version.key, [version]);
-  // Times may be whole seconds. Within one, the order of the listing decides, and a deletion comes last.
+  // Sort oldest first. Timestamps may be whole seconds, so ties are ordered by the listing, with delete markers last.
   for (const history of histories.values())
     history.reverse().sort((left, right) => left.storedMs - right.storedMs || +left.isDeletion - +right.isDeletion);
   return histories;
 }
 
 /**
- * Selects the pieces (uploaded byte ranges) of the audit trail. Pieces from after `untilMs` show what was lost and who
- * did it, so they may extend a segment. They must not overlap the bytes that it had by then.
+ * Selects the visible pieces (uploaded byte ranges) of the audit trail's files. Pieces from after `untilMs` are
+ * included, because they show what was lost and who did it. But such a piece may only extend a file. If it overlaps
+ * bytes that were uploaded by `untilMs`, it could be a forgery, and is dropped.
  */
 function trailOf(histories: readonly StoredVersion[][], untilMs: number): StoredVersion[][] {
   const pieces = histories.flatMap((history) => {

@@ -26,7 +26,10 @@ import {
   type StoredFile,
 } from "./stores/store.js";
 
-/** Flushes come this often, so that the flush of a caller's record never waits behind gigabytes. */
+/**
+ * A download is fsynced each time this many bytes are written. Otherwise the journal fsync of a concurrent write could
+ * wait behind gigabytes of dirty pages.
+ */
 const UNSYNCED_BYTES_MAX = 32 * 1024 * 1024;
 const PIECES_PARALLEL = 4;
 
@@ -36,7 +39,7 @@ export type Inventory = Map<string, StoredFile>;
 export const holds = (inventory: Inventory, { key, sizeBytes, isObject }: MirrorFile): boolean =>
   isObject ? inventory.has(key) : inventory.get(key)?.sizeBytes === sizeBytes;
 
-/** The mirror answers, and has no sound copy of that file. */
+/** Whether `error` means that the mirror is reachable, but its copy of the file is damaged or missing. */
 export const isUnusable = (error: unknown): error is MirrorDamagedError | MirrorFileMissingError =>
   error instanceof MirrorDamagedError || error instanceof MirrorFileMissingError;
 
@@ -46,7 +49,7 @@ export const isOutOfReach = (
 ): error is MirrorDamagedError | MirrorFileMissingError | MirrorFileUnreadableError | PackRefusedError =>
   isUnusable(error) || error instanceof MirrorFileUnreadableError || error instanceof PackRefusedError;
 
-/** The object under that key is not what a shipper has put there. */
+/** Whether `error` suggests that another program, rather than Safefile, wrote the object. */
 export const isForeignObject = (error: unknown): boolean =>
   error instanceof MirrorDamagedError || error instanceof MirrorFileDeniedError;
 
@@ -55,7 +58,10 @@ interface FetchOptions {
   readonly onBytes?: (sizeBytes: number) => void;
 }
 
-/** Reads a mirror, and verifies all data against its digests. Each method may throw MirrorStoreError. */
+/**
+ * Reads a mirror, and verifies all data against its digests. A mirror holds states (uploaded manifests), the files that
+ * they list, and the audit trail. Each method may throw MirrorStoreError.
+ */
 export class MirrorReader {
   /** The keys of foreign objects that are named like states. `names` leaves them out. */
   readonly foreign = new Set<string>();
@@ -65,7 +71,7 @@ export class MirrorReader {
     readonly keys: readonly PackKey[],
   ) {}
 
-  /** Newest first. With `afterKey`, only those that sort behind it. */
+  /** Lists the states, newest first. With `afterKey`, only those whose keys sort after it. */
   async names(signal?: AbortSignal, afterKey?: string): Promise<StateName[]> {
     const names: StateName[] = [];
     for await (const { key } of this.store.list(STATES, signal, afterKey)) {
@@ -82,14 +88,20 @@ export class MirrorReader {
     return inventory;
   }
 
-  /** Throws MirrorDamagedError, MirrorFileMissingError, or PackRefusedError if the encryption key is not given. */
+  /**
+   * Downloads and decodes a state. Throws MirrorDamagedError, MirrorFileMissingError, or PackRefusedError if the
+   * encryption key is not given.
+   */
   async open(name: StateName, signal?: AbortSignal): Promise<MirrorState> {
     const state = decodeState(name, await this.unseal(name.key, signal));
     if (!state) throw newerPack(name.key);
     return state;
   }
 
-  /** The newest readable state, even if it lacks files. Throws if its encryption key is missing: that is no damage. */
+  /**
+   * Returns the newest readable state, even if it lacks files. Damaged states are skipped. A missing encryption key
+   * throws instead, because the operator can still supply the key.
+   */
   async newest(): Promise<MirrorState | undefined> {
     return await this.firstOf(await this.names());
   }
@@ -108,15 +120,18 @@ export class MirrorReader {
     return undefined;
   }
 
-  /** Streams `file` as the volume stores it. Throws MirrorFileMissingError, or MirrorDamagedError before it ends. */
+  /**
+   * Streams `file` in the form in which the volume stores it. Throws MirrorFileMissingError if the file is missing. If
+   * it is damaged, MirrorDamagedError is thrown before the stream ends.
+   */
   read(file: MirrorFile, signal?: AbortSignal): AsyncIterable<Uint8Array> {
     const stored = this.store.get(file.key, signal);
     return checked(file, this.keys, file.isObject ? unsealed(this.keys, file.key, stored) : stored);
   }
 
   /**
-   * Writes `file` to the name `draft`, checks and flushes it, and renames it to its place. The caller syncs that
-   * directory.
+   * Downloads `file` to the temporary name `draft`, verifies and fsyncs it, and renames it to `file.place`. The caller
+   * must fsync the target directory.
    */
   fetch(file: MirrorFile, volume: Volume, draft: string, options: FetchOptions = {}): Promise<void> {
     return this.fromAnyVersion(file.key, () => this.fetchOnce(file, volume, draft, options));

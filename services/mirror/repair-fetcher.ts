@@ -11,8 +11,8 @@ import { fileOfObject, fileOfPack, type MirrorFile } from "./state.js";
 import { MirrorStoreError } from "./stores/store.js";
 
 /**
- * Puts damaged or missing files back from the mirror. Their digests come from the volume's manifest, so any mirror will
- * do.
+ * Restores damaged or missing files from the mirror. Each download is verified against the volume's own digests, so
+ * there is no need to check that the mirror belongs to this volume.
  */
 export class RepairFetcher {
   constructor(

@@ -19,16 +19,16 @@ import { fileOfPack, type MirrorFile, type MirrorState } from "./state.js";
 export const fetchedManifestName = (name: string): string => `${FOUND}/history.manifests.${name}`;
 
 export interface RepairSteps {
-  /** Prints `text`. A dry run leaves out `act`. */
+  /** Prints `text`, then runs `act`. A dry run only prints. */
   step(text: string, act: () => Promise<unknown>): Promise<void>;
   nextOperation(): OperationId;
   readonly readsContents: boolean;
 }
 
-/** Each method may throw MirrorStoreError. */
+/** Fetches damaged or missing files as steps of a repair. Each method may throw MirrorStoreError. */
 export class MirrorRepair {
   private readonly fetching: RepairFetcher;
-  /** How many files it has fetched, or would fetch. */
+  /** The number of files fetched so far. In a dry run, the number that would be fetched. */
   files = 0;
 
   constructor(
@@ -53,7 +53,10 @@ export class MirrorRepair {
     for (const table of heads.map(fileOfPack)) if (!(await isSound(volume, keys, table))) await this.fetch(table);
   }
 
-  /** For a lost manifest: fetches the files of the mirror's newest state. The repair then decides which to use. */
+  /**
+   * Fetches the mirror's newest manifest (`state`) and its files, for a volume whose own manifest is lost. The later
+   * phases of the repair decide which of the files to use.
+   */
   async fetchNewest(state: MirrorState): Promise<void> {
     await this.keep(state);
     await this.fetchFor(state.manifest);
@@ -67,7 +70,10 @@ export class MirrorRepair {
     }
   }
 
-  /** Saves the mirrored manifest in `found/`, where the repair also looks for pins and snapshots. */
+  /**
+   * Saves the mirrored manifest in the quarantine directory `found/`. The repair reads the manifests there to recover
+   * pins and snapshots.
+   */
   private async keep(state: MirrorState): Promise<void> {
     const { manifestName, manifest } = state;
     const { volume } = this.packs;
@@ -102,7 +108,7 @@ export class MirrorRepair {
       for (const block of file.blocks) if (block.kind !== BlockKind.contents) await file.check(block);
       return true;
     } catch (error) {
-      // The repair says what to do about a missing key.
+      // Other errors, such as a missing encryption key, are not solved by a fetch. A later phase reports them.
       return !isPackDamage(error) && !isUnreadable(error);
     }
   }

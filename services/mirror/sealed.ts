@@ -11,7 +11,7 @@ import type { PackKey } from "../history/packs/keys.js";
 import type { OperationId } from "../model/operation.js";
 import { BlockReader, MirrorDamagedError } from "./blocks.js";
 
-/** The event loop compresses a block of this size in about a millisecond. */
+/** The maximum uncompressed size of a block. Compression runs on the event loop, and takes about 1 ms at this size. */
 const BLOCK_BYTES = 256 * 1024;
 const LEVEL = 1;
 const KIND_OFFSET = 12;
@@ -43,7 +43,10 @@ export async function* sealed(
   yield seal(digest.digest(), BlockKind.directory, LEVEL, { key, block }).stored;
 }
 
-/** Decodes a sealed file. Throws PackRefusedError without its key, and MirrorDamagedError before the stream ends. */
+/**
+ * Decodes a sealed file. Throws PackRefusedError if `keys` lacks the file's encryption key. If the file is damaged,
+ * MirrorDamagedError is thrown before the stream ends.
+ */
 export async function* unsealed(
   keys: readonly PackKey[],
   name: string,
@@ -71,7 +74,7 @@ function opened(stored: Buffer, key: Uint8Array | undefined, block: number): Uin
     const raw = unseal({ stored, sha256: sha256Of(stored) }, { key, block });
     return typeof raw === "string" ? undefined : raw;
   } catch {
-    // A sound block in the wrong place fails its authentication.
+    // Decryption throws for an intact block at the wrong position in the file. Treat that as damage.
     return undefined;
   }
 }

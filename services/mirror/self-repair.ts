@@ -13,7 +13,9 @@ const PAUSE_MS = 60_000;
 export class SelfRepair {
   private readonly fetching: RepairFetcher;
   private readonly fetches = new Serial();
-  /** The names of packs in which a read has met damage. The manifest limits their number. */
+  /**
+   * The names of packs in which a read has found damage. Only packs in the manifest are added, which bounds the set.
+   */
   private readonly suspects = new Set<string>();
   /** By pack name: the monotonic time of the last unsuccessful attempt. */
   private readonly triedMs = new Map<string, number>();
@@ -64,7 +66,7 @@ export class SelfRepair {
     const now = await listed();
     if (now.pack && fetched.result === "fetched") this.onFetched(place);
     if (now.pack || fetched.result !== "fetched") return fetched;
-    // Compaction has replaced it meanwhile, perhaps for a purge. Then it must not come back.
+    // Compaction has replaced the pack during the download. Delete the fetched copy, because it may hold purged data.
     if (!now.keptForRepair.includes(place)) {
       await archive.manifests.durable();
       await succeeded(volume.unlink(volume.control(place)), ["ENOENT"]);

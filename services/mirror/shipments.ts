@@ -10,7 +10,7 @@ import { readWhole } from "../volume/stale-names.js";
 import type { MirroredParts } from "./dependencies.js";
 import type { MirrorState } from "./state.js";
 
-/** A state that the volume has had, on its way to the mirror. */
+/** A manifest to upload to the mirror, with its timestamps and the small files that are uploaded with it. */
 export type Shipment = Pick<MirrorState, "manifestName" | "manifest" | "schedules" | "suspects" | "timeMs" | "endMs">;
 
 /** Produces manifests that are consistent cuts: they have all changes before one point in time, and none after it. */
@@ -39,7 +39,8 @@ export class Shipments {
     await history.snapshotting.cuts.take({
       compact: () => history.pack(signal),
       use: (manifest) => {
-        // The compare-and-swap succeeds only if this manifest is still current.
+        // Remember the manifest at the cut. If it is not the current one, the compare-and-swap that follows this
+        // callback fails, so a stale manifest is never shipped.
         taken = history.manifests.known;
         return manifest;
       },
@@ -69,8 +70,9 @@ export class Shipments {
   }
 
   /**
-   * The timestamp for a state. Earlier states expire by it, so a slow local clock would expire them too soon. It is
-   * therefore no earlier than this replica's heartbeat, which the volume has dated.
+   * The timestamp for a shipment. The mirror keeps the previous shipment for a fixed period from this time, so a slow
+   * local clock would expire it too soon. The result is therefore no earlier than this replica's last heartbeat, which
+   * is dated by the file system's clock.
    */
   private async nowMs(): Promise<number> {
     const { volume, incarnation } = this.parts;

@@ -26,13 +26,18 @@ import {
   stateDigestOf,
 } from "./state.js";
 
-/** How often a round begins again because compaction has replaced a file. What has arrived stays. */
+/**
+ * The maximum number of attempts to upload a state (a manifest and its files). An attempt fails if compaction replaces
+ * a file before it is sent. The next attempt reuses the files already uploaded.
+ */
 const ATTEMPTS_MAX = 10;
-/** Spare space in the mirror for one state, its head tables and new audit entries. */
+/**
+ * The bounds of the space reserved in the mirror. The minimum covers a manifest, its head tables and new audit entries.
+ */
 const SPARE_BYTES_MIN = 1024 * 1024;
 const SPARE_BYTES_MAX = 64 * SPARE_BYTES_MIN;
 
-/** The newest state has arrived, but a rebuild could not read all its files. */
+/** The newest state was uploaded, but some of its files are missing or archived, so a rebuild could not read them. */
 export class MirrorIncompleteError extends Error {
   constructor(keys: readonly string[], cause: "lost" | "archived") {
     const files = `${keys[0]}${andMore(keys.length)}`;
@@ -45,13 +50,13 @@ export class MirrorIncompleteError extends Error {
   }
 }
 
-/** Is notified of the damage that a round finds and repairs. */
+/** Receives reports of the damage that an upload finds and repairs. */
 export interface ShipperListener {
   /** The mirror has no state at all. */
   empty(): void;
   /** Another program has damaged the mirror. `what` completes the sentence "The mirror …". */
   harmed(what: string): void;
-  /** A schedule that the volume had lost is back from the mirror. */
+  /** Called after a capture schedule that the volume had lost was restored from the mirror. */
   fetched(place: string): void;
 }
 
@@ -66,12 +71,12 @@ class SweptError extends Error {}
  * is a consistent cut across all replicas, its files are immutable and are uploaded first, and the state follows with
  * one atomic put. So an interrupted round leaves only extra files.
  *
- * Rounds of different replicas may overlap. A frozen shipper that wakes up uploads files, and at most a state that
- * sorts before the newest. Only taking the cut involves the volume's writers, and that step never calls the mirror, so
- * a hung mirror delays no write.
+ * Rounds of different replicas may overlap. That is safe: a replica that resumes after a long pause can only add files,
+ * and a state that sorts before the newest. Only taking the cut involves the volume's writers, and that step never
+ * calls the mirror, so a hung mirror delays no write.
  */
 export class Shipper {
-  /** What the round under way, or the last one that failed, has yet to send. */
+  /** The bytes that the current round, or the last failed round, has yet to upload. */
   pendingBytes = 0;
   sentBytes = 0;
   newest: NewestState | undefined;
@@ -79,9 +84,9 @@ export class Shipper {
   readonly audit: AuditShipper;
   private readonly shipments: Shipments;
   private readonly holdings: InventoryCache;
-  /** The keys of files that the volume has lost. They are read again only after `forget`. */
+  /** The keys of files that are damaged or missing on the volume. Their upload is retried only after `forget`. */
   private readonly lost = new Set<string>();
-  /** By the name of their pack. */
+  /** A cache of the separate object files that each pack references, by pack name. */
   private objects = new Map<string, readonly LooseObject[]>();
 
   constructor(
@@ -94,7 +99,7 @@ export class Shipper {
     this.audit = new AuditShipper(dependencies, (sizeBytes) => (this.sentBytes += sizeBytes));
   }
 
-  /** Makes the next round list the whole mirror, and put what has vanished from it. */
+  /** Drops the caches, so that the next round lists the whole mirror and uploads any missing files again. */
   forget(): void {
     this.newest = undefined;
     this.holdings.forget();
@@ -103,9 +108,9 @@ export class Shipper {
   }
 
   /**
-   * Returns a time before which all that was acknowledged is in the mirror. Also while nothing is new, it checks files
-   * of the newest state: all of them if `isThorough`. Throws MirrorStoreError, MirrorRefusedError and
-   * MirrorIncompleteError.
+   * Runs one round. Returns a time before which all acknowledged changes are in the mirror. Even if nothing has
+   * changed, it checks that some files of the newest state are still there, or all files if `isThorough`. Throws
+   * MirrorStoreError, MirrorRefusedError and MirrorIncompleteError.
    */
   async ship(signal: AbortSignal, isThorough: boolean): Promise<number> {
     await this.isUnchanged(signal);
@@ -128,7 +133,10 @@ export class Shipper {
     await this.holdings.arrived(file.key, signal);
   }
 
-  /** Reserves space in the mirror for one pack that a purge rewrites. Best effort: the mirror works without it. */
+  /**
+   * Reserves space in the mirror for one more pack. A purge must upload the rewritten pack before the old pack can be
+   * deleted, even on a full mirror. Errors are ignored, because the reserve is optional.
+   */
   private async keepSpare({ packs }: Manifest, signal: AbortSignal): Promise<void> {
     const largestBytes = packs.reduce((most, { sizeBytes }) => Math.max(most, sizeBytes), 0);
     const sizeBytes = Math.min(SPARE_BYTES_MAX, largestBytes + SPARE_BYTES_MIN);
@@ -148,7 +156,7 @@ export class Shipper {
     return state !== undefined && stateDigestOf(state) === stateDigestOf(shipment);
   }
 
-  /** True if the mirror is as this replica has left it. */
+  /** Whether the mirror's newest state is still the cached one. If not, the caches are reloaded. */
   private async isUnchanged(signal: AbortSignal): Promise<boolean> {
     const known = this.newest;
     const newest = await this.lineage.newest(known, signal);
@@ -163,7 +171,9 @@ export class Shipper {
     return false;
   }
 
-  /** Finds what the newest state has lost, so that the round sends it again. */
+  /**
+   * Finds files of the newest state that are missing or damaged in the mirror, so that the round uploads them again.
+   */
   private async check(signal: AbortSignal, isThorough: boolean): Promise<void> {
     const known = this.newest;
     if (!known?.state) return;
@@ -172,7 +182,7 @@ export class Shipper {
     // If one file was deleted or overwritten, others probably were, too. List the whole mirror again.
     this.forget();
     await this.isUnchanged(signal);
-    // Another replica may have shipped a later state meanwhile, and pruned this one.
+    // Report no damage if another replica has uploaded a later state meanwhile. It may have pruned the missing files.
     if (this.newest?.name.key !== known.name.key || !this.newest.state) return;
     if (gone.includes(known.name.key)) this.newest = { name: known.name, state: undefined };
     this.listener.harmed(`has lost ${gone[0]}${andMore(gone.length)} (deleted, overwritten or archived)`);
@@ -208,7 +218,10 @@ export class Shipper {
     return lost.length > 0;
   }
 
-  /** False if the mirror has changed meanwhile, or another replica is about to change it. */
+  /**
+   * Uploads the files of `shipment`, then the state. False if the mirror has changed meanwhile, or another replica is
+   * about to change it.
+   */
   private async shipOnce(shipment: Shipment, signal: AbortSignal): Promise<boolean> {
     const { volume, archive, store, sealer } = this.dependencies;
     const { objects, unread } = await this.objectsIn(shipment.manifest);
@@ -216,19 +229,19 @@ export class Shipper {
     await this.sendAll(files, signal);
     const lost = files.flatMap(({ key }) => (this.lost.has(key) || unread.has(key) ? key : []));
     if (this.isShipped(shipment) && lost.join() === this.newest?.state?.lost.join()) return true;
-    // The transfer may have been long, or this replica frozen.
+    // Check the mirror again: another replica may have uploaded a newer state while the files were being sent.
     if (!(await this.isUnchanged(signal))) return false;
     if ((this.newest?.name.epoch ?? 0) > numberOf(shipment.manifestName)) return false;
-    // A power cut must not take back a manifest that the mirror has.
+    // Make the manifest durable first. Otherwise a power cut could leave the volume behind its own mirror.
     await archive.manifests.durable();
-    // Of two states of one manifest, the later has to sort last.
+    // The same manifest may be uploaded twice. Give the second state a later time, so that its key sorts last.
     const timeMs = Math.max(
       shipment.timeMs,
       this.newest?.name.manifestName === shipment.manifestName ? this.newest.name.timeMs + 1 : 0,
     );
     const name = nameState({ ...shipment, timeMs, isPartial: lost.length > 0 });
     const format = await openFormat(volume);
-    // A rebuild chooses for itself where the history lies.
+    // Omit the feature for a history on a second file system, because a rebuild chooses that layout itself.
     format.features = format.features.filter((each) => each !== HISTORY_ROOT);
     const state: MirrorState = { ...shipment, ...name, format, objects, lost };
     await this.lineage.recordIntent(name.manifestName);
@@ -239,13 +252,14 @@ export class Shipper {
     await this.lineage.confirm(name, this.newest, signal);
     await this.holdings.arrived(name.key, signal);
     this.newest = { name, state };
-    // A prune that records its intent after this check will list our state, and keep its files.
+    // Check again for a concurrent prune, which may have removed files of this state. A prune that announces itself
+    // (`recordIntent`) after this check is harmless, because it will see this state and keep its files.
     return !(await this.lineage.isOvertaken(name));
   }
 
   private async sendAll(files: readonly MirrorFile[], signal: AbortSignal): Promise<void> {
     const lacking = (await this.holdings.lackingOf(files, signal)).filter(({ key }) => !this.lost.has(key));
-    // Compaction replaces the small ones soonest.
+    // Upload the small files first, because compaction is likely to replace them soonest.
     lacking.sort((left, right) => left.sizeBytes - right.sizeBytes);
     this.pendingBytes = lacking.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     let isSwept = false;
@@ -260,7 +274,7 @@ export class Shipper {
         this.pendingBytes += sentBytes;
         if (!isBroken(error)) throw error;
         this.pendingBytes -= file.sizeBytes;
-        // Continue with the other files: the next shipment needs most of them, too.
+        // The file is damaged, or compaction has replaced it. Send the other files anyway: a retry needs most of them.
         if (await this.counts(file.key)) await this.giveUp(file, signal);
         else isSwept = true;
       }
@@ -271,7 +285,7 @@ export class Shipper {
   private async giveUp({ key, name }: MirrorFile, signal: AbortSignal): Promise<void> {
     const { archive, history } = this.dependencies;
     if (!name.endsWith(".heads")) return void this.lost.add(key);
-    // Compaction builds a damaged table again from the packs.
+    // A head table can be rebuilt from the packs. Report the damage, and run the maintenance that rebuilds it.
     await archive.tables.note(new PackDamagedError(name, 0, "it does not match its digests"));
     await history.maintain("repair of the store", signal, (run) => run.withRetries(() => run.maintainTables()));
     if (!(await this.counts(key))) throw new SweptError();
@@ -284,7 +298,7 @@ export class Shipper {
     return [...packs, ...heads].some(({ name }) => name === ownerOfKey(key));
   }
 
-  /** `unread` has the keys of damaged packs, whose objects are not known. */
+  /** Lists the object files that the packs reference. `unread` has the keys of packs that are too damaged to tell. */
   private async objectsIn({ packs }: Manifest) {
     const before = this.objects;
     const unread = new Set<string>();

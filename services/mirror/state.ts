@@ -17,14 +17,14 @@ const KEY = /^manifests\/(\d{12})\.([0-9A-Z]{26}\.\d+)\.(\d{1,15})\.(\d{1,15})(\
 /** The fields that are encoded in a state's key. Keys sort in the order of their manifests. */
 export interface StateName {
   readonly key: string;
-  /** As on the volume: `<epoch>.<operation>`. */
+  /** The manifest's name on the volume: `<epoch>.<operation>`. */
   readonly manifestName: string;
   readonly epoch: number;
-  /** The state has all that was acknowledged before this time. */
+  /** The state has all changes that were acknowledged before this time. */
   readonly timeMs: number;
-  /** It has nothing that began after this time. */
+  /** The state has no change that began after this time. */
   readonly endMs: number;
-  /** It has `lost` files. */
+  /** Whether some of the state's files could not be uploaded (see `MirrorState.lost`). */
   readonly isPartial: boolean;
 }
 
@@ -42,18 +42,24 @@ export interface MirrorState extends StateName {
   readonly objects: readonly LooseObject[];
   /** The files of the schedules of captures. `place` is a name below `.safefile/`. */
   readonly schedules: readonly { readonly place: string; readonly text: string }[];
-  /** The files that list the snapshots which may hold the damage of closed alarms. Version 0.4.0 ignores them. */
+  /**
+   * The files that list suspect snapshots: those taken during an alarm about mass damage, which has since been closed.
+   * Version 0.4.0 ignores this field.
+   */
   readonly suspects?: MirrorState["schedules"] | undefined;
   /** The keys of files that were damaged on the volume before they reached the mirror. */
   readonly lost: readonly string[];
 }
 
-/** A pack, head table or object. The number with which its name in the mirror begins is that of a generation. */
+/** A pack, head table or object file. Its name in the mirror begins with a manifest generation number. */
 export interface MirrorFile extends PackRef {
   readonly key: string;
-  /** Its name below `.safefile/`. */
+  /** The file's name on the volume, relative to `.safefile/`. */
   readonly place: string;
-  /** An object is stored in the format of sealed.ts, and `sha256` is the digest of its plain content. */
+  /**
+   * Whether this is an object file. The mirror stores those in the format of sealed.ts, and their `sha256` is the
+   * digest of the decoded content.
+   */
   readonly isObject: boolean;
 }
 
@@ -64,7 +70,7 @@ export function nameState(of: Pick<StateName, "manifestName" | "timeMs" | "endMs
   return { key, manifestName, epoch: numberOf(manifestName), timeMs, endMs, isPartial };
 }
 
-/** Undefined for any other file. */
+/** Parses the key of a state. Returns undefined if `key` does not name a state. */
 export function parseStateKey(key: string): StateName | undefined {
   const [, epoch, operation, timeMs, endMs, partial] = KEY.exec(key) ?? [];
   if (!epoch) return undefined;
@@ -93,18 +99,18 @@ export const filesOf = ({ manifest, objects }: Pick<MirrorState, "manifest" | "o
 ];
 
 /**
- * A digest of what a rebuild uses: states with equal digests rebuild to the same volume. It omits barriers, holds and
- * journal positions, which change even on an idle volume.
+ * A digest of what a rebuild uses: states with equal digests rebuild to the same volume. It omits the replicas'
+ * coordination data, such as journal positions, which changes even on an idle volume.
  */
 export function stateDigestOf(state: Pick<MirrorState, "manifest" | "schedules" | "suspects">): string {
   const { manifest, schedules, suspects = [] } = state;
   const { packs, heads = [], policies, pins, snapshots = [] } = manifest;
   const files = [...packs, ...heads].map(({ name }) => name);
-  // A capture that finds nothing only moves `lastMs`.
+  // Ignore `lastMs`: even a capture that finds no change advances it, and that should not cause an upload.
   const captures = manifest.captures
     ?.map((tree) => ({ ...tree, states: tree.states.map((state) => ({ ...state, lastMs: 0 })) }))
     .sort((left, right) => left.states[0]!.endMs - right.states[0]!.endMs);
-  // Through the codec, which orders the fields as a manifest that was read has them.
+  // Encode and decode to normalize the order of the fields, on which the digest depends.
   const kept = decodeManifest("", encodeManifest("", { ...EMPTY, policies, pins, snapshots, captures }));
   return hash("sha256", JSON.stringify([files, kept, schedules, suspects]));
 }
@@ -119,7 +125,7 @@ const Stored = z.object({
   lost: z.array(z.string()),
 });
 
-/** JSON. `format` and `manifest` have the texts of those files on the volume. */
+/** Encodes a state as JSON. `format` and `manifest` are embedded as strings, in the form that the volume stores. */
 export function encodeState({
   format,
   manifestName,
@@ -140,7 +146,10 @@ export function encodeState({
   return Buffer.from(JSON.stringify(stored));
 }
 
-/** Undefined for sound bytes that this version does not understand. Throws FormatError. */
+/**
+ * Decodes a state. Returns undefined if this version does not understand its schema. Throws FormatError if the volume's
+ * format is unsupported.
+ */
 export function decodeState(name: StateName, bytes: Buffer): MirrorState | undefined {
   try {
     const stored = Stored.parse(JSON.parse(bytes.toString()));

@@ -31,7 +31,7 @@ export type MirrorEvent =
 /** Repairs of the mirror. Each returns whether it has succeeded. */
 export interface RepairActions {
   file(file: MirrorFile): Promise<boolean>;
-  /** Uploads a new state to supersede the damaged newest one. */
+  /** Uploads a new state (a mirrored manifest) to supersede the newest state, which is damaged. */
   newest(): Promise<boolean>;
   /** Sends a segment of the audit trail again, at least up to `sizeBytes`. */
   segment(place: string, sizeBytes: number): Promise<boolean>;
@@ -49,11 +49,11 @@ export class MirrorVerification {
     private readonly signal: AbortSignal,
   ) {}
 
-  /** `names` are newest first. */
+  /** Verifies the newest readable state, or all states if `hasAll`. `names` lists the states, newest first. */
   async *run(names: readonly StateName[], hasAll: boolean): AsyncGenerator<MirrorEvent> {
     const { reader, store } = this.dependencies;
     const { counts, signal } = this;
-    /** Each with the newest state that names it. */
+    /** The files to verify, by key. Each is stored with the newest state that lists it. */
     const files = new Map<string, { file: MirrorFile; name: StateName }>();
     for (const name of names) {
       if (counts.states > 0 && !hasAll) break;
@@ -94,7 +94,8 @@ export class MirrorVerification {
       const { place } = segment;
       let { bytes, problem } = await reader.segment(segment, this.signal);
       if (problem instanceof MirrorFileMissingError) {
-        // Expiry may have joined its pieces since the listing, or removed them.
+        // A segment is stored as several files ("pieces"). The mirror's garbage collection may have merged or removed
+        // them since the listing, so list again before reporting damage.
         const now = (await mirroredSegments(store, this.signal)).find((each) => each.place === place);
         if (!now) continue;
         segment = now;
@@ -121,7 +122,7 @@ export class MirrorVerification {
     const isLocked = error instanceof PackRefusedError;
     if (!isOutOfReach(error)) throw error;
     const missing = error instanceof MirrorFileMissingError;
-    // Expiry removes a state before its files.
+    // A missing file is no damage if its state is gone too: garbage collection removes a state, and then its files.
     if (missing && state && !(await this.isKept(state))) return;
     const repaired = this.repairActions !== undefined && (await repair(this.repairActions));
     this.counts[repaired ? "repaired" : "damaged"] += 1;

@@ -12,16 +12,18 @@ import { holdsFile } from "./move-candidates.js";
 import { isReported, mainKindsOf, totalOf } from "./rounds.js";
 import { isCreatedAfter, type LossTally } from "./tally.js";
 
-/** A smaller tree may be emptied without an alarm. */
+/** Emptying a tree opens an alarm only if the tree had at least this many files. */
 export const EMPTIED_FILES_MIN = 10;
-/** Up to this many lost files are taken as unrelated to an accident that comes much later. */
+/**
+ * The largest number of lost files that are treated as stray losses, unrelated to an accident that comes much later.
+ */
 export const STRAY_MAX = 2;
 /** An earlier snapshot is preferred as the good state only if it contains this share of the lost files. */
 const HELD_SHARE_MIN = 0.9;
 
 export interface Accident {
   readonly good: Snapshot;
-  /** The state before the last capture with losses. It may be `good`. */
+  /** The snapshot from before the last capture that found losses. It may be the same as `good`. */
   readonly latest: Snapshot;
   readonly losses: Losses;
   readonly details: AlarmDetails;
@@ -32,14 +34,17 @@ export interface AlarmDetails {
   readonly evidence: readonly Evidence[];
   /** The sizes of the lost files, added up. */
   readonly lostBytes: number;
-  /** The name of `latest` if that is not the good state, and how many of the lost files it lacks. */
+  /**
+   * Set if `Accident.latest` is not the good state: the name of that snapshot, and how many of the lost files were
+   * already lost when it was taken.
+   */
   readonly later?: { readonly snapshot: string; readonly lost: number } | undefined;
 }
 
 export interface AssessedTree {
   readonly tally: LossTally;
   readonly isGone: boolean;
-  /** Whether the walk has seen the whole tree, and no file with any bytes. */
+  /** Whether the walk has covered the whole tree, and has found only directories and empty files. */
   readonly isEmpty: boolean;
 }
 
@@ -91,15 +96,16 @@ function beginningOf(tally: LossTally, censuses: readonly LossCounter[], found: 
 }
 
 /**
- * For each round, counts its own losses plus the later ones that no alarm has reported. It takes one pass over the head
- * tables, and reads no revision record.
+ * Returns one counter for each round. The counter has the round's own losses, plus those of later rounds that no alarm
+ * has reported. Counting takes one pass over the head tables, and reads no revision record.
  */
 async function censusesOf(archive: Archive, tally: LossTally, limits: AlarmLimits, signal: AbortSignal | undefined) {
   const { rounds } = tally;
   const { snapshot: newest } = rounds.at(-1)!;
   const globs = globsOf(newest);
   const censuses = rounds.map(() => new LossCounter(newest.path, limits));
-  // Taking a round's snapshot has compacted the journals, so the head tables cover all its lost files.
+  // The head tables list the newest compacted revision of each path. Taking a round's snapshot has compacted the
+  // journals, so after this refresh the tables list every file that the round has lost.
   await archive.refresh();
   for await (const head of archive.headsIn(newest.path)) {
     await yieldIfDue();

@@ -23,7 +23,7 @@ const detailsNameOf = (incident: string): string => `alarm.${incident}`;
  * it is still recorded after a crash between the two steps, and on a volume rebuilt from its mirror.
  */
 export class Alarms {
-  /** The open alarms whose incidents are on the volume. */
+  /** The incident ids of the open alarms whose incidents are already stored on the volume. */
   private recorded = new Set<string>();
   private sweptMs = performance.now();
 
@@ -54,12 +54,14 @@ export class Alarms {
         return all.filter((each) => !reported.includes(each) || each.role?.is !== "precaution");
       return all.flatMap((each) => {
         if (!reported.includes(each)) return each;
-        // The first is `good`, unless somebody has deleted that meanwhile.
+        // The oldest reported snapshot stores the finding. That snapshot is `good`, unless `good` was deleted
+        // meanwhile.
         const role = { is: "good state", incident, ...(each === reported[0] && { finding }) } as const;
         return role.finding || each.id === latest.id ? { ...each, expireMs: undefined, role } : [];
       });
     };
-    // The damage may have filled the volume (I20).
+    // The damage may have filled the volume, and the alarm must open nevertheless. So the details may be omitted, and
+    // the manifest update may use the reserved disk space (I20).
     await this.files.write(detailsNameOf(incident), details).catch(unlessFull);
     await orFromReserve(() => this.history.snapshotting.revise(change));
     await this.poll();
@@ -67,12 +69,15 @@ export class Alarms {
       await this.close(id);
   }
 
-  /** Undefined for an alarm of version 0.4.0, and on a rebuilt volume. */
+  /** Reads the details of an alarm. There are none if version 0.4.0 opened the alarm, or if the volume was rebuilt. */
   async detailsOf(incident: string): Promise<AlarmDetails | undefined> {
     return (await this.files.read<AlarmDetails>(detailsNameOf(incident)))?.header;
   }
 
-  /** Records the incidents that are missing. Now and then it removes the files that nothing needs any more. */
+  /**
+   * Records the incident of each open alarm that has none yet. Once per SWEEP_MS it also removes old loss files that no
+   * open alarm needs.
+   */
   async poll(): Promise<void> {
     const open = openAlarmsIn(this.history.manifests.known.manifest.snapshots ?? []);
     for (const alarm of open) if (!this.recorded.has(alarm.incident)) await orFromReserve(() => this.record(alarm));
@@ -83,7 +88,7 @@ export class Alarms {
     await this.files.sweep(Date.now() - LASTING_MS_MAX, new Set(kept));
   }
 
-  /** Records the incident of an alarm, then ends those that it replaces. */
+  /** Records the incident of an alarm, then ends the incidents of the alarms that this alarm replaces. */
   private async record(open: OpenAlarm): Promise<void> {
     const { incidents, history } = this;
     const same = (await incidents.ledger.all())
@@ -93,7 +98,7 @@ export class Alarms {
     const notice = noticeOf(history.manifests.known.manifest, open, await this.detailsOf(open.incident), isFollowUp);
     if (await incidents.keep(open.incident, notice)) this.onOpened(open.incident, notice.message);
     if (!isFollowUp) return;
-    // `open` itself may be the one that was replaced.
+    // A newer alarm may have replaced `open` meanwhile. So read which alarms are open now, and end all the others.
     const current = alarmsOf(await history.snapshots(), open.good.path);
     for (const id of [open.incident, ...same.map((each) => each.id)]) if (!current.includes(id)) await this.end(id);
   }
@@ -134,7 +139,8 @@ export class Alarms {
   /** Closes an alarm, and deletes its good-state snapshots. Idempotent. */
   async close(id: string): Promise<{ incident: Incident; wasOpen: boolean }> {
     const find = async () => (await this.incidents.ledger.all()).find(({ incident }) => incident.id === id)?.incident;
-    // An incident whose file is damaged is not listed, and its snapshots must not stay for ever.
+    // The ledger does not list an incident whose file is damaged. Such an incident is reconstructed from its snapshots
+    // here, since otherwise the alarm could never be closed and the snapshots would stay for ever.
     const isKept = ({ role }: Snapshot): boolean => role?.is === "good state" && role.incident === id;
     const kept = (await this.history.snapshots()).filter(isKept);
     const { manifest } = this.history.manifests.known;
@@ -149,7 +155,7 @@ export class Alarms {
       const problem = `names an alarm whose damage went on: check and close ${followUp.incident}, which has replaced it`;
       throw new ArgumentInvalidError({ field: "incident_id", problem });
     }
-    // The list of suspect snapshots is derived from the good state, so store it before deleting that.
+    // The list of suspect snapshots is derived from the good state, so store the list before deleting the good state.
     await orFromReserve(() => this.storeSuspects(id));
     if (kept.length > 0)
       await orFromReserve(() => this.history.snapshotting.revise((all) => all.filter((each) => !isKept(each))));

@@ -5,11 +5,12 @@ import { type Item, leaveOut } from "../engine/item.js";
 const WHY = "would take space that the cure of an open alarm needs: restore its good state, or close the alarm";
 
 /**
- * Keeps a capture from storing changes that the loss assessment has not seen, and files that would use up the space for
- * a restore after an alarm.
+ * Restricts what a capture stores. Before a capture, a loss assessment walks the tree to detect mass deletion or
+ * damage. This filter skips the changes that the assessment has not seen. After an alarm it also skips files that would
+ * use up the space needed to restore the tree.
  */
 export class CaptureFilter {
-  /** The paths that differed during the assessed walk. The value is 1 for suspected damage. */
+  /** The paths that differed from the history during the assessment. The value is 1 for suspected damage, else 0. */
   private readonly judged = new Fingerprints();
   private tight: { readonly trees: readonly string[]; leftBytes: number } | undefined;
 
@@ -25,21 +26,24 @@ export class CaptureFilter {
     return this.judged.isFull || this.judged.has(fingerprintOf(path));
   }
 
-  /** For low free space: skips damaged files in `trees` from now on, and limits their other files to `leftBytes`. */
+  /**
+   * Call this when free space is low. From then on, damaged files in `trees` are skipped, and the other files in
+   * `trees` are stored only up to a total of `leftBytes`.
+   */
   tighten(trees: readonly string[], leftBytes: number): void {
     this.tight = { trees, leftBytes };
   }
 
-  /** As `CaptureRequest.filter`. */
+  /** The callback for `CaptureRequest.filter`. It skips an item by changing the item's verdict. */
   readonly check = (item: Item): void => {
     const { path, verdict, head } = item;
     const { tight } = this;
-    // The path has changed after the assessed walk. The next capture assesses and stores it.
+    // The path has changed after the assessment. Treat it as unchanged: the next capture will assess and store it.
     if (verdict === "open" && !this.has(path)) item.verdict = "same";
     const stat = item.probed?.is === "entry" ? item.probed.stat : item.walked?.stat;
     if (stat?.type !== "file" || !tight?.trees.some((tree) => isWithin(path, tree))) return;
     if (item.verdict === "open" && this.judged.get(fingerprintOf(path)) === 1) leaveOut(item, "withheld", WHY);
-    // New attributes alone need no space for the content.
+    // If only the attributes have changed, no content is stored, so the file does not count against `leftBytes`.
     const isSame = item.isMinor || (head?.mtimeNs === stat.mtimeNs && head.sizeBytes === stat.sizeBytes);
     if (verdict !== "differs" || isSame) return;
     if (stat.sizeBytes <= tight.leftBytes) tight.leftBytes -= stat.sizeBytes;

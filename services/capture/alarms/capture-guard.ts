@@ -44,7 +44,7 @@ export class CaptureGuard {
     private readonly schedules: Pick<ScheduleStore, "all">,
   ) {}
 
-  /** As `Captures.capture`. */
+  /** Runs `Captures.capture` with all four steps described above. */
   async capture({ onEstimate, ...request }: GuardedCaptureRequest): Promise<CaptureSummary & CompleteState> {
     const { captures } = this.dependencies;
     const assessed = await this.judge(request).catch((error: unknown) => {
@@ -78,7 +78,10 @@ export class CaptureGuard {
     return { watched, estimate, filter, versions, pendingBytes };
   }
 
-  /** The captured tree and the scheduled trees that overlap it. Outermost first: its alarm covers the nested trees. */
+  /**
+   * Returns the captured tree and the scheduled trees that overlap it. The outermost tree comes first, because an alarm
+   * for an outer tree makes alarms for the nested trees unnecessary.
+   */
   private async watchedBy({ tree, exclude = [] }: CaptureRequest): Promise<Watched[]> {
     const trees = new Map<string, Watched>([[tree, { path: tree, exclude, intervalMs: 0 }]]);
     for (const { schedule } of await this.schedules.all())
@@ -89,7 +92,10 @@ export class CaptureGuard {
     return [...trees.values()].sort((left, right) => left.path.length - right.path.length);
   }
 
-  /** Tightens the filter if free space may not suffice for both this capture and the restore for the open alarms. */
+  /**
+   * Returns the filter that decides which files this capture stores. If free space may not suffice for both the capture
+   * and a restore of the trees with open alarms, the filter is set to leave space for the restore.
+   */
   private async filterOf(
     { tree }: CaptureRequest,
     { filter, estimate, pendingBytes }: AssessmentResult,
@@ -103,7 +109,8 @@ export class CaptureGuard {
       lostBytes = Math.max(lostBytes, (await alarms.detailsOf(incident))?.lostBytes ?? 0);
     const leftBytes = Math.max(0, estimate.freeBytes - (sharesSpace(volume) ? lostBytes : 0));
     const trees = open.map(({ good }) => good.path);
-    // A restore under way has planned with the free space, and stores the damaged files itself.
+    // A hold on one of the trees means that a restore is running. That restore backs up the damaged files too, and
+    // relies on the free space for it. So there must be space for two copies.
     const copies = holds.some(({ path }) => trees.some((each) => treesOverlap(each, path))) ? 2 : 1;
     if (copies * estimate.sizeBytes > leftBytes) filter.tighten(trees, leftBytes);
     return filter;
@@ -120,9 +127,9 @@ export class CaptureGuard {
     const known = () => history.manifests.known.manifest.snapshots ?? [];
     if (!versions.get(path) && provisionalSnapshotsOf(known(), path).length === 0) return;
     const tally = await loadTally(this.dependencies, watched);
-    // Twice the size, because `endCapture` copies the table of losses.
+    // Account for twice the tally's memory, because `endCapture` copies the table of losses.
     using _drawn = memory.draw("judgement", 2 * tally.size);
-    // Another capture has added losses meanwhile, and settles them itself.
+    // Another capture has added losses to the tally meanwhile. Leave the settle step to that capture.
     if (tally.version !== versions.get(path)) return;
     const hasSeenAll = exclude.every((each) => watched.exclude.includes(each));
     const isStored = (fingerprint: number): boolean => hasSeenAll && !leftOut.has(fingerprint);

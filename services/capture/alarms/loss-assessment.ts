@@ -40,13 +40,13 @@ export interface AssessmentDependencies extends ClassifierDependencies, Pick<Cap
 export interface Watched {
   readonly path: FilePath | "";
   readonly exclude: readonly string[];
-  /** 0 without a schedule. */
+  /** The interval of the tree's capture schedule, or 0 if the tree has no schedule. */
   readonly intervalMs: number;
 }
 
 /** What the walk has seen of a watched tree. */
 interface Seen extends Watched {
-  /** The number of files that its history lists. Infinite if the walk covers only a part of the tree. */
+  /** The number of files in the tree according to the history. Infinite if the walk covers only a part of the tree. */
   files: number;
   isEmpty: boolean;
   hasSuspects: boolean;
@@ -88,7 +88,7 @@ export class LossAssessment implements Disposable {
     });
   }
 
-  /** Takes each entry of the walk. */
+  /** The callback that the walk calls for each entry. */
   readonly see = (item: Item): void => {
     const stat = item.walked?.stat;
     this.moveCandidates.add(item);
@@ -102,7 +102,7 @@ export class LossAssessment implements Disposable {
     this.drawn.resize(this.moveCandidates.size + this.filter.size);
   };
 
-  /** Call it after the walk. */
+  /** Counts the losses, and opens the alarms. Call this after the walk. */
   async run(found: WalkResult | undefined): Promise<void> {
     const { dependencies } = this;
     const open = openAlarmsIn(await dependencies.history.snapshots());
@@ -114,7 +114,8 @@ export class LossAssessment implements Disposable {
     if (trees.some(({ hasSuspects }) => hasSuspects)) await this.count(trees, open, found);
     const alarmed: Watched[] = [];
     for (const tree of trees) {
-      // An outer tree's alarm resets this tally only if this tree was affected, too.
+      // If an enclosing tree has just opened an alarm, that alarm covers this tree's losses, and the tally is reset. A
+      // tree with only a few new losses was not hit by that accident, and keeps its tally.
       const isHit = tree.isEmpty || !isFew(totalOf(tree.tally.fresh.counts), tree.tally.timing);
       if (isHit && (await isCoveredBy(alarmed, tree.path))) {
         await tree.tally.dismiss();
@@ -136,7 +137,8 @@ export class LossAssessment implements Disposable {
   ) {
     const { dependencies, request, classifier } = this;
     const rebuilt = (await dependencies.files.read(REBUILT))?.table;
-    // An open alarm of an overlapping, unwatched tree may already have reported a loss.
+    // Also load the tallies of other overlapping trees with an open alarm, so that a loss which such an alarm has
+    // reported is not counted again.
     const others: LossTally[] = [];
     for (const path of new Set(open.map(({ good }) => good.path)))
       if (treesOverlap(path, request.tree) && !trees.some((each) => each.path === path))
@@ -197,7 +199,9 @@ export class LossAssessment implements Disposable {
     return true;
   }
 
-  /** Whether the new losses may be an accident, or the beginning of one. */
+  /**
+   * Whether to snapshot the tree before the new losses are stored, because they may be mass damage or its beginning.
+   */
   private needsProvisionalSnapshot({ tally, files, intervalMs, isGone, isEmpty }: Seen & AssessedTree): boolean {
     const { alarmFilesMin } = this.dependencies.limits;
     const { counts } = tally.fresh;
@@ -205,10 +209,12 @@ export class LossAssessment implements Disposable {
     if (lost === 0) return false;
     if (isGone || lost + tally.unreported >= Math.min(alarmFilesMin, isEmpty ? EMPTIED_FILES_MIN : Infinity))
       return true;
-    // A user may delete a file and run a capture in order to purge that file. A snapshot would block the purge.
+    // Without a schedule, up to STRAY_MAX deletions are not suspicious. A user may have deleted a file and run this
+    // capture in order to purge the file, and a snapshot would block that purge.
     const isOdd = hasLasting(counts) || lost - counts.edited > (intervalMs > 0 ? 0 : STRAY_MAX);
     if (files + tally.unreported >= alarmFilesMin) return isOdd || !isFew(lost, tally.timing);
-    // So small a tree has an alarm only when it is emptied.
+    // The tree has fewer than `alarmFilesMin` files, so it gets an alarm only if it is emptied. Therefore only deleted
+    // and emptied files matter here.
     const removedMin = intervalMs > 0 ? 1 : EMPTIED_FILES_MIN;
     return files >= EMPTIED_FILES_MIN && counts.deleted + counts.emptied >= removedMin;
   }

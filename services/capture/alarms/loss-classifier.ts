@@ -18,14 +18,17 @@ import { ContentProbe, DELETION, EDITED, type ProbeDependencies } from "./probe.
 const PARALLEL = 8;
 /** A file that the service wrote is taken as untouched if its ctime is at most this much after its revision's time. */
 const PUBLISHED_MS_MAX = 1_000;
-/** Sampling of files with the same pattern of change: the first 512 are all read, then every second one, and so on. */
+/**
+ * Files that have changed in the same way are sampled. The first PROBED_MIN files are all read. Of the next PROBED_MIN,
+ * one in two is read, then one in three, down to one in STRIDE_MAX.
+ */
 const PROBED_MIN = 512;
 const STRIDE_MAX = 32;
 
 /** A file or link with a revision, whose live entry may have been rewritten or deleted. */
 export type Suspect = Item & { readonly head: HeadEntry };
 
-/** What has become of the bytes of a suspect. Without `damage` they are still there. */
+/** What has become of the content of a suspect. If `damage` is undefined, the content still exists. */
 export interface Classification {
   readonly damage?: Damage;
   /** The path that now has the content or its damaged version, if known. */
@@ -52,10 +55,13 @@ export function isSuspect(item: Item): item is Suspect {
  *
  * Files whose attributes have changed in the same pattern are sampled, down to one in STRIDE_MAX, which bounds the
  * reads for a mass change. A loss is reported only if the path's head (newest revision) is unchanged afterwards, so a
- * concurrent restore is not mistaken for one.
+ * concurrent restore is not mistaken for a loss.
  */
 export class LossClassifier {
-  /** By pattern of change: the last probe's result. A number is the index of the candidate that has the content. */
+  /**
+   * For each pattern of change: how many files had it, and the result of the last probe. A numeric result means that
+   * the content was found, and is an index into the file's list of candidate paths.
+   */
   private readonly samples = new Map<string, { count: number; last: Promise<Damage | number> }>();
   private readonly beganMs = Date.now();
   /** The manifest generation from before the walk. */
@@ -68,7 +74,7 @@ export class LossClassifier {
     this.generation = dependencies.archive.generation;
   }
 
-  /** Leaves out the suspects that the service is changing, or has changed since the walk. */
+  /** Classifies the suspects. The result omits those that the service is changing, or has changed since the walk. */
   async of(suspects: readonly Suspect[]): Promise<Map<Suspect, Classification>> {
     const { archive } = this.dependencies;
     const classifications = new Map<Suspect, Classification>();
@@ -84,12 +90,17 @@ export class LossClassifier {
     return classifications;
   }
 
-  /** The new file that has taken the place of a deleted one, by its name. */
+  /**
+   * For a deleted file, returns a new file whose name suggests that it is the replacement: `a.doc.locked` for `a.doc`.
+   */
   successorOf({ head, walked }: Suspect): FilePath | undefined {
     return walked ? undefined : this.moveCandidates.namesakesOf(head).find(({ isNew }) => isNew)?.path;
   }
 
-  /** The suspects whose head has changed. Within one manifest generation, that can only be a path with a baton. */
+  /**
+   * Returns the suspects whose head has changed since the walk. If the manifest generation is unchanged, only paths
+   * with a baton (an ownership record) can have been written, so only those paths are checked.
+   */
   private async outdated(suspects: readonly Suspect[]): Promise<Item[]> {
     const { volume, archive, captures } = this.dependencies;
     const paths = suspects.map(({ path }) => path);
@@ -99,7 +110,8 @@ export class LossClassifier {
   }
 
   /**
-   * Drops the suspects that a second stat finds intact: links, and files that may have been created after the listing.
+   * Stats some suspects again, and drops those that turn out to be intact. Two kinds are checked: symbolic links, and
+   * missing files that the service may have created after the walk listed their directory.
    */
   private async withoutRestored(suspects: readonly Suspect[]): Promise<Suspect[]> {
     const doubtful = suspects.filter(({ head, walked }) =>
@@ -116,7 +128,7 @@ export class LossClassifier {
       return !walked && stat.sizeBytes === head.sizeBytes;
     };
     const there = new Set(doubtful.filter(isThere));
-    // GlusterFS may still find a file by the name that it had before a rename at another host.
+    // After a rename on another host, GlusterFS may still find the file by its old name. Such a file stays a suspect.
     const oldNames = new OldNames(this.dependencies.volume);
     for (const each of there) if (!each.walked && (await oldNames.has(each.path))) there.delete(each);
     return suspects.filter((each) => !there.has(each));
@@ -127,7 +139,8 @@ export class LossClassifier {
     const { head, path, walked } = suspect;
     const stat = walked?.stat;
     const renamed = moveCandidates.withInodeOf(head);
-    // The files of a renamed directory keep their change times. A file with a new one may be encrypted, too.
+    // Accept a move without reading the file if its ctime is unchanged, as after the rename of a parent directory. A
+    // moved file with a new ctime may also have been encrypted, so it is probed below.
     if (
       stat?.inode !== head.inode &&
       moveCandidates.hasIdentityOf(head) &&
@@ -146,7 +159,7 @@ export class LossClassifier {
     return typeof found === "number" ? { at: candidates[found] } : { damage: found, at: this.successorOf(suspect) };
   }
 
-  /** A file that is not probed gets the result of the last probed one of its shape. */
+  /** Probes a sample of the files with the same `shape` (pattern of change). The other files reuse the last result. */
   private sampled(shape: string, path: string, probe: () => Promise<Damage | number>): Promise<Damage | number> {
     const { count = 0, last: before } = this.samples.get(shape) ?? {};
     const stride = Math.min(STRIDE_MAX, 1 + Math.floor(count / PROBED_MIN));
@@ -158,7 +171,7 @@ export class LossClassifier {
   private async probe(suspect: Suspect, candidates: readonly FilePath[]): Promise<Damage | number> {
     const { head, path, walked } = suspect;
     const probe = new ContentProbe(this.dependencies, head);
-    // A file that has become unreadable, as by `chmod`, counts as intact while it has its time and size.
+    // A file that has become unreadable, as by `chmod`, counts as intact if its mtime and size are unchanged.
     const seemsSame = walked?.stat?.mtimeNs === head.mtimeNs && walked.stat.sizeBytes === head.sizeBytes;
     for (const [at, each] of candidates.entries())
       if ((await probe.isAt(each)) ?? (each === path && seemsSame)) return at;

@@ -3,7 +3,7 @@ import { ancestorsOf, type FilePath, isBelow, isWithin, parentOf } from "../../m
 import { noCounts, totalOf } from "./rounds.js";
 import type { FileLoss } from "./tally.js";
 
-/** "Nearly all" of a directory. */
+/** A directory is reported as lost if it has lost at least this percentage of its files. */
 const DIRECTORY_PERCENT = 90;
 /** How many directories an alarm names. */
 const DIRECTORIES_MAX = 5;
@@ -16,12 +16,15 @@ export interface AlarmLimits {
 /** Counts the files of one snapshot, and those lost since. It streams paths, and keeps only a stack of directories. */
 export class LossCounter {
   files = 0;
-  /** Of the lost files, those that nothing has replaced at their path. */
+  /** The number of lost files whose path no longer exists. */
   deleted = 0;
   readonly counts = noCounts();
   /** The losses that the first capture after the snapshot has found. */
   readonly first = noCounts();
-  /** The outermost directories that have lost nearly all files, the largest first. Edits do not count there. */
+  /**
+   * The outermost directories that have lost nearly all their files, those with the most losses first. An edited file
+   * does not count as lost for this purpose.
+   */
   directories: Evidence[] = [];
   private readonly found = new Map<EvidenceKind, Evidence>();
   /** The ancestors of the last file, each with the counters' values when it was entered. */
@@ -45,7 +48,7 @@ export class LossCounter {
     return [...EVIDENCE_KINDS.flatMap((kind) => this.found.get(kind) ?? []), ...this.directories];
   }
 
-  /** Takes the files in the byte order of their paths. */
+  /** Counts one file. Files must be added in the byte order of their paths. */
   add(path: FilePath, loss: FileLoss | undefined, isFirst: boolean): void {
     this.enter(path);
     this.files += 1;

@@ -4,7 +4,10 @@ import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { Stat } from "../../volume/volume.js";
 import type { Item } from "../engine/item.js";
 
-/** The memory limit for candidate paths. Beyond it, a moved file is recognized only if it has kept its inode. */
+/**
+ * The memory limit for the paths of move candidates, the files to which a missing file may have been moved. Beyond the
+ * limit, a moved file is recognized only if it has kept its inode.
+ */
 const BYTES_MAX = 16 * 1024 * 1024;
 const CANDIDATE_BYTES = 160;
 /** A path is indexed with up to this many suffixes stripped, so that `a.doc` finds `a.doc.id-7.[a@b.org].locked`. */
@@ -54,7 +57,8 @@ export class MoveCandidates {
   add({ path, walked, verdict, head }: Item): void {
     const stat = walked?.stat;
     if (!stat || stat.type === "directory") return;
-    // Unchanged files, too: a capture that was killed may have stored only the new name.
+    // Index unchanged files, too. A killed capture may have stored the new name of a moved file, but not the deletion
+    // of the old name. The move target then looks unchanged.
     this.identities.set(identityOf(stat));
     if (verdict !== "open" || stat.type !== "file" || this.sizeBytes > BYTES_MAX) return;
     const index = this.all.length;
@@ -77,12 +81,18 @@ export class MoveCandidates {
     return this.find(head, () => [fingerprintOf(`inode ${head.inode}`)])[0];
   }
 
-  /** The files with the size of `head`, and with its time or its base name. */
+  /**
+   * Returns the possible copies of `head`: files with the same size, and with either the same mtime or the same base
+   * name.
+   */
   copiesOf(head: HeadEntry): MoveCandidate[] {
     return this.find(head, () => (head.sizeBytes > 0 ? copyKeysOf(head.path, head) : []));
   }
 
-  /** The files whose path is that of `head` with a further suffix, then those with another suffix. */
+  /**
+   * Returns the files with a name like that of `head`. For `a.doc`, names such as `a.doc.locked` come first, then names
+   * such as `a.locked`.
+   */
   namesakesOf(head: HeadEntry): MoveCandidate[] {
     return this.find(head, () => [head.path, withoutSuffix(head.path) ?? []].flat().flatMap(sameNameKeysOf));
   }

@@ -1,4 +1,4 @@
-/** The incident of an alarm. */
+/** Builds the incident, including its message, that tells the user of an alarm about mass deletion or damage. */
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { newestState } from "../../history/snapshots/captured-states.js";
 import { capturedUntil } from "../../model/captured-state.js";
@@ -8,8 +8,8 @@ import { type OpenAlarm, openAlarmsIn, restoreCommandOf } from "../../model/snap
 import type { AlarmDetails } from "./accident.js";
 
 /**
- * A tree keeps only its oldest and newest open alarms; those in between are closed. Each alarm retains snapshots, and a
- * nightly build that rewrites a tree would open one every day.
+ * How many of a tree's oldest and newest alarms stay open. The alarms in between are closed automatically. The limit
+ * exists because each alarm retains snapshots, and a nightly build that rewrites a tree would open an alarm every day.
  */
 export const STAYING = { first: 10, last: 10 };
 
@@ -33,7 +33,8 @@ export function noticeOf(
   isFollowUp: boolean,
 ) {
   const { id, name, path } = good;
-  // The snapshot is taken after the damage, but has other programs' changes only as of the previous capture.
+  // The good snapshot was taken after the damage, but it shows the tree as the previous capture saw it. So report the
+  // time of that capture as the time of the snapshot.
   const seenMs = newestState(capturedUntil(captures, good.timeMs) ?? [], path)?.lastMs;
   const snapshotMs = Math.min(good.timeMs, seenMs ?? good.timeMs);
   const { files, deleted, rewritten, isGone } = finding;

@@ -10,9 +10,12 @@ import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { type ReadRange, sampleLive } from "../../volume/scan/sample.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";
 
-/** Up to this size all old bytes are compared, by their digest. That needs no read of the history. */
+/**
+ * A stored revision up to this size is compared in full with a live file. The live bytes are hashed and checked against
+ * the revision's digest, so the stored content need not be read.
+ */
 const WHOLE_BYTES_MAX = 1024 * 1024;
-/** Of a larger file, so many ranges are compared. They include its first and last bytes. */
+/** The number of sample ranges that are compared for a larger revision. They include its first and last bytes. */
 const RANGES = 5;
 
 export const DELETION: Damage = { kind: "deleted", evidence: [] };
@@ -20,7 +23,7 @@ export const EDITED: Damage = { kind: "edited", evidence: [] };
 
 export type ProbeDependencies = Pick<CaptureDependencies, "volume" | "heads"> & { readonly store: Store };
 
-/** Compares a file's head (its newest revision) with live files. It reads about 1 MiB of each at most. */
+/** Compares a file's head (its newest revision) with live files. It reads at most about 1 MiB of each file. */
 export class ContentProbe {
   private content: Promise<Content | undefined> | undefined;
   /** The first bytes of the live files that `isAt` has read. */
@@ -80,12 +83,15 @@ export class ContentProbe {
     }
     const length = Math.min(plain.length, this.head.sizeBytes, SAMPLE_BYTES);
     if (length === 0 || !(await this.stored(0))?.subarray(0, length).equals(plain.subarray(0, length))) return false;
-    // The format ends with the plain size, modulo 2^32.
+    // A gzip file ends with its uncompressed size, modulo 2^32.
     const trailer = await read(sizeBytes - 4, 4);
     return trailer.length === 4 && trailer.readUInt32LE() >= this.head.sizeBytes % 2 ** 32;
   }
 
-  /** A sample of the head's content. Undefined if the history is damaged there, which has its own incident. */
+  /**
+   * Reads a sample of the head's stored content. Returns undefined if the content is too costly to read, or is damaged.
+   * Damage to the history is reported elsewhere.
+   */
   private async stored(position: number): Promise<Buffer | undefined> {
     const { heads, store } = this.dependencies;
     const { path, operation, revision } = this.head;
@@ -103,6 +109,9 @@ export class ContentProbe {
   }
 }
 
-/** The store checks a range of an object without block checksums by reading all of it. */
+/**
+ * Whether sampling this content is too costly. A large object without block checksums can be verified only as a whole,
+ * so the store would read all of it to return one range.
+ */
 const isReadWhole = ({ body, sizeBytes }: Content): boolean =>
   "object" in body && !body.packed && !body.sums && sizeBytes > 16 * WHOLE_BYTES_MAX;

@@ -15,9 +15,14 @@ import { orFromReserve } from "../../volume/reserve-use.js";
 import { ROUNDS_MAX, UNSCHEDULED_MS } from "./rounds.js";
 import type { LossTally } from "./tally.js";
 
-/** The limit per tree. It is needed because crashes and older replicas leave snapshots that no loss tally refers to. */
+/**
+ * The maximum number of provisional snapshots per tree. The tree's `LossTally` (its count of recently lost files)
+ * normally bounds them, but crashes and older replicas leave snapshots that no tally refers to.
+ */
 const OF_TREE_MAX = 2 * ROUNDS_MAX;
-/** The limit for all provisional snapshots together, since every manifest update rewrites their entries. */
+/**
+ * The maximum size of the manifest entries of all provisional snapshots. Every manifest update rewrites these entries.
+ */
 const BYTES_MAX = 512 * 1024;
 
 /** All snapshots of the volume, oldest first. */
@@ -27,10 +32,14 @@ type Scope = Pick<Snapshot, "path" | "exclude">;
 export const provisionalSnapshotsOf = (all: All, tree: string): Snapshot[] =>
   all.filter(({ path, role }) => path === tree && role?.is === "precaution");
 
-/** Snapshots the current history of a tree, even on a full volume. It has no expiry until `asNeededBy` sets one. */
+/**
+ * Snapshots the current history of a tree, even on a full volume. The snapshot has no expiry until `asNeededBy` sets
+ * one.
+ */
 export async function takeProvisionalSnapshot(history: History, scope: Scope, signal: AbortSignal | undefined) {
   const { path, exclude } = scope;
-  // A path without a revision is known to be absent only if a complete capture has covered it.
+  // A path without a revision is known to be absent only if a complete capture has covered it. So the snapshot inherits
+  // the uncaptured paths of the last complete capture. Without such a capture, the whole tree is marked as uncaptured.
   const last = await lastWhole(history, scope);
   const inTree = (last?.uncaptured ?? [path]).flatMap((each) =>
     isWithin(each, path) ? each : isWithin(path, each) ? path : [],
@@ -61,9 +70,10 @@ async function lastWhole(history: History, { path, exclude }: Scope) {
 }
 
 /**
- * Enforces the limits when a snapshot, the last of `all`, is added. If its tree has too many, the second oldest is
- * dropped: the oldest predates all losses, and the newest lose the least work. Above BYTES_MAX the largest entries are
- * dropped, so that long exclude lists do not crowd out other snapshots.
+ * Enforces the limits after a snapshot of `tree` was appended to `all`. If the tree has too many provisional snapshots,
+ * the second oldest is dropped. The others are worth more: the oldest predates all losses, and restoring a recent one
+ * discards the least work. Above BYTES_MAX the largest entries are dropped, so that long exclude lists do not crowd out
+ * other snapshots.
  */
 export function withinLimit(all: All, tree: string): All {
   const own = provisionalSnapshotsOf(all, tree);

@@ -1,13 +1,19 @@
-/** How long the losses that a capture has found count towards an alarm. */
+/**
+ * Decides how long a lost (deleted or overwritten) file counts towards an alarm about mass damage. Losses are grouped
+ * in rounds: a round has the losses that one capture has found.
+ */
 import { LOSS_KINDS, type LossKind } from "../../model/damage.js";
 import type { Snapshot } from "../../model/snapshot.js";
 
 const DAY_MS = 24 * 3_600_000;
-/** Losses accumulate for this long, and over two captures, so frequent captures detect all that rare ones would. */
+/**
+ * The time window in which ordinary losses are added up. A loss also counts for two captures. Without the window,
+ * frequent captures would split one accident into parts that each stay below the alarm threshold.
+ */
 export const WINDOW_MS = 10 * 60_000;
 /**
- * Losses with evidence of damage (emptied or corrupted files) accumulate until none has occurred for this long, and for
- * LASTING_MS_MAX at most.
+ * Losses with evidence of damage (emptied or corrupted files) are called lasting. They count until no further lasting
+ * loss has occurred for PAUSE_MS_MAX, but no longer than LASTING_MS_MAX.
  */
 const PAUSE_MS_MAX = 7 * DAY_MS;
 export const LASTING_MS_MAX = 30 * DAY_MS;
@@ -17,14 +23,17 @@ export const ROUNDS_MAX = 8;
 
 export type LossCounts = Record<LossKind, number>;
 
-/** The losses that one capture has found, or several in a row. */
+/** The losses that one capture has found. The rounds of consecutive captures may be merged into one. */
 export interface Round {
-  /** The state before these losses: a provisional snapshot, or the "good state" of the alarm that has reported them. */
+  /**
+   * The snapshot from before these losses. It is provisional at first. When an alarm reports the losses, the snapshot
+   * gets the role "good state", which marks it as the state to restore.
+   */
   readonly snapshot: Snapshot;
   readonly counts: LossCounts;
   /** The sizes of the lost files, added up. */
   lostBytes: number;
-  /** The most frequent new suffix. */
+  /** The file name suffix that the damaged files have gained most often, such as `.locked`. */
   suffix: string;
   lastMs: number;
   /** How many captures of the whole tree have ended since `lastMs`, up to 2. */
@@ -53,7 +62,7 @@ export const isMany = (count: number, { alarmFilesMin }: Timing): boolean => cou
 export const mainKindsOf = (counts: LossCounts): LossKind[] =>
   LOSS_KINDS.filter((kind) => counts[kind] > 0 && counts[kind] >= totalOf(counts) / 10);
 
-/** Until when the losses of `rounds[at]` count: those without evidence, and those with it. */
+/** Returns when the losses of `rounds[at]` expire: `plainMs` for ordinary losses, and `lastingMs` for lasting ones. */
 export function endsOf(rounds: readonly Round[], at: number, timing: Timing): { plainMs: number; lastingMs: number } {
   const { counts, snapshot } = rounds[at]!;
   const plainMs = plainEndOf(rounds, at, timing);
@@ -66,10 +75,10 @@ export function endsOf(rounds: readonly Round[], at: number, timing: Timing): { 
 function plainEndOf(rounds: readonly Round[], at: number, timing: Timing): number {
   const round = rounds[at]!;
   const { counts, captures, lastMs } = round;
-  // The damage of an alarm has ended once a further capture has not found it continuing.
+  // An alarm has reported this round, and a later capture has found that the damage has stopped. So expire it now.
   if (isReported(round) && captures > 1) return 0;
   const next = rounds[at + 1];
-  // If losses rise sharply in the next round, this round is the onset, and expires together with that one.
+  // If losses rise sharply in the next round, this round was the start of the same accident. Both expire together.
   const rises = (kind: LossKind): boolean =>
     counts[kind] > 0 && next!.counts[kind] > 2 * counts[kind] && isMany(next!.counts[kind], timing);
   if (next && next.lastMs - lastMs < 2 * Math.max(WINDOW_MS, timing.intervalMs) && LOSS_KINDS.some(rises))

@@ -1,3 +1,8 @@
+/**
+ * Keeps count of the files that other programs have recently deleted or damaged in a tree, so that mass damage opens an
+ * alarm. Each such file is a "loss". A "round" is the losses that one capture has found, with a snapshot from before
+ * them.
+ */
 import { hash } from "node:crypto";
 import { ulid } from "ulid";
 import { type Damage, EVIDENCE_KINDS, LOSS_KINDS, type LossKind } from "../../model/damage.js";
@@ -31,12 +36,17 @@ export interface FileLoss {
   readonly kind: LossKind;
   /** One bit for each of EVIDENCE_KINDS. */
   readonly evidence: number;
-  /** The index of the round that has found it, and of the first one whose snapshot has the file. */
+  /**
+   * `round` is the index of the round that found the loss. `firstRound` is the first round whose snapshot has the file.
+   */
   readonly round: number;
   readonly firstRound: number;
   /** The current walk has seen this loss, which means that it is not captured yet. */
   readonly isPending: boolean;
-  /** 16 bits each of the lost content's digest, and of `differenceKeyOf`. */
+  /**
+   * Two 16-bit hashes. `digest` identifies the lost content, to detect that the file was restored. `state` identifies
+   * the damaged state (see `differenceKeyOf`), to detect that a later walk sees the same loss.
+   */
   readonly digest: number;
   readonly state: number;
 }
@@ -80,7 +90,7 @@ export class LossTally {
   rounds: Round[] = [];
   /** Changes with each save. Empty if no tally is stored for the tree. */
   version = "";
-  /** The losses that `add` has got, and that have no round yet. */
+  /** The totals of the losses that were passed to `add`. `addRound` turns them into a round. */
   readonly fresh = { counts: noCounts(), lostBytes: 0 };
   /** The rounds with a file that was damaged again before anybody restored it. */
   readonly repeated = new Set<Round>();
@@ -102,7 +112,8 @@ export class LossTally {
     if (!found) return tally;
     tally.version = found.header.version;
     tally.losses = found.table;
-    // A snapshot is made before the file names it, so the manifest is read after the file.
+    // Read the snapshots after the tally file. A snapshot is created before the file refers to it, so in this order a
+    // missing snapshot has really been deleted.
     const all = await snapshots();
     const alarms = openAlarmsIn(all);
     const alarmOf = (id: number) => alarms.find(({ good }) => good.id === id);
@@ -137,7 +148,9 @@ export class LossTally {
     this.version = header.version;
   }
 
-  /** Whether an earlier capture has found this very loss, and has not stored it. */
+  /**
+   * Whether an earlier capture has already counted this same loss without storing it. If so, marks the loss as pending.
+   */
   recognizes(suspect: Suspect): boolean {
     const loss = this.find(suspect.path);
     if (!loss || loss.state !== stateOf(suspect)) return false;
@@ -170,7 +183,7 @@ export class LossTally {
       this.suffixes.set(suffix, (this.suffixes.get(suffix) ?? 0) + 1);
   }
 
-  /** The loss at a path, unless it is too old to count, or the file is back. */
+  /** Returns the loss at a path. Undefined if there is none, if it has expired, or if the file has been restored. */
   lossAt(path: string, head: HeadEntry): FileLoss | undefined {
     const loss = this.find(path);
     if (!loss || !this.counts(loss)) return undefined;

@@ -8,9 +8,12 @@ import { Blocks, type BufferedContent } from "./blocks.js";
 import { contentOf } from "./changes.js";
 import type { Item } from "./item.js";
 
-/** Bounds a batch: each commit attempt rewrites all its records, and reserves all its paths in the manifest. */
+/**
+ * The maximum number of paths in a batch. It bounds the cost of a commit attempt, which writes the records of all paths
+ * in the batch and reserves those paths in the manifest.
+ */
 export const PATHS_MAX = 4000;
-/** Besides their contents, the paths of a batch take about this much in a pack and in memory. */
+/** The estimated overhead of one path, in a pack and in memory, not counting the file's content. */
 export const PATH_BYTES = 512;
 const RUN_BYTES = 64;
 
@@ -20,7 +23,10 @@ export interface CapturedDelta {
   readonly own?: AsyncDisposable & { readonly sizeBytes: number; read(): AsyncIterable<Uint8Array> };
 }
 
-/** A cold path (all its history is packed) that needs a revision, or only an updated entry in the head tables. */
+/**
+ * A cold path is one whose whole history is in packs; any other path is hot. This cold path needs either a new
+ * revision, or only an updated entry in the head tables (the index of newest revisions).
+ */
 export interface ColdItem {
   readonly item: Item;
   /** The digest and metadata, without the bytes. */
@@ -35,13 +41,16 @@ export class CaptureBatch {
   readonly coldItems: ColdItem[] = [];
   /** Items to commit through the journal: hot paths, large files without a delta, and files that changed while read. */
   readonly journaled: Item[] = [];
-  /** Entries that are left out for good. */
+  /** Entries that cannot be captured, and that this capture will not retry. */
   readonly leftOut: Item[] = [];
   readonly blocks: Blocks;
   unchanged = 0;
-  /** The full size of the files stored as deltas. Their pack may grow by this much when the delta bases expire. */
+  /**
+   * The full size of the files stored as deltas. When a delta's base expires, the base's bytes are copied into the
+   * delta's pack, so the pack may later grow by this much.
+   */
   deltaFileBytes = 0;
-  /** The key of the last item. */
+  /** The sort key of the last item added, which says how far the walk has come. */
   position: string | undefined;
   readonly beganMs = performance.now();
   /** The size of extended attributes and deltas. */

@@ -9,12 +9,12 @@ import type { Content } from "../../model/content.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
 
 const LEVEL = 3;
-/** Blocks that wait for the threads which compress them. */
+/** The maximum number of blocks that may be queued for compression. */
 const WAITING_MAX = 8;
 
 interface Block {
   readonly parts: Part[];
-  /** Set when the block is full. */
+  /** The compressed block. Set once the block is closed. */
   packed?: Promise<Compressed>;
 }
 
@@ -37,7 +37,7 @@ export interface BufferedContent {
  * commit conflicts with a writer or a compaction, it is retried from these blocks without reading the files again.
  */
 export class Blocks {
-  /** About how much memory they take. */
+  /** The approximate memory use of the compressed blocks. */
   sizeBytes = 0;
   private readonly contents = new Map<string, BufferedContent>();
   private readonly waiting: Promise<unknown>[] = [];
@@ -45,14 +45,14 @@ export class Blocks {
 
   constructor(private readonly work: Work) {}
 
-  /** Copies the bytes, unless an equal content is there. */
+  /** Copies the bytes into the blocks, unless a content with the same digest was already added. */
   add({ sha256, sizeBytes }: Content, bytes: Uint8Array): BufferedContent {
     const digest = asKey(sha256);
     const known = this.contents.get(digest);
     if (known) return known;
     const held: BufferedContent = { digest, sizeBytes, parts: [] };
     this.contents.set(digest, held);
-    // A small file stays in one block, so that a read of it needs only that.
+    // Start a new block rather than split a small file, so that reading the file later decompresses only one block.
     if (this.open && 8 * sizeBytes <= CONTENTS_BYTES_MAX && this.open.sizeBytes + sizeBytes > CONTENTS_BYTES_MAX)
       this.end();
     for (let at = 0; at < sizeBytes; ) {
@@ -68,7 +68,7 @@ export class Blocks {
     return held;
   }
 
-  /** Ends the open block. */
+  /** Closes the block that is being filled, and starts compressing it. */
   end(): void {
     if (!this.open) return;
     const { block, raw, sizeBytes } = this.open;
@@ -78,22 +78,22 @@ export class Blocks {
       this.sizeBytes += bytes.length;
       if (bytes.buffer !== raw.buffer) freeBuffer(raw);
     });
-    // `writeInto` reports a failure.
+    // Ignore a compression error here. `writeInto` throws it when it awaits the block.
     this.waiting.push(counted.catch(() => undefined));
   }
 
-  /** Waits until few blocks are left to compress, or none. */
+  /** Waits until at most `leftMax` blocks are still queued for compression. */
   async drain(leftMax = WAITING_MAX): Promise<void> {
     while (this.waiting.length > leftMax) await this.waiting.shift();
   }
 
-  /** Call this when no pack needs them any more. */
+  /** Frees the compressed blocks. Call this after the last attempt to write them into a pack. */
   async free(): Promise<void> {
     for (const { parts } of this.contents.values())
       for (const { block } of parts) freeBuffer((await block.packed!).bytes);
   }
 
-  /** Writes the blocks of these contents, and returns their bodies. */
+  /** Writes the blocks of the `wanted` contents into `pack`, and returns where each content lies in the pack. */
   async writeInto(pack: NewPack, wanted: ReadonlySet<BufferedContent>): Promise<Map<BufferedContent, AddedContent>> {
     const numbers = new Map<Block, number>();
     const bodies = new Map<BufferedContent, AddedContent>();
@@ -109,7 +109,10 @@ export class Blocks {
     return bodies;
   }
 
-  /** Zeroes the unwanted contents in a block. A purge would never find bytes in a pack that belong to no revision. */
+  /**
+   * Returns the block with all contents that are not `wanted` zeroed. Those bytes would belong to no revision, so a
+   * later purge could not find and erase them.
+   */
   private async only({ parts, packed }: Block, wanted: ReadonlySet<BufferedContent>): Promise<Compressed> {
     const others = parts.filter(({ held }) => !wanted.has(held));
     if (others.length === 0) return await packed!;

@@ -20,15 +20,15 @@ import { WatchNotifier } from "./watch-notifier.js";
 import { WholeState } from "./whole-state.js";
 
 /**
- * An estimate keeps up to this many changed entries (about 1 KB each) for the capture. With more, the capture walks
- * again, which costs little compared with storing them.
+ * The maximum number of changed entries (about 1 KB each) that `estimate` keeps in memory for the following capture. If
+ * more have changed, the capture walks the tree again, which costs little compared with storing so many.
  */
 const FOUND_MAX = 16_000;
 
 /**
- * Compares the live tree with the heads of its paths, and gives what differs a revision (docs/internals/capture.md). No
- * call changes a live file. Each throws PATH_NOT_FOUND for a tree that is not there and has no history, and
- * ARGUMENT_INVALID for a glob that is refused.
+ * Compares each path of a live tree with its head (newest revision), and records a new revision where they differ
+ * (docs/internals/capture.md). No method changes a live file. The methods throw PATH_NOT_FOUND for a tree that neither
+ * exists nor has a history, and ARGUMENT_INVALID for an invalid glob.
  */
 export class Captures {
   readonly notifier: WatchNotifier;
@@ -41,9 +41,9 @@ export class Captures {
   }
 
   /**
-   * Records all that other programs had done to the tree before the call, but for the entries that it reports as left
-   * out. Brings the volume to format 3. Throws VOLUME_FULL before the volume is full; earlier batches stay after any
-   * failure.
+   * Records all changes that other programs made to the tree before this call. Entries that cannot be captured are
+   * reported as "left out". Upgrades the volume to format 3 first. Throws VOLUME_FULL early enough to leave space for
+   * writers. After any failure, the batches that were already committed remain.
    */
   async capture(request: CaptureRequest): Promise<CaptureSummary & CompleteState> {
     const { dependencies, comparison, notifier } = this;
@@ -70,7 +70,8 @@ export class Captures {
   }
 
   /**
-   * Retries publishing the blocked large transactions in `tree`. Reads never retry them, so each capture tries once.
+   * Retries the large transactions in `tree` that are committed, but have failed to update the live files. Their paths
+   * cannot be captured until that update succeeds. Merely reading the paths triggers no retry.
    */
   private async retryClaims(tree: string): Promise<void> {
     const { archive, batons } = this.dependencies;
@@ -117,7 +118,8 @@ export class Captures {
     const { dependencies } = this;
     let entries = 0;
     let sizeBytes = 0;
-    // Do not keep the result on an old format: the capture first upgrades the volume, which makes these heads stale.
+    // `found` saves the capture a second walk. It is not collected on a volume of an old format, because the capture
+    // first upgrades such a volume, which makes the heads read here stale.
     let found = dependencies.batons.cold.isOn ? { items: [] as Item[], unchanged: 0 } : undefined;
     for await (const items of this.walk(scope)) {
       if (see) await forEachInSlices(items, see);

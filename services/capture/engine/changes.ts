@@ -1,4 +1,4 @@
-/** The change that a capture records for a path. */
+/** Builds the records that a capture stores for the paths that differ from their newest revisions. */
 
 import type { Content } from "../../model/content.js";
 import { hasExtendedAttributes, metadataOf, NO_ATTRIBUTES } from "../../model/file-metadata.js";
@@ -12,7 +12,7 @@ import type { CaptureRequest } from "./outcome.js";
 import type { Walked } from "./walk.js";
 
 const NO_BYTES = new Uint8Array();
-/** The kernel dates changes by a clock that lags by up to one tick. */
+/** The length of a kernel clock tick. File timestamps may lag the real time by this much. */
 const TICK_NS = 10_000_000n;
 
 /** The content of a file or link; undefined for a directory. A file's body is inline if its bytes were read. */
@@ -64,13 +64,16 @@ export function capturedChangeOf(item: Item, epoch: number, content: Content | u
   };
 }
 
-/** The ctime by which a later capture can recognize the entry as unchanged; 0 if it is too recent or out of range. */
+/**
+ * Returns the ctime to store, by which a later capture can recognize the entry as unchanged. Returns 0 if the ctime
+ * does not fit into 64 bits, or is so recent that another write could leave it the same.
+ */
 export function provingCtimeNs({ probed, isSettled }: Item): bigint {
   const ctimeNs = probed?.is === "entry" && isSettled ? probed.stat.ctimeNs : 0n;
   return BigInt.asIntN(64, ctimeNs) === ctimeNs ? ctimeNs : 0n;
 }
 
-/** Since when the path has certainly been as it was found; 0 if that is not known. */
+/** Returns the time since which the path has certainly been in the captured state, or 0 if that time is unknown. */
 function sinceMsOf({ head, walked }: Item, probed: ScannedEntry | Missing): number {
   const ownNs = probed.is === "entry" ? probed.stat.ctimeNs : probed.sinceNs;
   const arrivedNs = arrivalNs(walked?.parent);
@@ -81,9 +84,10 @@ function sinceMsOf({ head, walked }: Item, probed: ScannedEntry | Missing): numb
 }
 
 /**
- * The latest time at which `directory` or an ancestor may have been renamed into place; 0 if none was. Entries keep
- * their ctimes in such a rename, so they must be dated no earlier than this. A directory is suspected if it is new in a
- * known parent, or its times look like those of a rename.
+ * The latest time at which `directory` or an ancestor may have been renamed into place; 0 if none was. Such a rename
+ * does not change the ctimes of the entries below, so a ctime alone could date an entry to before it had this path. A
+ * rename is assumed for a directory that is not in the history, if its parent is, or if its timestamps suggest a
+ * rename.
  */
 function arrivalNs(directory: Walked | undefined): bigint {
   const { stat, parent, isKnown } = directory ?? {};
@@ -94,7 +98,10 @@ function arrivalNs(directory: Walked | undefined): bigint {
   return hasArrived && stat.ctimeNs > aboveNs ? stat.ctimeNs : aboveNs;
 }
 
-/** The record needs no request id: a capture is idempotent, since a repeat finds no differences. */
+/**
+ * Builds the operation record for captured changes. It has no request id for deduplicating retries, because a capture
+ * is idempotent: a repeat finds no differences.
+ */
 export function captureRecordOf(
   operation: OperationId,
   { identity = "", labels = {}, mark: traceId = "" }: CaptureRequest,

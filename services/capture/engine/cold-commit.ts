@@ -26,18 +26,28 @@ import type { WatchNotifier } from "./watch-notifier.js";
 
 /** The limit of paths per operation record, the same as for a transaction. */
 const OPERATION_PATHS_MAX = 1000;
-/** If an attempt with so few paths still conflicts, they go through the journal, where leases make writers wait. */
+/**
+ * The smallest number of paths to which a conflicting commit attempt is reduced. If such an attempt still conflicts,
+ * its paths are committed through the journal instead, where leases make other writers wait.
+ */
 const SHARE_MIN = 32;
-/** Extra attempts for deltas, since the journal would store those files in full. */
+/**
+ * The number of extra attempts before files stored as deltas fall back to the journal, which would store them in full.
+ */
 const DELTA_ATTEMPTS_MAX = 3;
-/** A batch yields to another replica's compaction for as long as the earlier batches took, within these bounds. */
+/**
+ * The bounds on how long a commit waits for another replica's compaction. Within them, the timeout is the time that has
+ * passed since this capture's first commit.
+ */
 const RIVAL_MS = { min: 500, max: 60_000 };
 
 /** The result of one successful attempt. */
 interface Swapped {
   readonly records: readonly OperationRecord[];
   readonly recorded: readonly Item[];
-  /** The paths that were hot, or had another head by then. */
+  /**
+   * The items that were not committed, as when a writer has taken the path or has added a revision since it was read.
+   */
   readonly outdated: readonly Item[];
 }
 
@@ -45,9 +55,10 @@ interface Swapped {
  * Commits the captured revisions of cold paths (those without a baton) directly as a pack, by a compare-and-swap of the
  * manifest. It uses no leases, batons or journal (docs/internals/capture.md).
  *
- * Invariant: each new revision succeeds its path's current head. After the pack is written, the paths get an optimistic
- * reservation in the manifest, which a writer of any of them cancels. They are then checked to be still cold. The swap
- * succeeds only if the reservation stands and the manifest generation is unchanged, so no head can have moved.
+ * Invariant: each new revision succeeds its path's current head (newest revision). After the pack is written, the paths
+ * get an optimistic reservation in the manifest. Any writer of a reserved path cancels the reservation. The paths are
+ * then checked to be still cold. The swap succeeds only if the reservation stands and the manifest generation is
+ * unchanged, so no head can have moved.
  *
  * After a conflict, the attempt is repeated from memory with half of the paths. At SHARE_MIN paths they are returned to
  * the caller for the journal. So a busy volume slows a capture down, but cannot starve it.
@@ -67,7 +78,7 @@ export class ColdCommit {
     this.throttle = new Throttle(0, request.signal);
   }
 
-  /** Returns the items that need a revision and have got none. */
+  /** Commits the cold items of a batch. Returns the items that still need a revision, for the caller to journal. */
   async commit(
     batch: CaptureBatch,
     onRecorded: (item: Item) => void,
@@ -101,9 +112,12 @@ export class ColdCommit {
   }
 
   /**
-   * Waits while another replica is writing a pack. Otherwise our frequent commits would make its slower compaction lose
-   * every compare-and-swap. It waits for one pack only, so that a busy replica cannot starve this capture. A short
-   * capture starves nobody and waits only briefly, since the pack may be the leftover of a failed commit.
+   * Waits while another replica is writing a pack. Otherwise this capture's frequent commits would make that replica's
+   * slower compaction lose every compare-and-swap.
+   *
+   * The wait covers one pack only, so that a busy replica cannot starve this capture. It also has a timeout, because
+   * the pack may be the leftover of a failed commit. The timeout grows with the capture's running time, since only a
+   * long capture can starve a compaction.
    */
   private async yieldToRivals(): Promise<void> {
     const { volume, archive, incarnation } = this.dependencies;
@@ -124,18 +138,19 @@ export class ColdCommit {
       (await waitForReplica("pack", retryLimits, probe, (name) => name?.split(".")[1])) ?? this.waitedFor;
   }
 
-  /** Throws OvertakenError. */
+  /** Makes one attempt to commit the items in `all`. Throws OvertakenError on a conflict. */
   private async attempt(run: Maintenance, batch: CaptureBatch, all: readonly ColdItem[]): Promise<Swapped> {
     const { dependencies, throttle } = this;
     const { volume, archive } = dependencies;
-    // Merge head tables before the commit: nothing may fail between the commit and returning its result.
+    // Merge the head tables now rather than after the commit, where a failure would hide that the commit succeeded.
     await run.maintainTables();
     const paths = all.map(({ item }) => item.path);
     const hot = await hotAmong(volume, paths);
     const { manifest } = await archive.manifests.durable();
     const heads = await run.under(manifest, headsOf(archive.tables, manifest, paths, throttle));
     const pendingDeltas = await run.under(manifest, this.pendingDeltasOf(manifest, all));
-    // Check `erasures` for a path without a head: the file that we read may have been purged since.
+    // A path without a head may have been written and then purged since its file was read. Committing it would bring
+    // purged content back. So such a path is accepted only if the purge counter `erasures` is unchanged.
     const isCurrent = ({ item: { path, head }, asDelta }: ColdItem): boolean =>
       (!asDelta || pendingDeltas.has(asDelta)) &&
       !hot.has(path) &&
@@ -155,7 +170,10 @@ export class ColdCommit {
     return { records, recorded: differing.map(({ item }) => item), outdated: outdated.map(({ item }) => item) };
   }
 
-  /** The deltas whose bases are in `manifest`. The bases cannot vanish: the commit needs the same generation (H15). */
+  /**
+   * Returns the deltas whose bases exist in `manifest`. The bases will still exist at the commit: removing one advances
+   * the manifest generation, which makes the commit fail (H15).
+   */
   private async pendingDeltasOf(
     manifest: Manifest,
     all: readonly ColdItem[],
@@ -167,7 +185,7 @@ export class ColdCommit {
         if (!isPackDamage(error)) throw error;
       });
       if (pendingDelta?.isWhole) pendingDeltas.set(asDelta, pendingDelta);
-      // A pack that was replaced a moment ago looks like a missing one.
+      // The base may seem missing only because its pack was just replaced. So retry if the manifest has advanced.
       else if ((await this.dependencies.archive.refresh()) !== manifest.generation) throw new OvertakenError();
       await this.throttle.spend(0);
     }
@@ -250,11 +268,11 @@ interface Plan {
   readonly differing: readonly ColdItem[];
   readonly records: readonly OperationRecord[];
   readonly pendingDeltas: ReadonlyMap<CapturedDelta, PendingDelta>;
-  /** For the head tables. */
+  /** The entries of the new head table. */
   readonly entries: readonly HeadEntry[];
 }
 
-/** The same head, with the attributes by which the next capture knows the entry without reading it. */
+/** Updates the inode and times in a head, so that the next capture sees without a read that the file is unchanged. */
 function touched(head: HeadEntry, item: Item): HeadEntry {
   const { inode, mtimeNs } = (item.probed as ScannedEntry).stat;
   return { ...head, inode, mtimeNs, ctimeNs: provingCtimeNs(item), mayLackXattrs: undefined };

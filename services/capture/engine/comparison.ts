@@ -22,7 +22,10 @@ import { leftOutBy } from "./difference.js";
 import { type Item, isProven, leaveUnpublished, needsNoProbe, typeOfHead } from "./item.js";
 
 const PARALLEL = 16;
-/** How often to compare a path whose head keeps changing. It is then skipped: the service is recording it anyway. */
+/**
+ * How many times a path is compared while its head (newest revision) keeps changing. After that the path is skipped:
+ * the service is writing it, and records those writes itself.
+ */
 const ROUNDS_MAX = 3;
 /**
  * A ctime must be this far in the past before a later write is sure to change it. The margin is larger on a network
@@ -35,7 +38,10 @@ const PUBLISHED_MS_MAX = 1_000;
 const TRUSTED_BYTES_MIN = 1024 * 1024;
 /** On a network volume, the mtime of a file that the service wrote may differ this much from the recorded one. */
 const NETWORK_SKEW_NS = 1_000_000_000n;
-/** A `settledNs` that treats every ctime as old enough. Safe for a comparison that stores nothing. */
+/**
+ * A value for `settledNs`, the threshold below which a ctime is old enough to prove a file unchanged later. This value
+ * accepts every ctime, which is safe for a comparison that stores nothing.
+ */
 const ALL_SETTLED = 2n ** 100n;
 
 export interface Examining {
@@ -48,18 +54,21 @@ export interface Examining {
  * Compares live entries with their heads (newest revisions), and sets each item's verdict. "open" means undecided.
  *
  * Invariant: a head is read before the live entry, and is checked again afterwards, by `confirm` or at the commit.
- * Otherwise a file that the service has replaced meanwhile could be recorded as the successor of its replacement.
+ * Otherwise the capture could read content A, the service could replace A by B, and A would then be recorded as newer
+ * than B.
+ *
+ * A path is "hot" if it may have revisions that are not compacted yet. The head tables may be stale for such a path.
  */
 export class HeadComparison {
   readonly scanner: Scanner;
-  /** A replica of version 0.4.0 runs, which drops system attributes from the records that it packs. */
+  /** Whether a replica of version 0.4.0 is running. That version drops system xattrs from the records that it packs. */
   private hasOlderPeer = false;
 
   constructor(private readonly dependencies: CaptureDependencies) {
     this.scanner = scannerOf(dependencies.volume);
   }
 
-  /** Call it before a capture. */
+  /** Updates `hasOlderPeer`. Call this before each capture. */
   async notePeers(): Promise<void> {
     const { volume, incarnation } = this.dependencies;
     const peers = (await membersOf(volume)).filter((member) => member !== incarnation.id);
@@ -70,8 +79,8 @@ export class HeadComparison {
   /** Decides each undecided item against its `head`, which may be stale by the time this returns. */
   async examine(items: readonly Item[], examining: Examining): Promise<void> {
     const open = items.filter(({ verdict }) => verdict === "open");
-    // A large transaction commits before it updates live files. Treat its paths as hot: reading their heads then
-    // completes that update.
+    // A large transaction commits before it updates the live files, so those files may be out of date. Mark its paths
+    // as hot, because reading the head of a hot path first completes the pending update.
     const { manifest } = await this.dependencies.archive.manifests.current();
     for (const item of open) item.isHot ||= claimAt(manifest, item.path)?.state === "committed";
     await this.readHeads(open);
@@ -133,7 +142,7 @@ export class HeadComparison {
     return verdict;
   }
 
-  /** The paths of large transactions whose publication has failed. */
+  /** Returns the items that a large transaction has committed, but whose live files it has failed to update. */
   private unpublishedAmong(items: readonly Item[]): Item[] {
     const { manifest } = this.dependencies.archive.manifests.known;
     return items.filter(({ path, head }) => {
@@ -149,7 +158,8 @@ export class HeadComparison {
       volume,
       items.map(({ path }) => path),
     );
-    // Refresh after checking the batons: a baton is retired only once the manifest has its path's head.
+    // Refresh the manifest after checking the batons (the ownership records of hot paths). A baton is removed only once
+    // the manifest has its path's head, so the refreshed manifest is current for every path found without a baton.
     await archive.refresh();
     const changed = new Set<Item>();
     await eachOf(items, PARALLEL, async (item) => {
@@ -212,15 +222,16 @@ export class HeadComparison {
   /** Compares attributes and, if needed, bytes, for an entry that has the type and size of its head. */
   private async compare(item: Item, settledNs: bigint, examining: Examining): Promise<void> {
     const entry = item.probed as ScannedEntry;
-    // A record that is lost protects nothing, so the entry gets a new revision.
+    // If the head's record is lost, the entry cannot be restored from it. So the entry gets a new revision.
     const head = await this.recordOf(item);
     item.verdict = "differs";
     if (!head || head.change.isLost || !hasAttributesOf(head.change, entry)) return;
     const isCompared = entry.stat.type !== "file" || entry.sha256 !== undefined;
     if (this.isExact(examining) && !this.hasDetailsOf(head.change, item, entry)) {
-      // A large file has no digest yet. Whether its bytes have changed too is decided when it is copied.
+      // The change is minor (metadata only) if the bytes are known to match. A large file has not been hashed yet, so
+      // for it this is decided later, when it is copied.
       item.isMinor = isCompared;
-      // The bytes are those of the head, so they inherit its fuzzy-read flag.
+      // The bytes equal those of the head. If the head was read while the file changed, keep that flag (`isUnsteady`).
       if (isCompared) item.probed = { ...entry, isUnsteady: head.change.content?.isUnsteady };
     } else if (isProven(item.head, entry.stat)) item.verdict = item.head?.mayLackXattrs ? "touched" : "same";
     else if (isCompared) item.verdict = "touched";
@@ -281,7 +292,7 @@ function judge(item: Item, probed: ProbeResult, settledNs: bigint, isExact: bool
   item.probed = probed;
   item.isMinor = false;
   if (probed.is === "missing") item.verdict = typeOfHead(head) ? "differs" : "same";
-  // The walk already reports this directory, because listing it fails, too.
+  // The walk reports this directory when it fails to list it. Use "same" here to avoid a second report.
   else if (probed.is === "unreadable" && probed.code === "EACCES" && item.walked?.stat?.type === "directory")
     item.verdict = "same";
   else if (probed.is !== "entry") {
@@ -291,7 +302,8 @@ function judge(item: Item, probed: ProbeResult, settledNs: bigint, isExact: bool
     const { stat, sha256 } = probed;
     item.isSettled = stat.ctimeNs < settledNs && !probed.isUnsteady;
     item.hardLink = isExact ? hardLinkOf(stat)?.hardLink : undefined;
-    // If the head was a fuzzy read, even identical bytes get a new revision, which clears that flag.
+    // If the head was read while the file changed (`wasChanging`), even identical bytes get a new revision. The new
+    // revision records that the content is consistent.
     const isAlike =
       head !== undefined &&
       !head.wasChanging &&

@@ -7,12 +7,12 @@ import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 
-/** The capacity of the index. The last fifth is reserved for large files. */
+/** The maximum number of heads (newest revisions of files) in the index. The last fifth is reserved for large files. */
 const HEADS_MAX = 600_000;
 const SMALL_HEADS_MAX = 480_000;
 /** The revision ids of this many heads are compressed together. */
 const GROUP_HEADS = 64;
-/** One large map would hold the event loop while it grows. */
+/** The number of maps that the index is split into. Resizing one large map would block the event loop. */
 const SHARDS = 16;
 
 type DedupCandidate = Pick<HeadEntry, "operation" | "path" | "revision" | "sha256" | "sizeBytes" | "inode" | "timeMs">;
@@ -43,8 +43,9 @@ export class DedupIndex implements Disposable {
     this.timesMs.push(timeMs);
     for (const dedupKey of isLarge ? [{ sha256 }, { inode }, { sizeBytes }] : [{ sha256 }]) {
       const [shard, key] = this.slotOf(dedupKey);
-      // Prefer the newest head as the base, so that copies form a chain. If all referenced the oldest, each would need
-      // its own copy of the bytes when that one expires.
+      // Among heads with the same key, keep the newest, so that each copy of a file becomes a delta against the
+      // previous copy. If all copies referenced the oldest, each would have to store the bytes in full when the oldest
+      // expires.
       if (!(this.timesMs[shard.get(key) ?? -1]! > timeMs)) shard.set(key, number);
     }
     if (this.open.push(`${revision} ${operation} ${path}`) < GROUP_HEADS) return;

@@ -11,7 +11,11 @@ import type { CaptureDependencies } from "./dependencies.js";
 import type { CaptureRequest } from "./outcome.js";
 import { settle } from "./settling.js";
 
-/** Head tables above this size are indexed only once the bytes to deduplicate reach TABLES_SHARE of their size. */
+/**
+ * Building the deduplication index reads the head tables, which list the newest revision (head) of every path. Tables
+ * up to CHEAP_TABLES_BYTES are read at once. Larger tables are read only when the bytes to deduplicate reach
+ * TABLES_SHARE of the tables' size.
+ */
 const CHEAP_TABLES_BYTES = 1024 * 1024;
 const TABLES_SHARE = 1 / 16;
 /**
@@ -38,8 +42,9 @@ export class DedupSearch implements Disposable {
   }
 
   /**
-   * Announces bytes that may have a duplicate, and builds the index at a threshold. Call this before a search, and
-   * before recording a deletion, which removes the file's digest from the head tables.
+   * Adds `sizeBytes` to the bytes that may have a duplicate, and builds the index once that is worthwhile. Call this
+   * before a search. Also call it before recording a deletion: the file may have been renamed, and the deletion removes
+   * its digest from the head tables.
    */
   async expect(sizeBytes: number): Promise<void> {
     const { heads = [] } = this.dependencies.archive.manifests.known.manifest;

@@ -18,20 +18,23 @@ import type { CaptureRequest } from "./outcome.js";
 import { settle } from "./settling.js";
 import { DeltaSpool } from "./spool.js";
 
-/** A file that needs a revision. */
+/** Returns the item's live entry if it is a regular file that needs a new revision. */
 const fileOf = ({ verdict, probed }: Item): ScannedEntry | undefined =>
   verdict === "differs" && probed?.is === "entry" && probed.stat.type === "file" ? probed : undefined;
 
 /**
- * Encodes a captured file as a delta against a packed revision: its own head (newest revision), the head that had its
- * inode, or a head with its digest. A large file is streamed, and only its literal bytes are kept. Calls must not
- * overlap.
+ * Encodes a captured file as a delta against a packed revision. The base is the head (newest revision) of the same
+ * path, or the head of another path with the same inode or digest. A large file is streamed, and only its literal
+ * bytes, those not found in the base, are kept. Calls must not overlap.
  */
 export class DeltaBases implements AsyncDisposable {
   readonly dedupSearch: DedupSearch;
   private readonly packed: PackedDeltaBases;
   private readonly spools = new Set<AsyncDisposable>();
-  /** Whether to try `cool`. Cleared after a failure, since a hung replica would otherwise delay every large file. */
+  /**
+   * Whether to call `cool`, which waits for the other replicas. Cleared after a failure, since a hung replica would
+   * otherwise delay every large file.
+   */
   private mayCool = true;
 
   constructor(
@@ -39,7 +42,7 @@ export class DeltaBases implements AsyncDisposable {
     private readonly comparison: HeadComparison,
     private readonly request: CaptureRequest,
     private readonly examining: Examining,
-    /** A file whose delta has more literal bytes than this goes through the journal instead. */
+    /** The maximum of literal bytes in a delta. A file with more is stored in full, through the journal. */
     private readonly ownBytesMax: number,
   ) {
     this.dedupSearch = new DedupSearch(dependencies, request);
@@ -90,7 +93,10 @@ export class DeltaBases implements AsyncDisposable {
     for (const spool of this.spools) await spool[Symbol.asyncDispose]();
   }
 
-  /** Makes a large file's path cold by retiring its baton. A hot path is journaled, which would copy all its bytes. */
+  /**
+   * Retires the baton (ownership record) of a large file's path, so that the file can be stored as a delta. A path that
+   * has a baton is "hot" and must be captured through the journal, which would copy the whole file.
+   */
   private async cool(item: Item): Promise<void> {
     const { volume, archive, history } = this.dependencies;
     const { path } = item;
@@ -102,23 +108,27 @@ export class DeltaBases implements AsyncDisposable {
     const retire = () => history.retirement.now([pathHash(path)], () => settle(this.dependencies, signal), signal);
     if (hasBaton) this.mayCool = (await this.optional(retire())) !== undefined;
     if (await isHot()) return;
-    // With the baton retired, the manifest has the head. Examine the file again: it must be read after its head.
+    // The baton is retired, so the head can be read from the manifest. Then examine the file again: a file must be read
+    // after its head, or stale content could be recorded as the newer revision.
     await archive.refresh();
     const head = await archive.headOf(path);
     Object.assign(item, { head, record: undefined, probed: undefined, isHot: false, verdict: "open" });
     await this.comparison.examine([item], this.examining);
   }
 
-  /** A delta that copies the whole of `deltaBase`, if that has the file's digest. */
+  /** Returns a delta that references all of `deltaBase`, provided that the base has the same digest as the file. */
   private async whole(item: Item, deltaBase: RevisionId | undefined): Promise<CapturedDelta | undefined> {
     const { stat, sha256 } = fileOf(item) ?? {};
     if (!deltaBase || !stat || !sha256 || !(await this.optional(this.dedupSearch.has(deltaBase, sha256))))
       return undefined;
-    // A copy: the digest is a view of a buffer with many files.
+    // Copy the digest, because `sha256` is a view into a read buffer that many files share.
     return { delta: { deltaBase, baseSha256: new Uint8Array(sha256), runs: baseRange(0, stat.sizeBytes) } };
   }
 
-  /** Reads a large file for its digest if another head has its size. */
+  /**
+   * Looks for a stored duplicate of a large file. Hashing is costly, so it is done only if another head has the same
+   * size.
+   */
   private async largeCopy(item: Item, sizeBytes: number): Promise<CapturedDelta | undefined> {
     if (!fileOf(item) || (this.dedupSearch.find({ sizeBytes })?.path ?? item.path) === item.path) return undefined;
     if (!fileOf(item)?.sha256) await this.read(item, undefined);
@@ -161,7 +171,7 @@ export class DeltaBases implements AsyncDisposable {
     return { encoder, own };
   }
 
-  /** Reads a large file, and gives the item its verdict by that. */
+  /** Reads and hashes a large file, and updates the item's verdict (whether the file differs from its head). */
   private async read(item: Item, sink: Sink | undefined): Promise<void> {
     const { comparison, examining } = this;
     const settledNs = await comparison.settledNs();

@@ -16,6 +16,6 @@ export interface CaptureDependencies extends HistoryDependencies {
   readonly clock: Pick<Clock, "nowMs">;
   readonly index: Index;
   readonly announcer: Announcer;
-  /** For the paths that go through the journal. */
+  /** The stages of the write pipeline, used for the paths that a capture commits through the journal. */
   readonly stages: { readonly lock: Lock; readonly backup: Backup; readonly recover: Recover };
 }

@@ -7,29 +7,31 @@ export interface PathDifference {
   /** "new" is an entry without a history, or one at a path whose newest revision is a deletion. */
   readonly state: "new" | "changed" | "deleted" | "unchanged";
   readonly path: FilePath;
-  /** Of the live entry; for "deleted", of the newest revision. */
+  /** The type of the live entry. For "deleted", the type of the newest revision. */
   readonly type: "file" | "directory" | "symlink";
-  /** From the same source as `type`. 0 for a directory. */
+  /** The size of the live entry, or for "deleted" the size of the newest revision. 0 for a directory. */
   readonly sizeBytes: number;
-  /** The newest revision of the path; 0 for none. From a capture, it is the one that the capture has made. */
+  /**
+   * The newest revision of the path; 0 for none. When a capture reports the difference, this is the revision just made.
+   */
   readonly revision: number;
-  /** Undefined for "deleted". */
+  /** The attributes of the live entry. Undefined for "deleted". */
   readonly stat: Stat | undefined;
   /**
-   * From a capture: the new revision is a fuzzy read, as the file changed while it was read. From a comparison: the
-   * file keeps changing, or its newest revision is a fuzzy read.
+   * Marks a fuzzy read: the file changed while it was read. A capture sets this if the new revision is a fuzzy read. A
+   * comparison sets it if the file keeps changing, or if the file's newest revision is a fuzzy read.
    */
   readonly isUnsteady?: true;
   /** The sort key in the walk, with one character per byte of the path. For an ASCII path it equals the path. */
   readonly position: string;
 }
 
-/** An entry that cannot be captured. Its history stays as it is, and so does that of all below it. */
+/** An entry that cannot be captured. Neither the entry nor any path below it gets a new revision. */
 export interface LeftOutEntry {
   readonly state: "left out";
-  /** Printable. It ends with a slash for the entries of a directory that cannot be listed. */
+  /** The path, for display. A trailing slash stands for the contents of a directory that cannot be listed. */
   readonly path: string;
-  /** "reserved" names belong to the file system or to Safefile, such as `.nfs0001`. */
+  /** Why the entry cannot be captured. "reserved" is for names of the file system or Safefile, such as `.nfs0001`. */
   readonly reason:
     | "name"
     | "reserved"
@@ -40,7 +42,7 @@ export interface LeftOutEntry {
     | "sparse"
     | "locked"
     | "withheld";
-  /** The rest of a sentence that begins with the path, such as "is a mount point". */
+  /** The explanation for the user, such as "is a mount point". The message is `<path> <why>`. */
   readonly why: string;
   readonly position: string;
 }

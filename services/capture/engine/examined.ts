@@ -17,7 +17,7 @@ export async function* examined<Trip, Result>(
       const sizeBytes = bytesOf(trip);
       while (lacksSpace(sizeBytes)) yield await ahead.shift()!.result;
       const result = examine(trip);
-      // A failure is thrown when this result is awaited below.
+      // Avoid an unhandled rejection. The error is still thrown when this result is awaited.
       result.catch(() => undefined);
       if (ahead.push({ result, sizeBytes }) >= AHEAD_MAX) yield await ahead.shift()!.result;
     }

@@ -1,4 +1,4 @@
-/** One path on its way through a comparison. */
+/** An `Item` holds the state of one path while a capture compares the live entry with the path's history. */
 import type { FilePath } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { obstacleAndRemedyOf, obstacleOf } from "../../storage/protocol/client-error.js";
@@ -23,14 +23,19 @@ export type ItemVerdict = "open" | "same" | "touched" | "differs" | "left out";
 export interface Item {
   readonly key: string;
   readonly path: FilePath;
-  /** Undefined if no listing had the name. */
+  /** The entry as the directory walk found it. Undefined if the path was in no directory listing. */
   readonly walked: Walked | undefined;
   verdict: ItemVerdict;
-  /** Always read before `probed`, so the live state is no older than this head. */
+  /**
+   * The path's newest revision. It is read before the live entry (`probed`), so the entry is no older than the head.
+   */
   head: HeadEntry | undefined;
-  /** The record of `head`, if that was needed. */
+  /** The full record of `head`. It is loaded only when needed. */
   record?: Head | undefined;
-  /** The path may have unpacked revisions, so its head must be found through its baton, not the head tables. */
+  /**
+   * Whether the path may have revisions that are not compacted yet. The head tables list only compacted revisions, so
+   * the head of such a path must be found through its baton (ownership record).
+   */
   isHot: boolean;
   probed?: ProbeResult | undefined;
   /** Whether the ctime in `probed` is old enough that any later write must change it. */
@@ -58,8 +63,9 @@ export const isProven = (head: HeadEntry | undefined, stat: Stat | undefined): b
   (stat.type !== "file" || head.sizeBytes === stat.sizeBytes);
 
 /**
- * Whether a proven head may still lack the hard links of a file, or the time of a directory. Without the feature
- * `exact-trees`, a capture has noted new times only in the head tables.
+ * Whether a head that passes `isProven` may still need a revision, to record a file's hard links or a directory's
+ * mtime. Captures without the format feature `exact-trees` made no revision for such changes. They only updated the
+ * times in the head tables, which is why the entry looks unchanged.
  */
 const mayLackDetails = (head: HeadEntry, { type, links, mtimeNs }: Stat): boolean =>
   type === "directory"
@@ -71,7 +77,8 @@ export const needsNoProbe = (head: HeadEntry | undefined, stat: Stat | undefined
   isProven(head, stat) && !head!.mayLackXattrs && !mayLackDetails(head!, stat!);
 
 /**
- * Whether a huge sparse file may be skipped. It is hashed only if it has a revision, or is the captured path itself.
+ * Whether to skip this file if it is huge and sparse, since hashing it would take very long. A file is never skipped if
+ * it already has a revision, or if the capture was requested for exactly this path.
  */
 export const mayLeaveSparse = ({ head, path }: Item, tree: string): boolean => head?.type !== "file" && path !== tree;
 
@@ -80,9 +87,13 @@ export function leaveOut(item: Item, reason: "locked" | "changing" | "withheld",
   item.leftOut = { state: "left out", path: item.path, reason, why, position: item.key };
 }
 
-/** Skips a path whose committed head is not published yet. Its older live entry must not become a new revision. */
+/**
+ * Skips a path whose head is committed, but not yet written to the live tree. The live entry is older than the head, so
+ * it must not become a new revision.
+ */
 export function leaveUnpublished(item: Item, error: UnpublishedError | undefined): void {
-  // Name the obstacle's path only if it is this one: the caller may have no right to see another.
+  // The error names the path that blocks the change. Show that path only if it is the item's own, because the caller
+  // may have no permission to see other paths.
   const more =
     error?.paths[0] === item.path
       ? obstacleAndRemedyOf(error).replace(/\.$/, "")

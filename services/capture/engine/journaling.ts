@@ -29,9 +29,15 @@ const PATHS_MAX = 64;
 const COPIED_BYTES_MAX = 256 * 1024 * 1024;
 const ROUNDS_MAX = 3;
 const PARALLEL = 16;
-/** The lease timeout for a single path. A group of paths never waits, since their writers would queue behind it. */
+/**
+ * How long an operation on a single path waits for its lease. An operation on several paths does not wait, because the
+ * writers of all those paths would queue behind it.
+ */
 const LOCK_WAIT_MS = 3_000;
-/** A lease that a running call holds will be released. So the timeout is doubled up to this, for 13 minutes in all. */
+/**
+ * The longest single wait for a lease that a running call holds. Such a lease will be released eventually, so the wait
+ * is repeated with a doubled timeout up to this value, for 13 minutes in all.
+ */
 const LOCK_WAIT_MS_MAX = 384_000;
 /** Free space is checked again after copying this much, or half of what was free if that is less. */
 const SPACE_CHECK_BYTES = 32 * 1024 * 1024;
@@ -41,21 +47,24 @@ const recordBytesOf = ({ probed }: Item): number =>
   PATH_BYTES + ((probed?.is === "entry" && probed.bytes?.length) || 0);
 const firstWaitMsOf = (items: readonly Item[]): number => (items.length > 1 || items[0]?.isMinor ? 0 : LOCK_WAIT_MS);
 
-/** A file that is too large for a record, copied before any lease is taken. */
+/**
+ * A temporary copy of a file that is too large to be inlined in a journal record. It is made before any lease is taken.
+ */
 interface Copy extends Pick<ObjectBody, "sums"> {
   readonly name: Name;
 }
 
 /**
- * Captures hot paths (those with a baton) and large files by an ordinary operation: lease, batons, journal record,
- * commit point.
+ * Captures large files, and paths that have a baton (an ownership record), by an ordinary write operation: it takes the
+ * leases and batons, appends a journal record, and commits.
  *
- * Files are read before the leases are taken, so that writers do not wait for a large copy. Under the batons, a path is
- * recorded only if its head is unchanged and the read provably came after that head was published (`followsHead`).
- * Other paths are read again, up to ROUNDS_MAX times.
+ * Files are read before the leases are taken, so that writers do not wait for a large copy. Once the batons are held,
+ * each path is checked: its head (newest revision) must be unchanged, and the file must have been read after that head
+ * reached the live tree (`followsHead`). Paths that fail the check are read again, up to ROUNDS_MAX times.
  *
- * Neither the operation nor its replay after a crash writes a live file, since that belongs to another program. So the
- * file system is synced before the record is journaled: no earlier change of these paths may still need a replay.
+ * A captured file belongs to another program, so crash recovery never writes to a path whose head is a capture.
+ * Recovery then cannot redo the path's earlier changes either. So the file system is synced before the record is
+ * journaled.
  */
 export class Journaling {
   private readonly copies = new Map<Item, Copy>();
@@ -79,12 +88,14 @@ export class Journaling {
       const firstHeads = new Map(some.map((item) => [item, item.head?.operation]));
       let open = some;
       for (let round = 0; round < ROUNDS_MAX && open.length > 0; round++) open = await this.attempt(open);
-      // If the head has moved, that write has backed up the file that it replaced. Otherwise the file is not captured.
+      // These items have failed every round. If the head has changed, the service has written the path, and has backed
+      // up the replaced file itself. Otherwise report the file as not captured.
       for (const item of open)
         if (item.head?.operation !== firstHeads.get(item)) item.verdict = "same";
         else leaveOut(item, "changing", "was replaced, or its lock was lost, each time before it was stored");
       for (const item of some) {
-        // A skipped minor change is no failure: the history already has the file's bytes and permissions.
+        // Skipping a minor change (such as a new mtime) is no failure: the history has the file's bytes and
+        // permissions.
         if (item.isMinor && item.verdict === "left out") item.verdict = "same";
         onDone(item);
         item.probed = undefined;
@@ -93,7 +104,10 @@ export class Journaling {
     }
   }
 
-  /** Returns the items to retry: the head or the file was replaced meanwhile, or the lease was lost. */
+  /**
+   * Makes one attempt to commit the items. Returns those to retry, because the head or the file was replaced meanwhile,
+   * or the lease was lost.
+   */
   private async attempt(items: readonly Item[]): Promise<Item[]> {
     const { volume, limits } = this.dependencies;
     const examining = { bytesMax: inlineBytesOf(limits, items.length), signal: this.request.signal };
@@ -107,7 +121,7 @@ export class Journaling {
       if (differing.length === 0) return [];
       const recordBytes = differing.reduce((sum, item) => sum + recordBytesOf(item), 0);
       await assertSpace(volume, recordBytes, differing[0]!.path);
-      // A replay skips captured paths, so their earlier changes must be durable first.
+      // Crash recovery does not redo earlier changes of a captured path, so make those changes durable first.
       await volume.syncAll();
       return await this.recordAll(differing);
     } finally {
@@ -124,7 +138,10 @@ export class Journaling {
     });
   }
 
-  /** Copies a file that differs and is too large for a record, or that has changed during each read. */
+  /**
+   * Makes a temporary copy of a changed file that is too large to be inlined in a record. If fuzzy reads are allowed,
+   * it also copies a file that has changed during every attempt to read it.
+   */
   private async copy(item: Item, paths: number, examining: Examining): Promise<void> {
     const { volume, store, incarnation } = this.dependencies;
     const { probed, path, verdict } = item;
@@ -138,7 +155,7 @@ export class Journaling {
     let grantedBytes = 0;
     const sink = async (bytes: Uint8Array, position: number): Promise<void> => {
       if (position === 0) await file.truncate(0);
-      // A file with holes may need far less than its size.
+      // Count only the data against the free space, because the holes of a sparse file take none.
       const dataBytes = [...dataIn(bytes, position)].reduce((sum, [from, to]) => sum + to - from, 0);
       grantedBytes -= dataBytes;
       if (grantedBytes < 0)
@@ -175,14 +192,15 @@ export class Journaling {
     return items.filter((item) => outdated.has(item));
   }
 
-  /** Leaves out the paths that wait for an unpublished change, and records the others. */
+  /** Skips the paths that are blocked by a committed change which has not reached the live tree. Records the others. */
   private async recordBeside(items: readonly Item[], error: UnpublishedError): Promise<Item[]> {
     const paths = new Set(error.paths);
     const waiting = items.length === 1 ? items : items.filter(({ path }) => paths.has(path));
     for (const item of waiting) leaveUnpublished(item, error);
     const rest = items.filter((item) => !waiting.includes(item));
     if (waiting.length > 0) return rest.length > 0 ? await this.recordAll(rest) : [];
-    // A large transaction also holds up the paths above and below its own.
+    // The error names none of the items, since a large transaction also blocks the ancestors and descendants of its
+    // paths. Record the items one by one to find out which are blocked.
     const outdated: Item[] = [];
     for (const item of items) outdated.push(...(await this.recordAll([item])));
     return outdated;
@@ -231,9 +249,10 @@ export class Journaling {
   }
 
   /**
-   * Whether the entry was read after the service last wrote to its path. The capture holds the baton at `epoch`. An
-   * unchanged head does not prove this: it may have been published, or redone by recovery, after the read. So the baton
-   * must have been idle since before the read, or a new stat must show the same entry.
+   * Whether the entry was read after the service last wrote to its path. `epoch` is the epoch at which the capture
+   * holds the baton. An unchanged head is no proof, because the head's file may have been put in place, or redone by
+   * recovery, after the read. So either the baton was idle since before the read, or a new stat must show the same
+   * entry.
    */
   private async followsHead(item: Item, epoch: number): Promise<boolean> {
     const { volume } = this.dependencies;
@@ -242,9 +261,12 @@ export class Journaling {
     if (probed?.is === "missing" && (await new OldNames(volume).has(path))) return true;
     const now = await readConsistently(volume, path, { reads: () => false, settledNs: 0n, refreshes: true });
     if (probed?.is !== "entry" || now.is !== "entry") return probed?.is === now.is;
-    // The same inode suffices in two cases. Without a head, it only has to rule out that the file was purged since.
-    // With the head's own inode, the read cannot predate the head, so another program may keep writing. A minor change
-    // needs the full check, since the extra hard link that was seen may be the service's staged name.
+    // In two cases it is enough that the inode is the same, so another program may keep writing the file. If there is
+    // no head, the check only has to rule out that the file was purged since the read. If the file that was read has
+    // the head's inode, the read cannot predate the head.
+    //
+    // The second case excludes minor (metadata only) changes. The read may have seen an extra hard link that was only
+    // the service's temporary staging name, and the full check detects that the link is gone.
     const mayChange = !head || (head.inode === probed.stat.inode && !item.isMinor);
     return mayChange ? now.stat.inode === probed.stat.inode : isUnchanged(probed.stat, now.stat);
   }
@@ -259,7 +281,10 @@ export class Journaling {
     return { ...content, body: { object, ...more } };
   }
 
-  /** An operation without intents, which only takes leases and batons. Its record says which paths get a revision. */
+  /**
+   * Builds an operation that changes no live file, and only takes the leases and batons of the items. `record` adds the
+   * revisions.
+   */
   private operationOf(items: readonly Item[], lockWaitMs: number): Operation {
     const { identity = "", labels = {}, traceId = "", signal = new AbortController().signal } = this.request;
     const id = this.dependencies.incarnation.nextOperation();

@@ -1,3 +1,7 @@
+/**
+ * The files in which captures keep count of deleted and damaged files ("losses"), to detect mass damage. A loss is a
+ * difference between a live entry and its head, the newest revision of its path.
+ */
 import { crc32c } from "@node-rs/crc32";
 import { ulid } from "ulid";
 import { forEachInSlices, yieldIfDue } from "../../model/event-loop.js";
@@ -10,18 +14,21 @@ import { succeeded, type Volume } from "../../volume/volume.js";
 
 const DIRECTORY = "captures/losses";
 const OWN_NAME = /^(?:tree\.[0-9a-f]{64}|(?:alarm|draft)\.[0-9A-Z]{26})$/;
-/** The file with the differences that a rebuild has made between the live tree and the heads. */
+/** The name of the file that lists the differences which a rebuild from the mirror has caused. They are not losses. */
 export const REBUILT = "rebuilt";
 const CRC_BYTES = 4;
 const PAIR_BYTES = 16;
 const BYTES_MAX = PAIR_BYTES * FINGERPRINTS_MAX + 1024 * 1024;
 
-/** Identifies one difference between a head and its live entry, so that it counts once until it is stored. */
+/**
+ * A fingerprint of one difference between a head and its live entry. Each capture finds the difference again until it
+ * is stored, and this key keeps it from being counted twice.
+ */
 export function differenceKeyOf(
   { path, operation }: HeadEntry,
   live: { readonly type: string; readonly sizeBytes: number; readonly mtimeNs: bigint } | undefined,
 ): number {
-  // Some file systems round the time that a rebuild sets.
+  // Use whole seconds, because some file systems round the mtime that a rebuild sets.
   const state = live?.type === "file" ? `${live.sizeBytes} ${live.mtimeNs / 1_000_000_000n}` : Boolean(live);
   return fingerprintOf(`${operation} ${state} ${path}`);
 }

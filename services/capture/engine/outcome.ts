@@ -10,43 +10,53 @@ import type { Item } from "./item.js";
 export interface CaptureScope {
   /** A directory, a file or a link; "" is the whole volume. */
   readonly tree: FilePath | "";
-  /** Globs as restores take them, relative to `tree`. What they match is neither read nor taken for deleted. */
+  /**
+   * Exclude globs, relative to `tree`, in the same syntax as for restores. Matching paths are not read, and are not
+   * recorded as deleted.
+   */
   readonly exclude?: readonly string[] | undefined;
-  /** Resumes the walk after this `position`. */
+  /** A `CaptureProgress.position` from an earlier call. The walk resumes after it. */
   readonly after?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface CaptureRequest extends CaptureScope {
-  /** For the records of the revisions. */
+  /** The caller's identity, which is stored with the new revisions. */
   readonly identity?: string | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
   readonly traceId?: string | undefined;
-  /** A ULID from the capture's start. All calls that belong to one capture pass the same id. */
+  /** The capture's id, a ULID made when it started. A retry of the same capture passes the same id. */
   readonly id?: string | undefined;
   /** Set by the engine: `id` in hex. The records store it in their trace id field. */
   readonly mark?: string | undefined;
   /** Set by the engine. Called for each committed record. */
   readonly onRecord?: ((record: OperationRecord) => void) | undefined;
-  /** A lock of the caller. Without it, hot paths and large files below that lock are left out as "locked". */
+  /**
+   * A lock that the caller holds. Some paths need a lease to be captured: large files, and paths that the service has
+   * written recently. Unless the lock is passed here, it blocks those leases, and the paths are reported as "locked".
+   */
   readonly underLock?: LeaseId | undefined;
-  /** The result of an estimate of the same scope, which saves a second walk. The capture empties its list. */
+  /**
+   * The `found` of a `CaptureEstimate` for the same scope, which saves a second walk. The capture empties
+   * `found.items`.
+   */
   readonly found?: WalkResult | undefined;
-  /** `CaptureEstimate.hasContents` of that estimate. */
+  /** The `hasContents` of the same `CaptureEstimate`. */
   readonly hasContents?: boolean | undefined;
-  /** May change the verdict of an entry. It is called before the entry is examined, and again afterwards. */
+  /** Lets the caller skip an entry by setting `item.verdict`. It is called both before and after the entry is read. */
   readonly filter?: ((item: Item) => void) | undefined;
   /** Called after each batch, and at least every few seconds. The capture waits for it. */
   readonly onProgress?: ((progress: CaptureProgress) => unknown) | undefined;
   /**
-   * Called for each new revision once it is durable, and for each entry that is left out, before the next `onProgress`.
+   * Called for each new revision once it is durable, and for each entry that cannot be captured ("left out"). These
+   * calls precede the `onProgress` call that counts the entries.
    */
   readonly onItem?: ((item: CaptureDifference) => void) | undefined;
 }
 
-/** The counts of one call, from its `after` on. */
+/** The counts of one capture call. A resumed call counts only the entries that follow `CaptureScope.after`. */
 export interface CaptureProgress {
-  /** The sum of the next five. */
+  /** The sum of `unchanged`, `added`, `changed`, `deleted` and `leftOut`. */
   readonly seen: number;
   readonly unchanged: number;
   readonly added: number;
@@ -55,28 +65,28 @@ export interface CaptureProgress {
   readonly leftOut: number;
   /** The sizes of the new revisions, added up. */
   readonly bytes: number;
-  /** All up to here is durable. */
+  /** The position in the walk up to which all new revisions are durable. */
   readonly position: string;
 }
 
 /** The state of the tree that a completed capture has recorded. */
 export interface CompleteState {
   readonly left: Lacking;
-  /** The point in time that selects this state, as for a restore. */
+  /** The time to pass to a restore in order to get this state. */
   readonly timeMs: number;
-  /** The operation that selects this state; undefined if the capture has found no change. */
+  /** The operation to pass to a restore in order to get this state. Undefined if the capture has found no change. */
   readonly operation: OperationId | undefined;
 }
 
 export interface CaptureSummary extends CaptureProgress {
   readonly unsteady: UnsteadyFiles;
-  /** A replica of version 0.3.0 runs, so it has stored only what that version would. */
+  /** Whether the capture has stored only what version 0.3.0 can read, because a replica of that version is running. */
   readonly isLimited: boolean;
 }
 
-/** What a walk has found. A capture that takes it records what was done before that walk began. */
+/** The result of walking a tree. A capture that reuses it may miss changes made after that walk began. */
 export interface WalkResult {
-  /** The entries that the head tables do not prove unchanged. */
+  /** The entries that may have changed: `stat` alone does not prove that they match their newest revision. */
   readonly items: Item[];
   readonly unchanged: number;
 }
@@ -84,11 +94,14 @@ export interface WalkResult {
 export interface CaptureEstimate {
   /** Undefined if too many entries differ to keep them in memory. */
   readonly found?: WalkResult | undefined;
-  /** The entries that may need a revision. */
+  /** The number of entries that may need a revision. */
   readonly entries: number;
-  /** Whether any of them is a non-empty file. If not, deleted files need not be indexed to detect renames. */
+  /**
+   * Whether any of those entries is a non-empty file. If none is, no content can have been renamed, so the capture need
+   * not index deleted files for deduplication.
+   */
   readonly hasContents: boolean;
-  /** An upper bound of the space they need: compression, holes and deduplication reduce it. */
+  /** An upper bound of the space that those entries need. Compression, holes and deduplication reduce the real need. */
   readonly sizeBytes: number;
   /** The free space that a capture may use. Infinite if the volume does not report it. */
   readonly freeBytes: number;

@@ -72,7 +72,7 @@ export async function* tripsOf(
   yield trip.take();
 }
 
-/** Takes the items out of the list, and yields them in trips. The last one may be empty. */
+/** Empties `items`, and yields its elements in trips. The last trip may be empty. */
 export async function* inTrips(items: Item[]): AsyncGenerator<Item[]> {
   const trip = new Trip();
   for (items.reverse(); items.length > 0; ) {
@@ -134,7 +134,7 @@ class Trip {
   }
 }
 
-/** The attributes of the tree itself. Throws for one that is not there and has no history. */
+/** Stats the root of the tree. Throws if the tree neither exists nor has a history. */
 async function topOf({ volume }: CaptureDependencies, scanner: Scanner, tree: FilePath | "", hasHistory: boolean) {
   if (tree === "") return await volume.peek("." as FilePath).catch((): Stat | undefined => undefined);
   const [probed] = await scanner.probe(
@@ -149,7 +149,10 @@ async function topOf({ volume }: CaptureDependencies, scanner: Scanner, tree: Fi
     : new PathNotFoundError({ path: tree });
 }
 
-/** The head tables, and the paths that have records in journals. */
+/**
+ * Yields the paths in `tree` that have a history, in byte order after `afterKey`. It merges the head tables, which list
+ * compacted revisions, with the paths that still have records in journals (`isHot`).
+ */
 export async function* knownOf(
   { archive, journals }: Pick<CaptureDependencies, "archive" | "journals">,
   tree: string,

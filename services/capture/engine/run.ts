@@ -16,24 +16,32 @@ import { inTrips, probeBytesOf, tripsOf } from "./pairing.js";
 import { assertSpace } from "./space.js";
 import type { WatchNotifier } from "./watch-notifier.js";
 
-/** The compressed size of all batches that a replica's captures are filling. As much again may be committing. */
+/**
+ * The memory budget for the compressed batches that a replica's captures are filling. Each capture may also be
+ * committing its previous batch, so the peak is twice this size.
+ */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
-/** A batch ends after this time, so that progress shows and a kill loses little. */
+/**
+ * A batch is committed after this time even if it is not full, so that progress shows and a crash loses little work.
+ */
 const BATCH_MS_MAX = 5_000;
 /**
- * Limits the bytes that deltas add to one pack, now as literals or later when their bases expire. A single large file
- * may exceed it at that later time.
+ * A batch is committed once its delta-encoded files total this size. Their full size counts, because the pack has to
+ * absorb the bytes of the delta bases when those expire. A single file may be larger, as long as the literal bytes of
+ * its delta stay within this limit.
  */
 const OWN_BYTES_MAX = 512 * 1024 * 1024;
 const COUNTS = { new: "added", changed: "changed", deleted: "deleted", unchanged: "unchanged" } as const;
 
-/** Frees the buffers in which a scanner has brought the files of `items`. */
+/** Returns a disposable that frees the buffers into which the files of `items` were read. */
 function bytesOf(items: readonly Item[]): Disposable {
   const views = items.flatMap(({ probed }) => (probed?.is === "entry" && probed.sha256 && probed.bytes) || []);
   return { [Symbol.dispose]: () => views.forEach(freeBuffer) };
 }
 
-/** One capture. It fills a batch while it commits the one before. */
+/**
+ * Runs one capture. It collects changed files in batches, and fills the next batch while the previous one is committed.
+ */
 export class CaptureRun {
   private readonly counts = { unchanged: 0, added: 0, changed: 0, deleted: 0, leftOut: 0, bytes: 0 };
   private readonly unsteady = new UnsteadyFiles();
@@ -58,7 +66,7 @@ export class CaptureRun {
     const { dependencies, comparison, request } = this;
     const { archive, reserve } = dependencies;
     const isLimited = !archive.allows("exactTrees");
-    // Retention must be able to rewrite any pack within the reserved disk space, even on a full volume (I20).
+    // Limit the pack size, because on a full volume retention must rewrite a pack within the reserved disk space (I20).
     const packBytesMax = packBytesOf(reserve) / 2;
     const examining = { bytesMax: Math.min(PROBE_BYTES_MAX, packBytesMax), signal: request.signal };
     const ownBytesMax = Math.min(OWN_BYTES_MAX, packBytesMax);
@@ -71,7 +79,8 @@ export class CaptureRun {
       return { items, erasures };
     };
     const isForOlder = !dependencies.archive.allows("exactTrees");
-    // The estimate includes paths that an older replica cannot read, so it is unusable while one runs.
+    // `request.found` is the result of an earlier walk, and may include paths that a replica of an older version cannot
+    // read. While such a replica is running, walk again without those paths.
     const found = isForOlder ? undefined : request.found;
     this.counts.unchanged = found?.unchanged ?? 0;
     const trips = examined(
@@ -95,7 +104,7 @@ export class CaptureRun {
             continue;
           await committing;
           committing = this.commit(batch, deltaBases);
-          // A failure is thrown where `committing` is next awaited.
+          // Avoid an unhandled rejection. The error is still thrown where `committing` is next awaited.
           committing.catch(() => undefined);
           batch = undefined;
         }
@@ -108,7 +117,7 @@ export class CaptureRun {
   }
 
   private commit(batch: CaptureBatch, deltaBases: DeltaBases): Promise<void> {
-    // A batch that fails may have stored some of its files.
+    // Report the progress even after a failure, because the batch may have stored some of its files.
     const report = () => this.request.onProgress?.(this.progress());
     return tracedStage("capture.commit", () => this.commitBatch(batch, deltaBases).finally(report));
   }

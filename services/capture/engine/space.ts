@@ -5,7 +5,7 @@ import { historyOf, sharesSpace } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { PATH_BYTES } from "./batch.js";
 
-/** A capture leaves this share of the volume to writers, up to a limit. */
+/** The fraction of the volume that a capture leaves free for other writers, capped by the two limits below. */
 const LEFT_SHARE = 1 / 16;
 const LEFT_BYTES_MAX = 1024 ** 3;
 const LEFT_INODES = 256;
@@ -28,7 +28,7 @@ export function noSpaceForCapture(
   return Object.assign(new VolumeFullError(cause), { message });
 }
 
-/** Returns how much a capture may use beyond `sizeBytes`. */
+/** Throws VOLUME_FULL unless a capture may use `sizeBytes` more. Returns how many usable bytes remain after those. */
 export async function assertSpace(volume: Volume, sizeBytes: number, path: string): Promise<number> {
   const freeBytes = await freeBytesOf(volume);
   if (sizeBytes <= freeBytes) return freeBytes - sizeBytes;
@@ -42,7 +42,7 @@ export async function assertSpace(volume: Volume, sizeBytes: number, path: strin
 
 export interface CaptureRoom {
   readonly neededBytes: number;
-  /** Without the share that a capture leaves to writers. */
+  /** The free space, minus the part that a capture leaves for other writers. */
   readonly freeBytes: number;
 }
 

@@ -10,7 +10,10 @@ import { assertSpace } from "./space.js";
 /** The spool spills to its temporary file when this much is buffered. */
 const HELD_BYTES_MAX = 2 * 1024 * 1024;
 
-/** Holds the literal bytes of a delta until they are packed. The live file may change, so it cannot be read again. */
+/**
+ * Holds the literal bytes of a delta (those not found in its base) until they are written to a pack. They cannot be
+ * read from the live file again at that time, because the file may have changed.
+ */
 export class DeltaSpool implements AsyncDisposable {
   sizeBytes = 0;
   private held: Uint8Array[] = [];
@@ -23,7 +26,7 @@ export class DeltaSpool implements AsyncDisposable {
     private readonly path: string,
   ) {}
 
-  /** Copies the bytes. Throws VOLUME_FULL. */
+  /** Appends a copy of `bytes`. Throws VOLUME_FULL if there is no space for the temporary file. */
   async add(bytes: Uint8Array): Promise<void> {
     const { volume, incarnation } = this.dependencies;
     this.held.push(Buffer.from(bytes));

@@ -14,12 +14,15 @@ import { leftOutBy } from "./difference.js";
 
 /** How many directory listings are prefetched, so that the walk seldom waits for the scanner. */
 const AHEAD_MAX = 8;
-/** Entries are handed on in runs, because a step of an asynchronous generator costs more than an entry. */
+/**
+ * The walk yields entries in arrays of about this length, because one async `yield` costs more than processing an
+ * entry.
+ */
 const RUN_ENTRIES = 256;
 
 const TOO_NEW = "an older replica cannot read: upgrade or stop that replica";
 
-/** An entry of a directory listing. Its `key` has one character for each byte of its path, as in head tables. */
+/** An entry of a directory listing. `key` is its sort key: a string with one character for each byte of the path. */
 export interface Walked {
   readonly key: string;
   readonly path: FilePath;
@@ -30,7 +33,7 @@ export interface Walked {
   isKnown?: boolean;
 }
 
-/** An entry that is left out. A key that ends with a slash stands for all paths below it, which were not seen. */
+/** An entry that the walk skips. A key that ends with a slash stands for all paths below an unlistable directory. */
 export interface Passed {
   readonly key: string;
   readonly leftOut: LeftOutEntry | undefined;
@@ -53,11 +56,13 @@ export class Walk {
     private readonly scanner: Scanner,
     private readonly globs: TreeGlobs,
     private readonly afterKey: string,
-    /** An older replica runs, so the paths that it cannot read are left out. */
+    /**
+     * Whether to skip the paths that a replica of an older version cannot read. Set while such a replica is running.
+     */
     private readonly isForOlder = false,
   ) {}
 
-  /** `stat` is that of `tree`; undefined if that is not known. */
+  /** Yields `tree` and all entries below it. `stat` has the attributes of `tree`, if they are known. */
   async *of(tree: FilePath | "", stat: Stat | undefined): AsyncGenerator<(Walked | Passed)[]> {
     const entry = { key: headKeyOf(tree), path: tree as FilePath, stat, parent: undefined };
     if (entry.key > this.afterKey) this.run.push(entry);
@@ -67,7 +72,8 @@ export class Walk {
 
   private async *below(directory: Pending): AsyncGenerator<(Walked | Passed)[]> {
     const listed = await (directory.listing ?? this.scanner.list(directory.entry.path));
-    // Nothing to report: the comparison checks each path with a history individually for deletion.
+    // The directory has vanished, so yield nothing. The caller detects deletions itself, by checking each path that has
+    // a history but was not yielded.
     if (listed.is === "missing") return;
     if (listed.is !== "directory") return void this.run.push(this.blocked(directory, listed));
     const pending: Pending[] = [];
@@ -81,7 +87,7 @@ export class Walk {
         const next = ahead.next().value;
         if (!next) return;
         next.listing = this.scanner.list(next.entry.path);
-        // A failure is thrown when the walk enters this directory.
+        // Avoid an unhandled rejection. The error is still thrown when the walk enters this directory.
         next.listing.catch(() => undefined);
       };
       for (let count = 0; count < AHEAD_MAX; count++) listNext();
@@ -91,7 +97,7 @@ export class Walk {
         const entered = coming.get(each as Walked);
         if (!entered) continue;
         pending.push(entered);
-        // Otherwise the names of all these directories would stay in memory.
+        // Drop the reference, or `coming` would keep the listings of all finished subdirectories in memory.
         coming.delete(entered.entry);
         listNext();
       }
@@ -130,7 +136,10 @@ export class Walk {
     }
   }
 
-  /** Marks a directory that cannot be listed. If its `stat` has failed too, the comparison reports it instead. */
+  /**
+   * Returns the marker for a directory that cannot be listed. The marker has no `leftOut` if the problem is reported
+   * elsewhere. For example, the caller reports a directory whose `stat` has failed.
+   */
   private blocked({ key, entry }: Pending, obstacle: ScanObstacle): Passed {
     const isReported =
       (!entry.stat && entry.path !== "") || obstacle.is === "mount" || (key !== "" && key <= this.afterKey);

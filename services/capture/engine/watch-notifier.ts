@@ -17,7 +17,10 @@ export class WatchNotifier {
 
   constructor(private readonly dependencies: Pick<CaptureDependencies, "index" | "incarnation" | "volume">) {}
 
-  /** Throws INDEX_UNAVAILABLE, before the swap or after it. */
+  /**
+   * Runs the commit `swap` under a pending marker, then notifies the watchers. If Redis is unavailable it throws
+   * INDEX_UNAVAILABLE, which may happen even after `swap` has committed.
+   */
   async around<T extends { readonly records: readonly OperationRecord[] }>(swap: () => Promise<T>): Promise<T> {
     const { index, incarnation } = this.dependencies;
     const note = incarnation.nextOperation();
@@ -40,7 +43,10 @@ export class WatchNotifier {
     }
   }
 
-  /** Turns orphaned markers into a gap event. `dead` is an incarnation that is about to be closed. */
+  /**
+   * Turns orphaned markers into a gap event. `dead` names a dead replica process (incarnation) whose recovery is about
+   * to finish. Its markers count as orphaned already.
+   */
   async catchUp(dead?: string): Promise<void> {
     const { index, incarnation, volume } = this.dependencies;
     const left: string[] = [];

@@ -9,7 +9,10 @@ import type { CaptureDependencies } from "./dependencies.js";
 import type { CaptureDifference } from "./difference.js";
 import type { CaptureProgress, CaptureRequest, CompleteState } from "./outcome.js";
 
-/** Follows one capture, and notes in the manifest that it was complete (docs/internals/captured-states.md). */
+/**
+ * Collects the results of one capture, and records in the manifest that the capture has covered its whole tree. That
+ * entry is called a captured state (docs/internals/captured-states.md).
+ */
 export class WholeState {
   /** The caller's request, with this object's callbacks added. Run the capture with it. */
   readonly request: CaptureRequest;
@@ -26,7 +29,8 @@ export class WholeState {
     this.erasures = dependencies.archive.manifests.known.manifest.erasures;
     this.request = {
       ...asked,
-      // Use a capture id, not the caller's trace id: a trace may span several captures, and an undo reverts only one.
+      // The mark groups the records of this capture, so that they can be undone together. It is derived from the
+      // capture id, because the caller's trace id may span several captures.
       mark: ulidToUUID(asked.id ?? ulid())
         .replaceAll("-", "")
         .toLowerCase(),
@@ -38,7 +42,7 @@ export class WholeState {
     };
   }
 
-  /** Call it when the capture has come to its end. */
+  /** Records the captured state in the manifest. Call this after the capture has finished. */
   async record({ added, changed, deleted }: CaptureProgress): Promise<CompleteState> {
     const { archive, clock } = this.dependencies;
     const { recorded, logged } = this;
@@ -64,7 +68,8 @@ export class WholeState {
   private note({ operation, timeMs, changes }: OperationRecord): void {
     const { firstMs = timeMs, lastMs = timeMs } = this.recorded ?? {};
     this.recorded = { firstMs: Math.min(firstMs, timeMs), lastMs: Math.max(lastMs, timeMs) };
-    // The log of a tree shows no minor revisions.
+    // The state must name an operation that users can find in the tree's log. The log omits minor revisions (such as a
+    // new mtime), so skip operations that have only those.
     const isLogged = changes.some(({ captured }) => !captured?.isMinor);
     if (isLogged && timeMs >= (this.logged?.timeMs ?? timeMs)) this.logged = { operation, timeMs };
   }

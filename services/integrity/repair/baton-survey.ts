@@ -1,3 +1,7 @@
+/**
+ * Lists the batons of a volume for an offline repair. A baton is a path's ownership record: a file whose name says
+ * which operation may write the path next. Formats 2 and 3 use different directory layouts for batons.
+ */
 import type { PathHash } from "../../model/path.js";
 import { type Baton, newestBaton } from "../../storage/protocol/baton.js";
 import type { Volume } from "../../volume/volume.js";
@@ -10,7 +14,7 @@ export type BatonFormat = 2 | 3;
 
 /** The files below `batons/` that belong to one path. */
 export interface PathBatons {
-  /** Below `.safefile/`. */
+  /** The file names, relative to `.safefile/`. */
   readonly files: readonly string[];
   readonly newest: Baton | undefined;
 }
@@ -29,7 +33,9 @@ export async function batonLayouts(volume: Volume): Promise<Set<BatonFormat>> {
   return layouts;
 }
 
-/** All batons of one layout. No replica runs, so a listing misses none. */
+/**
+ * Returns all batons of one layout. No replica runs during a repair, so no rename can hide a baton from the listing.
+ */
 export async function surveyBatons(volume: Volume, wanted: BatonFormat): Promise<Map<PathHash, PathBatons>> {
   const batons = new Map<PathHash, PathBatons>();
   for await (const { name, leaf, layout } of directories(volume)) {

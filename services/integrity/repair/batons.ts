@@ -1,4 +1,7 @@
-/** Replaces batons that are lost, or older than the records of their paths. */
+/**
+ * Replaces batons that are lost, or older than the records of their paths. A baton is a path's ownership record. It has
+ * an epoch, a fencing token that grows with each owner.
+ */
 
 import { isRedo, partsOf } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
@@ -12,7 +15,7 @@ import { listed } from "./files.js";
 import { counted, type Report } from "./report.js";
 import type { HistorySurvey } from "./survey.js";
 
-/** So many paths are named in a line of the report. */
+/** The maximum number of paths that one line of the report names. */
 const NAMED_MAX = 5;
 
 export class BatonRepair {
@@ -36,11 +39,15 @@ export class BatonRepair {
     return new BatonRepair(volume, survey, new Set(await listed(volume, "closed")));
   }
 
-  /** `repairLost` makes the batons of hot paths that are missing, as a replica does. */
+  /**
+   * Quarantines the unusable batons, and creates new ones. In format 3 they are created by `repairLost`, the routine
+   * with which a running replica recreates missing batons.
+   */
   async run(report: Report, repairLost: () => Promise<unknown>): Promise<void> {
     const { volume, survey, paths } = this;
     const isCold = hasColdPaths(survey.manifest);
-    // In formats 1 and 2, a `.born` file says that a path's baton was created. Without the baton, it blocks a new one.
+    // In formats 1 and 2, a `.born` marker says that a path's baton was created. If the baton is lost, the marker keeps
+    // a new baton from being created. So quarantine the marker.
     const stuck = [...survey.batons].filter(([hash, { newest }]) => !isCold && !newest && !paths.has(hash));
     if (stuck.length > 0)
       await report.step(
@@ -65,7 +72,10 @@ export class BatonRepair {
     );
   }
 
-  /** Raises the intact, idle batons to `epoch`. One may be an old copy from before a client lock raised its epoch. */
+  /**
+   * Raises the intact, idle batons to `epoch`. Even a baton that looks intact may be an old copy, since a client lock
+   * raises the epoch without leaving a record.
+   */
   async raise(epoch: number): Promise<void> {
     const { volume } = this;
     for (const [hash, { newest }] of this.survey.batons)
@@ -77,8 +87,8 @@ export class BatonRepair {
     const { survey } = this;
     if (baton.epoch < survey.epochOf(path)) return true;
     if (isFinished(baton) || isRedo(baton.owner) || survey.isAborted(baton.owner)) return false;
-    // An operation releases its batons before its record is packed or its incarnation is closed. So a baton that it
-    // still holds after either is an old copy.
+    // An operation releases its batons before its record is packed, and before its replica process is marked as closed.
+    // If either has happened and the baton still shows the operation as running, the baton is an old copy.
     const isRecorded = survey.journals.changesOf(path).some(({ operation }) => operation === baton.owner);
     return (isRecorded && this.isClosed(baton)) || survey.packs.paths.get(path)?.head?.operation === baton.owner;
   }

@@ -7,7 +7,9 @@ import { GONE_OR_STALE, isUnreadable } from "../verify/scope.js";
 export const listed = async (volume: Volume, directory: string): Promise<string[]> =>
   ((await unless(GONE_OR_STALE, volume.list(volume.control(directory)))) ?? []).sort();
 
-/** Undefined for a file that is missing. One on a bad sector counts as empty. */
+/**
+ * Reads a whole file. Returns undefined if it is missing, and an empty buffer if it is unreadable, as on a bad sector.
+ */
 export async function readAll(volume: Volume, name: string): Promise<Buffer | undefined> {
   try {
     return await unless(GONE_OR_STALE, readWhole(volume, volume.control(name)));

@@ -1,4 +1,4 @@
-/** Makes `.safefile/format` again, from what the other files show. */
+/** Reconstructs a missing or damaged `.safefile/format` from the other files of the volume. */
 import { ulid } from "ulid";
 import type { MirrorState } from "../../mirror/state.js";
 import { isIncarnationId } from "../../model/operation.js";
@@ -48,10 +48,11 @@ export async function repairFormat(
   const isUpgraded = (await listed(volume, ".")).includes("starts");
   const isOlder =
     manifests.sound.length > 0 || (known.length > 0 && Math.max(...known) < 3) || (await batonLayouts(volume)).has(2);
-  // In doubt the newest format, since an older version would misread its files.
+  // Without evidence of an older format, assume the newest. Too low a number would let an older version of Safefile
+  // open the volume and misread its files.
   const version = isOlder ? least : FORMAT_VERSION;
   const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), ...(isUpgraded ? [UPGRADED] : [])];
-  // Also assume `exact-trees`: only the current manifest could prove that this feature is unused.
+  // Only the current manifest could prove that the feature `exact-trees` is unused. If it is lost, assume the feature.
   if (version >= 3 && !manifests.current) needed.add(EXACT_TREES);
   features.push(...needed);
   if (volume.roots) features.push(HISTORY_ROOT);
@@ -77,7 +78,11 @@ async function idLeft(volume: Volume, mirrored: MirrorState | undefined): Promis
   return isMirrored ? mirrored?.format.volumeId : pack.volumeId;
 }
 
-/** Undefined for a damaged text. The file has no checksum, so damage may look like the work of a newer version. */
+/**
+ * Parses the format file, and returns undefined if it is damaged. Throws RepairRefusedError if a newer version wrote
+ * it. The file has no checksum, so the two cases are told apart by plausibility. A version that no past replica
+ * supported (`known`) is damage, and so is a feature name with one wrong character.
+ */
 function parsed(text: string, known: readonly number[]): Format | undefined {
   try {
     return checkFormat(text);

@@ -18,13 +18,13 @@ export interface JournaledObject {
 /** A journaled change without its content, since the contents of all journals would not fit into memory. */
 export interface Journaled extends Pick<PathChange, "path" | "epoch" | "revision" | "baseRevision" | "baseOperation"> {
   readonly operation: OperationId;
-  /** The sequence number of its record in the journal. */
+  /** The sequence number of the journal record that contains this change. */
   readonly sequence: number;
   readonly objects: readonly JournaledObject[];
   readonly deltas: readonly Dependent[];
 }
 
-/** A sound record: that of an operation, or an abort. */
+/** An intact journal record. It either has the changes of an operation, or says that an operation was aborted. */
 export interface JournalEntry {
   readonly next: Mark;
   readonly changes: readonly Journaled[];
@@ -77,7 +77,7 @@ export class JournalSurvey {
     const deltas: Dependent[] = [];
     for (const held of heldBy(change)) {
       const { body, sizeBytes } = held.content;
-      // A copy, because a decoded record points into the buffer that was read.
+      // Copy the digest. It is a view into the read buffer, and would keep that whole buffer in memory.
       const sha256 = new Uint8Array(held.content.sha256);
       if ("object" in body) objects.push({ revision: held.revision, object: body.object, sizeBytes, sha256 });
       if ("own" in body) deltas.push({ path, revision: held.revision, deltaBase: body.delta.deltaBase });

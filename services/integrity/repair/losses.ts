@@ -1,4 +1,4 @@
-/** Says which revisions the volume no longer has. */
+/** Finds the revisions that a damaged volume has lost, and adds them to the report of a repair. */
 
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
@@ -130,7 +130,8 @@ export class RepairLosses {
   }
 
   /**
-   * Reports paths of which only a baton is left. That has just the path's hash, so search the live tree for the name.
+   * Reports the paths of which only the baton (ownership record) is left. A baton has only the hash of its path, so the
+   * live tree is searched for a path with that hash.
    */
   private async reportNameless(hashes: Set<PathHash>): Promise<void> {
     const list = async ({ path }: { path: string; type: EntryType }) => {

@@ -1,4 +1,8 @@
-/** Reconstructs the claims of a lost manifest from the work directories of large transactions. */
+/**
+ * Reconstructs the claims of a lost manifest from the work directories of large transactions. A claim is the manifest
+ * entry by which such a transaction owns its trees. It stays until the transaction is published, that is, applied to
+ * the live files.
+ */
 
 import { type PlanPhase, TREES, workDirOf } from "../../history/claims/work-dir.js";
 import type { Manifest } from "../../history/manifest/manifest.js";
@@ -8,16 +12,21 @@ import type { Volume } from "../../volume/volume.js";
 import { listed } from "./files.js";
 
 export interface LostClaims {
-  /** The claims of the new manifest. A replica publishes these transactions. */
+  /**
+   * The claims of committed transactions, for the new manifest. A replica will finish publishing these transactions.
+   */
   readonly committed: TreeClaim[];
-  /** Transactions whose packs are kept, with no proof of a commit. Publishing one could overwrite a later change. */
+  /**
+   * Transactions whose packs are kept, but whose commit cannot be proven. They are not published, because that could
+   * overwrite a later change.
+   */
   readonly undecided: OperationId[];
 }
 
 /**
- * `older` are the claims in the newest surviving manifest. A transaction may have advanced since, so only the state
- * `committed` is reliable. Without its claim, garbage collection would remove a transaction's staged files, and leave
- * the tree half published.
+ * Finds the transactions that still need a claim. Without one, garbage collection would remove a transaction's staged
+ * files, and leave the tree half published. `older` are the claims in the newest surviving manifest. A transaction may
+ * have advanced since then, so only the state `committed` is reliable there.
  */
 export async function lostClaims(
   volume: Volume,
@@ -30,7 +39,9 @@ export async function lostClaims(
     const claim = older.find((each) => each.operation === operation);
     if (claim?.state === "committed") found.committed.push(claim);
     else if (!packs.some(({ name }) => isPackOf(operation, name))) continue;
-    // `clear` is removed only after the commit, by publication. `put` and `aside` are removed when publication ends.
+    // The entries of the work directory show how far the transaction came. Publication removes `clear`, so while
+    // `clear` exists, the commit is unproven. `put` and `aside` are removed last, so if only they exist, the
+    // transaction is committed and partly published.
     else if (names.includes("clear")) found.undecided.push(operation);
     else if (names.includes("put") || names.includes("aside"))
       found.committed.push({ operation, trees: claim?.trees ?? [""], state: "committed", pages: pagesIn(names) });

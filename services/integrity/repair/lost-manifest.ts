@@ -1,4 +1,7 @@
-/** Gives the volume a current manifest again: the last one if it survives, or a new one built from the other files. */
+/**
+ * Gives the volume a current manifest again: the last one if it survives, or a new one built from the other files. A
+ * repair does not delete the files that it rejects. It moves them to the quarantine directory `found/`.
+ */
 
 import { keepObjects } from "../../history/compaction/quarantine.js";
 import { EMPTY, type Manifest, packsOf } from "../../history/manifest/manifest.js";
@@ -37,9 +40,12 @@ export class ManifestRepair {
   private constructor(
     private readonly volume: Volume,
     private readonly findings: Findings,
-    /** The manifest after the repair, except for its `epochFloor`; undefined if the volume has never had one. */
+    /** The manifest after the repair; undefined if the volume has never had one. `run` sets its `epochFloor`. */
     readonly manifest: Manifest | undefined,
-    /** Whether policies, pins and the floor of epochs may have changed since the newest manifest that is left. */
+    /**
+     * Whether the last committed manifest is lost. The policies, pins and `epochFloor` that survive may then be
+     * outdated.
+     */
     readonly isLost: boolean,
     /** Large transactions of which it is not known whether they have committed. */
     private readonly undecided: readonly OperationId[] = [],
@@ -60,12 +66,15 @@ export class ManifestRepair {
     return new ManifestRepair(volume, findings, { ...manifest, claims }, isLost, undecided);
   }
 
-  /** Whether the manifest is a new one. */
+  /** Whether `manifest` was built by this repair, rather than found on the volume. */
   get isRebuilt(): boolean {
     return this.manifest !== this.findings.manifests.current?.manifest;
   }
 
-  /** `epochFloor` is for a new manifest of format 3. */
+  /**
+   * Carries out the plan. `epochFloor`, the lower bound for future fencing tokens, is stored in a rebuilt manifest of
+   * format 3.
+   */
   async run(manifests: Manifests, epochFloor: number, report: Report): Promise<void> {
     const { volume, manifest, findings } = this;
     if (!manifest) return;
@@ -80,7 +89,8 @@ export class ManifestRepair {
     if (!this.isRebuilt)
       return await this.repairCurrent(findings.manifests.current as SoundManifest, manifests, report);
     const { spare, locked, forgotten } = findings.packs;
-    // Move unlisted packs away before installing the manifest, after which garbage collection could delete them.
+    // Quarantine the packs that the new manifest does not list. This must come first: once the manifest is installed,
+    // garbage collection could delete them.
     for (const { name, file } of spare) {
       const isForgotten = forgotten.some((each) => each.name === name);
       const why = isForgotten ? ": it has deleted paths that were being forgotten or purged. Delete it there" : "";
@@ -101,7 +111,8 @@ export class ManifestRepair {
   }
 
   /**
-   * Saves the object files of lost packs in `found/`. Once no manifest lists a pack, they would be garbage-collected.
+   * Saves in `found/` the separate content files (objects) that lost packs referenced. Once the manifest no longer
+   * lists such a pack, garbage collection would delete its objects.
    */
   private async keepLoose({ packs }: Manifest, report: Report): Promise<void> {
     const { current, sound } = this.findings.manifests;
@@ -149,7 +160,8 @@ export class ManifestRepair {
       report.lose(
         `the outcome of the large transaction ${operation}, which was not acknowledged. The history has it and the files do not: \`safefile restore --as-of-operation ${operation}\` completes it`,
       );
-    // Other losses, or no pack at all, suggest that more than the manifest is gone.
+    // Without the manifest, a missing pack cannot be detected. Warn of that if there are signs of wider damage: other
+    // losses, or no pack at all.
     if (report.losses.length > 0 || packs.survey.listed.length === 0)
       report.lose(
         "any pack that is missing, too. Nothing names its revisions, and a file that only it had begins anew",
@@ -164,7 +176,10 @@ export class ManifestRepair {
   }
 }
 
-/** A volume of format 3 gets its first manifest before its first journal, and one of format 2 at some later time. */
+/**
+ * Whether the volume has ever had a manifest. In format 3 the first manifest is written before the first journal, so
+ * any journal proves that there was one. In format 2 a journal proves nothing.
+ */
 async function hadManifest(volume: Volume, { format, manifests, packs }: Findings): Promise<boolean> {
   if (manifests.epoch > 0 || packs.adopted.length > 0 || (await listed(volume, ".")).includes(HISTORY)) return true;
   return (
@@ -181,7 +196,8 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
     ...older
   } = (manifests.current ?? manifests.sound[0])?.manifest ?? EMPTY;
   const layouts = await batonLayouts(volume);
-  // If only old-format batons exist, the upgrade may be unfinished. Leave the old format, so that it runs again.
+  // Decide whether the new manifest has format 3. If all batons (ownership records) have the layout of format 2, the
+  // upgrade may be unfinished. The manifest then keeps the old format, so that the upgrade runs again.
   const isCold = hasColdPaths(older) || (format.version >= 3 && (layouts.has(3) || !layouts.has(2)));
   const marks = marksOf(packs.survey, journals, older.journals, await incarnationsWithObjects(volume));
   const sharing: string[] = [];
@@ -195,19 +211,21 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
     ...(isCold && format.features.includes(PATH_ORDER) && { pathOrder: true }),
     generation: Math.max(manifests.generation, ...packs.survey.listed.map(({ name }) => numberOf(name))) + 1,
     packs: packs.survey.listed,
-    // Keep only complete head tables: a missing head would fork its path's history. Without tables, readers use packs.
+    // Keep the head tables (the index of each path's newest revision) only if they are complete. Otherwise a write
+    // could build on an outdated revision, and fork the path's history. Without tables, readers search the packs.
     ...(!isLost && packs.locked.length === 0 && tables.isComplete && heads && { heads }),
-    // List the packs of purged or forgotten paths, or the next repair would bring them back from `found/`.
+    // Remember which packs hold deliberately erased paths, or the next repair would bring them back from `found/`.
     ...(forgotten.length > 0 && { forgottenPacks: [...new Set([...(older.forgottenPacks ?? []), ...forgotten])] }),
-    // Snapshots and captures no longer prove that a path was absent. Otherwise a restore could delete the live file of
-    // a path whose history is lost.
+    // If the history of some paths may be lost, a path's absence from a snapshot or capture proves nothing. So mark the
+    // trees as uncaptured. Otherwise a restore would delete the live files of those paths.
     ...(mayLackPaths(manifests, packs, isLost) && {
       snapshots: older.snapshots?.map((each) => ({ ...each, uncaptured: [each.path] })),
       captures: undefined,
     }),
     journals: marks,
     sharing,
-    // An older policy may remove what a later one kept (I19). An older pin or hold only keeps more.
+    // Drop outdated retention policies, because they could remove revisions that the lost policies kept (I19). Outdated
+    // pins and holds can stay, since they only retain more.
     policies: isLost ? [] : older.policies,
   };
   return manifest;
@@ -216,7 +234,8 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
 function mayLackPaths({ sound: [newest] }: ManifestSurvey, packs: PackChoice, isLost: boolean): boolean {
   if (packs.missing.length + packs.locked.length + packs.unread.length > 0) return true;
   const namesOf = (all: Manifest["packs"]): string => `${all.map(({ name }) => name).sort()}`;
-  // With exactly the packs of the mirror's state, its snapshots are as complete as after a rebuild.
+  // No path is missing if the newest manifest was fetched from the mirror and lists exactly the chosen packs. The
+  // history is then the same as after a rebuild from that mirror.
   const isMirrored = newest?.files.map(withinRoot).includes(fetchedManifestName(newest.name));
   return isLost && !(newest && isMirrored && namesOf(newest.manifest.packs) === namesOf(packs.survey.listed));
 }

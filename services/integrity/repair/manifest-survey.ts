@@ -11,15 +11,18 @@ import { RepairRefusedError } from "./report.js";
 const MANIFEST = /(?:^|history\.manifests\.)([0-9]{1,15}\.[0-9A-HJKMNP-TV-Z]{26}\.[0-9]+)(?:\.copy)?$/;
 
 export interface SoundManifest extends Current {
-  /** The names of its readable copies, below `.safefile/`. */
+  /** The names of the manifest's readable copies, relative to `.safefile/`. */
   readonly files: string[];
 }
 
-/** What is left of the manifest. */
+/** The manifest files that a repair finds on a damaged volume. */
 export interface ManifestSurvey {
-  /** All readable manifests, including those in `found/`, newest first. */
+  /** All readable manifests, including those in the quarantine directory `found/`, newest first. */
   readonly sound: readonly SoundManifest[];
-  /** The manifests that the batons in `history/` name, the newest first. */
+  /**
+   * The manifests that the batons in `history/` point to, newest first. Such a baton is a file whose name identifies
+   * the current manifest. An intact volume has exactly one.
+   */
   readonly batons: readonly string[];
   /** The last committed manifest; undefined if it is lost or cannot be identified. */
   readonly current: SoundManifest | undefined;
@@ -30,7 +33,7 @@ export interface ManifestSurvey {
 
 const newestFirst = (left: string, right: string): number => numberOf(right) - numberOf(left);
 
-/** Throws RepairRefusedError for a manifest of a newer version. */
+/** Finds and reads all manifests. Throws RepairRefusedError if a newer version of Safefile has written one. */
 export async function surveyManifests(volume: Volume): Promise<ManifestSurvey> {
   const byName = new Map<string, SoundManifest>();
   const written: string[] = [];
@@ -55,8 +58,9 @@ export async function surveyManifests(volume: Volume): Promise<ManifestSurvey> {
     numberOf(name) >= least.epoch &&
     manifest.generation >= least.generation;
   const named = sound.find(({ name }) => name === batons[0]);
-  // Without a usable baton (the pointer to the current manifest), take the newest manifest unless another has the same
-  // epoch. It may not have been committed yet, but is just as valid.
+  // If no baton points to a usable manifest, take the manifest with the highest epoch. Its writer may have died before
+  // committing it, but it is still a valid successor. If two manifests have that epoch, take neither, since it is
+  // unknown which one committed.
   const [newest, rival] = [...new Set([...written, ...batons])].filter((name) => numberOf(name) === epoch);
   const current = [named, rival ? undefined : byName.get(newest ?? "")].find((each) => each && mayCount(each));
   return { sound, batons, current, epoch, generation };

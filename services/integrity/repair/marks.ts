@@ -8,8 +8,8 @@ import type { PackSurvey } from "./pack-survey.js";
 import { overlaps } from "./ranges.js";
 
 /**
- * Each mark is placed right after the last record that a pack contains. With an earlier mark, compaction would pack
- * that record twice (H2). With a later one, it would skip records that it must still decide on, or salvage if damaged.
+ * Places each mark right after the last journal record that a pack contains. With an earlier mark, compaction would
+ * pack that record twice (H2). With a later mark, compaction would skip records that it has not processed.
  */
 export function marksOf(
   packs: PackSurvey,
@@ -30,7 +30,8 @@ export function marksOf(
     const { entries = [] } = survey.journals.get(incarnation) ?? {};
     const before = older[incarnation];
     let sequence = Math.max(packedUpTo.get(incarnation) ?? 0, before?.at.sequence ?? 0);
-    // Retention may have removed the receipts of the last packed records. Recognize those by their revision numbers.
+    // `sequence` comes from the operation receipts in the packs, and may be too low because retention removes receipts.
+    // So advance it past the records whose revisions the packs already cover.
     for (const entry of entries.filter(({ next }) => next.sequence > sequence)) {
       if (!isAborted(entry) && !isCovered(entry)) break;
       if (!isAborted(entry)) sequence = entry.next.sequence;
@@ -40,17 +41,19 @@ export function marksOf(
       aborts && partsOf(aborts).incarnation !== incarnation ? aborts : [],
     );
     const foreignAborts = [...new Set([...(before?.foreignAborts ?? []), ...aborts])];
-    // A missing journal may be lost rather than packed. If it has objects, `isOver` would get them garbage-collected.
+    // `isOver` declares a journal fully packed, which lets garbage collection delete its object files. A missing
+    // journal may be lost rather than packed, so do not set `isOver` while objects of that journal remain.
     const isOver = before?.isOver === true || !(survey.journals.has(incarnation) || withObjects.has(incarnation));
     journals[incarnation] = { at: positionOf(entries, sequence, before?.at), isOver, foreignAborts };
   }
   return journals;
 }
 
-/** Where reading goes on after record `sequence`. */
+/** Returns the journal position at which the record after `sequence` begins. */
 function positionOf(entries: readonly JournalEntry[], sequence: number, older: Mark | undefined): Mark {
   const [first] = entries;
-  // Segments are deleted only once packed, and start at a record boundary. So resume at the first remaining one.
+  // The segment with that record is gone. A segment is deleted only after it is packed, and each segment starts with a
+  // whole record. So resume at the start of the first remaining segment.
   if (first && first.next.sequence > sequence && first.next.segment > (older?.segment ?? 1) && sequence > 0)
     return { sequence: first.next.sequence - 1, segment: first.next.segment, offset: 0 };
   if (older?.sequence === sequence) return older;

@@ -23,7 +23,7 @@ export async function repairMembers(volume: Volume, report: Report): Promise<voi
   const text = `register ${counted(unknown.size, "replica")} whose file is missing, so that the next replica ends it`;
   await report.step(`${text}: ${[...unknown].join(", ")}`, async () => {
     const directory = (await listed(volume, ".")).includes("incarnations") ? "incarnations" : "members";
-    // A blank file identifies no process. Replicas treat it like a file that a power cut has torn.
+    // The process details are unknown, so write a blank file. Replicas accept that, as a power cut can leave one too.
     for (const id of unknown)
       await succeeded(volume.createWith(volume.control(`${directory}/${id}`), "\n", true), ["EEXIST"]);
     await volume.syncDirectory(volume.control(directory));

@@ -16,7 +16,7 @@ import { forgottenIn } from "./table-survey.js";
 
 export interface PackChoiceOptions {
   readonly readsContents: boolean;
-  /** Whether to go on without the packs whose key is not given. */
+  /** Whether to continue without the packs whose encryption key was not supplied, and lose their revisions. */
   readonly givesUpKeys?: boolean;
 }
 
@@ -24,13 +24,16 @@ export interface PackChoice {
   readonly survey: PackSurvey;
   /** Chosen packs that the current manifest does not list. */
   readonly adopted: PackCopy[];
-  /** Chosen packs that must be moved back from `found/`. */
+  /** Chosen packs that must be moved back from the quarantine directory `found/`. */
   readonly returning: PackCopy[];
   /** Packs of the current manifest that were not found. */
   readonly missing: ListedPack[];
   /** Packs whose encryption key is not given. */
   readonly locked: PackCopy[];
-  /** Rejected packs that have unique revisions, but also overlap a chosen pack (H2). */
+  /**
+   * Packs with revisions that no chosen pack has. They are rejected because they also share revisions with a chosen
+   * pack, and no revision may be in two packs (H2).
+   */
   readonly conflicting: PackCopy[];
   /** Damaged packs that the lost manifest may have listed, and that yield no additional revision. */
   readonly unread: PackCopy[];
@@ -45,8 +48,8 @@ export interface PackChoice {
  *
  * The packs of the current manifest are always chosen. The others are tried newest generation first, because a merged
  * pack has all that its sources had. A pack is adopted if it adds revisions and overlaps no chosen pack. If the
- * manifest is intact, the pack must also have a record that no journal has; otherwise it is the leftover of a crashed
- * writer.
+ * manifest is intact, the pack must also have a record that no journal has. A pack without such a record is the
+ * leftover of a crashed compaction.
  *
  * Throws RepairRefusedError if this process cannot read a candidate, as for lack of its key.
  */
@@ -93,7 +96,7 @@ export async function choosePacks(
     if (reading) take(reading);
     else choice.missing.push(pack);
   }
-  // These packs were rewritten without their forgotten paths, and only await garbage collection.
+  // These packs still hold deliberately erased paths, and have been replaced. Adopting them would undo the erasure.
   const spent = new Set(choice.missing.length === 0 ? current?.manifest.forgottenPacks : []);
   const isForgotten = current ? undefined : await forgottenIn(packs, journals);
   const names = new Set(await namesIn(packs.volume, PACKS_DIRECTORY));
@@ -108,7 +111,7 @@ export async function choosePacks(
     if (!reading) continue;
     const own = reading.changes.filter((each) => without(each, survey.rangesOf(each.path)).length > 0);
     const fresh = own.filter((each) => !isForgotten?.(name, each));
-    // A writer that died may have left a pack, whole or torn, whose records are all still in journals.
+    // A pack is not needed if all its new records are still in journals. A crashed compaction leaves such packs.
     const isNeeded = fresh.some(({ operation }) => !journals.operations.has(operation));
     const collides = [...reading.paths].some(([path, { ranges }]) =>
       ranges.some((range) => overlaps(range, survey.rangesOf(path))),
@@ -138,7 +141,10 @@ function isOvertaken({ paths }: PackReading, { journals }: JournalSurvey): boole
   );
 }
 
-/** Of the files with one name, the first that is sound, or else the one in `history/packs/`. */
+/**
+ * Reads the copies of one pack, and returns the first intact copy. If all are damaged, it prefers the copy in
+ * `history/packs/`.
+ */
 async function bestOf(copies: readonly PackCopy[], read: (copy: PackCopy) => Promise<PackReading>) {
   let first: PackReading | undefined;
   for (const copy of copies.toSorted((left, right) => Number(isInPlace(right)) - Number(isInPlace(left)))) {

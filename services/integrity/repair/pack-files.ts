@@ -10,14 +10,14 @@ import { listed } from "./files.js";
 
 const PACK = /(?:^|history\.packs\.)([0-9]{1,15}\.[0-9A-HJKMNP-TV-Z]{26}\.[0-9]+(?:\.[0-9]+\.[0-9]+)?)$/;
 
-/** A file that is named as a pack. */
+/** A file whose name is that of a pack. The same pack may exist in `history/packs/` and in the quarantine `found/`. */
 export interface PackCopy {
-  /** The name that a manifest has for it. */
+  /** The name under which a manifest lists the pack. */
   readonly name: string;
-  /** Below `.safefile/`. */
+  /** The path of the file, relative to `.safefile/`. */
   readonly file: string;
   readonly sizeBytes: number;
-  /** Both undefined if its header is damaged. */
+  /** `volumeId` and `keyId` come from the pack's header. Both are undefined if the header is damaged. */
   readonly volumeId: string | undefined;
   readonly keyId: number | undefined;
   readonly isInPathOrder: boolean;

@@ -19,9 +19,9 @@ import type { FilePath } from "../../model/path.js";
 import { isInPlace, type PackCopy } from "./pack-files.js";
 import { type Range, united } from "./ranges.js";
 
-/** What packs have of one path. */
+/** The part of one path's history that one or more packs cover. */
 export interface Covered {
-  /** The revisions that they hold, or that retention has removed. */
+  /** The revisions that the packs contain, or record as removed by retention. */
   readonly ranges: readonly Range[];
   readonly head: { readonly operation: OperationId; readonly revision: number; readonly epoch: number } | undefined;
 }
@@ -37,7 +37,7 @@ export interface Dependent {
 export class PackReading {
   readonly paths = new Map<FilePath, Covered>();
   readonly changes: (Range & { readonly path: FilePath; readonly operation: OperationId })[] = [];
-  /** Revisions whose record is sound, and whose content is not. */
+  /** Revisions whose record is intact, but whose content is damaged or lost. */
   readonly unreadable: { readonly path: FilePath; readonly revision: number }[] = [];
   readonly deltas: Dependent[] = [];
   isDamaged = false;
@@ -53,7 +53,10 @@ export class PackReading {
     private readonly known: ListedPack | undefined,
   ) {}
 
-  /** Reads a pack. `known` is its entry in a manifest, if any. Throws PackRefusedError. */
+  /**
+   * Reads a pack. `known` is the pack's entry in a manifest, if any. Throws PackRefusedError if the pack needs another
+   * encryption key or a newer version.
+   */
   static async of(packs: Packs, copy: PackCopy, known: ListedPack | undefined, readsContents: boolean) {
     const name = isInPlace(copy) ? copy.name : copy.file;
     const unproven = { name, sizeBytes: copy.sizeBytes, sha256: new Uint8Array(32) };
@@ -69,7 +72,7 @@ export class PackReading {
     return reading;
   }
 
-  /** Its entry in a manifest. */
+  /** The manifest entry for this pack: the known entry, or one reconstructed from the pack's contents. */
   get listed(): ListedPack {
     const { ref, place, facts, spans, looseBytes } = this;
     return (

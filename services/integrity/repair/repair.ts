@@ -1,4 +1,4 @@
-/** The repair of a volume that no replica serves (I21, docs/internals/repair.md). */
+/** The offline repair of a damaged volume. No replica may run meanwhile (I21, docs/internals/repair.md). */
 
 import { EMPTY } from "../../history/manifest/manifest.js";
 import type { Manifests } from "../../history/manifest/manifests.js";
@@ -21,7 +21,10 @@ import type { Report } from "./report.js";
 import { HistorySurvey } from "./survey.js";
 import { surveyTables, tablesLeft } from "./table-survey.js";
 
-/** A lost manifest's `epochFloor` may have been far above all recorded epochs, after repairs or a long upgrade. */
+/**
+ * How far above the highest surviving epoch (fencing token) new epochs start if the manifest is lost. The margin is
+ * large because earlier repairs or a long upgrade may have raised the lost `epochFloor` far above all recorded epochs.
+ */
 const LOST_FLOOR_MARGIN = 256 * EPOCH_MARGIN;
 
 /** What a repair works with. A dry run calls none of the functions. */
@@ -30,18 +33,19 @@ export interface RepairDependencies {
   readonly packs: Packs;
   readonly manifests: Manifests;
   readonly recordBytesMax: number;
-  /** These two need a sound manifest. */
+  /** Call `buildHeads` and `repairLostBatons` only after the manifest has been repaired. */
   buildHeads(lost: readonly HeadEntry[]): Promise<void>;
   repairLostBatons(): Promise<unknown>;
 }
 
 /**
- * Surveys all surviving files, reports the losses, and only then changes the volume. So a dry run is the same code
- * without the steps, and no step hides a loss before it is printed. A repair may be killed at any step and run again.
+ * Surveys all surviving files, reports the losses, and only then changes the volume. So a dry run uses the same code
+ * and merely skips the changes, and no change destroys the evidence of a loss before the loss is printed. A repair may
+ * be killed at any step and run again.
  *
- * Epochs are fencing tokens, and must never repeat. A client lock raises a baton's epoch without a journal record, so a
- * lost baton may have been higher than anything that is left. Each repair therefore sets `epochFloor` a wide margin
- * above the highest epoch in any record, baton, lock or manifest.
+ * Each path's baton (ownership record) has an epoch, a fencing token that must never repeat. A client lock raises the
+ * epoch without a journal record, so a lost baton may have had a higher epoch than any surviving file shows. Each
+ * repair therefore sets `epochFloor` a wide margin above the highest epoch in any record, baton, lock or manifest.
  */
 export async function repair(
   dependencies: RepairDependencies,
@@ -79,8 +83,9 @@ export async function repair(
   }
   if (allows(manifest, "headTables") && (!manifest.heads || tables.damaged.length > 0 || !tables.isComplete)) {
     const why = tables.damaged.length > 0 ? `: ${tables.damaged.join(", ")} is damaged or missing` : "";
-    // Keep lost heads in the new tables, so that their revision numbers are not reused. Omit a head if a journal still
-    // has changes up to it, since compaction will pack those again.
+    // The old head tables may list newest revisions (heads) that no pack has any more. Keep those heads in the new
+    // tables, so that their revision numbers are not reused. Omit a head if a journal still has that revision or an
+    // earlier one, since compaction will pack those changes again.
     const lost = [...(manifest.heads ? [] : tables.lost.values())].filter(({ path, revision }) =>
       survey.unpackedOf(path).every(({ baseRevision }) => baseRevision >= revision),
     );

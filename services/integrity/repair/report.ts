@@ -1,7 +1,7 @@
 /** Something that a repair cannot bring back. */
 export interface RepairLoss {
   readonly text: string;
-  /** `last` is infinite where nothing tells how many revisions there were. */
+  /** The lost revisions. `last` is infinite if it is unknown how many revisions the path had. */
   readonly revisions?: { readonly path: string; readonly first: number; readonly last: number };
 }
 
@@ -10,7 +10,10 @@ export class RepairRefusedError extends Error {}
 
 export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
 
-/** What a repair does and finds. Each line is printed before its step begins, so that a kill hides nothing. */
+/**
+ * The steps and findings of a repair. Each step is printed before it runs, so the output of a killed repair still shows
+ * everything that may have changed.
+ */
 export class Report {
   readonly steps: string[] = [];
   readonly losses: RepairLoss[] = [];
@@ -20,7 +23,10 @@ export class Report {
     private readonly print: (line: string) => void,
   ) {}
 
-  /** `text` begins with a verb in its plain form. A dry run leaves out `act`. */
+  /**
+   * Prints `text`, then runs `act`. A dry run only prints "would <text>", so `text` must begin with a verb such as
+   * "move".
+   */
   async step(text: string, act: () => Promise<unknown>): Promise<void> {
     this.steps.push(text);
     this.print(`${this.dryRun ? "would " : ""}${text}`);

@@ -26,7 +26,10 @@ export class HistorySurvey {
     });
   }
 
-  /** The highest epoch in any record of the path. An up-to-date baton has at least this epoch. */
+  /**
+   * The highest epoch (fencing token) in any record of the path. A baton, the path's ownership record, is outdated if
+   * its epoch is lower.
+   */
   epochOf(path: FilePath): number {
     const packed = this.packs.paths.get(path)?.head?.epoch ?? 0;
     return this.journals.changesOf(path).reduce((most, { epoch }) => Math.max(most, epoch), packed);

@@ -18,13 +18,15 @@ const TABLE = /^[0-9]{1,15}\..+\.heads$/;
 export interface TableSurvey {
   /** The names of the tables that are damaged or missing. */
   readonly damaged: readonly string[];
-  /** Whether they have the head of every path that the packs have. */
+  /** Whether the tables list the newest revision of every path in the packs. */
   readonly isComplete: boolean;
-  /** The heads that no pack has. The tables are their only trace. */
+  /** The newest revisions that the tables list but no pack contains. Only the tables show that they existed. */
   readonly lost: ReadonlyMap<FilePath, HeadEntry>;
 }
 
-/** For a volume whose manifest is lost: the tables in `history/packs/` that open, oldest first. */
+/**
+ * Returns the readable head tables in `history/packs/`, oldest first. Used when the manifest that listed them is lost.
+ */
 export async function tablesLeft(packs: Packs): Promise<PackRef[]> {
   const tables: PackRef[] = [];
   for (const name of (await listed(packs.volume, PACKS_DIRECTORY)).filter((each) => TABLE.test(each)))
@@ -63,8 +65,9 @@ export async function surveyTables(packs: Packs, tables: readonly PackRef[], sur
 }
 
 /**
- * Returns a test for whether a packed change was erased on purpose: a later head table marks its path as forgotten. A
- * crash after that commit leaves the old packs behind, and without a manifest only these marks show them obsolete.
+ * Returns a test for whether a packed change was erased on purpose. That is the case if a later head table marks its
+ * path as forgotten. A crash right after an erasure leaves the old packs behind. If the manifest is lost too, only
+ * these marks keep a repair from bringing the erased paths back.
  */
 export async function forgottenIn(packs: Packs, journals: JournalSurvey) {
   const marks = new Map<FilePath, { readonly generation: number; readonly revision: number }>();
@@ -72,7 +75,7 @@ export async function forgottenIn(packs: Packs, journals: JournalSurvey) {
   for (const table of await tablesLeft(packs))
     for await (const rows of reader.scan(table, { onDamage: () => undefined }))
       for (const { path, operation, revision } of rows.filter(isForgotten).map(fromRow)) {
-        // If a journaled change builds on the path's tombstone, this table was never committed.
+        // Ignore the mark if a journaled change builds on the revision to be erased. The erasure then never committed.
         if (!journals.changesOf(path).some(({ baseOperation }) => baseOperation === operation))
           marks.set(path, { generation: numberOf(table.name), revision });
       }

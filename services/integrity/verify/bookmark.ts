@@ -13,7 +13,7 @@ const count = z.number().int().nonnegative();
 const VerifyCounts = z.object({ bytes: count, revisions: count, findings: count, repaired: count, damaged: count });
 export type VerifyCounts = z.infer<typeof VerifyCounts>;
 
-/** The journals, packs and directories of batons that a verification has finished, and what it found there. */
+/** The progress of a verification: the names of its finished steps (such as one journal or pack), and their results. */
 const VerifyProgress = z.object({ done: z.array(z.string()), counts: VerifyCounts, findings: z.array(Finding) });
 export type VerifyProgress = z.infer<typeof VerifyProgress>;
 
@@ -25,7 +25,7 @@ const Bookmark = z.object({
   endedMs: z.number(),
   /** The replica that is elected to verify (scheduler/duty.ts). */
   holder: z.custom<IncarnationId>((id) => typeof id === "string" && isIncarnationId(id)).optional(),
-  /** The holder's last heartbeat; 0 if no replica is verifying. Replicas before 0.4.0 rely on this field. */
+  /** The last heartbeat of `holder`; 0 if no replica is verifying. Kept because replicas before 0.4.0 read it. */
   beatMs: z.number(),
   unfinished: VerifyProgress.optional(),
 });
@@ -35,7 +35,8 @@ export async function readBookmark({ volume }: VerifyDependencies): Promise<Book
   try {
     return Bookmark.parse(JSON.parse(String(await readWhole(volume, volume.control(NAME)))));
   } catch {
-    // Without a checkpoint, measure the interval from the creation of the volume.
+    // Without a checkpoint, act as if a verification ended when the volume was created. The first run is then due one
+    // interval later.
     const made = await volume.stat(volume.control("format"));
     return { endedMs: Number((made?.mtimeNs ?? 0n) / 1_000_000n), beatMs: 0 };
   }

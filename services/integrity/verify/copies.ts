@@ -21,9 +21,12 @@ function ignoreUnusable(error: unknown): undefined {
   return undefined;
 }
 
-/** Finds other copies of damaged contents: in records, objects and packs, and at each path that ever had them. */
+/**
+ * Finds intact copies of damaged contents, by digest. It searches journal records, object files and packs, and also the
+ * live file of each path that ever had such a content.
+ */
 export class IntactCopies {
-  /** By digest, then by location name. */
+  /** The readers for possible copies, keyed by the content's digest and then by the name of the location. */
   private readonly locations: Map<string, Map<string, CopyReader>>;
 
   private constructor(
@@ -33,14 +36,14 @@ export class IntactCopies {
     this.locations = new Map(wanted.map(({ content }) => [asKey(content.sha256), new Map()]));
   }
 
-  /** Reads all records of the store once, unless nothing is wanted. */
+  /** Collects the possible locations of the `wanted` contents, in one pass over all records of the store. */
   static async search(scope: VerifyScope, wanted: readonly RevisionContent[]): Promise<IntactCopies> {
     const copies = new IntactCopies(scope, wanted);
     if (wanted.length === 0) return copies;
     await copies.searchJournals();
     const { packs, keptForRepair } = await scope.manifest();
     for (const pack of packs) await copies.searchPack(pack).catch(ignoreUnusable);
-    // These were damaged, but an administrator may have put them back from a backup.
+    // `keptForRepair` lists files that were found damaged. Search them too: they may have been restored from a backup.
     for (const name of keptForRepair) await copies.searchKept(name, wanted).catch(ignoreUnusable);
     return copies;
   }
@@ -95,7 +98,7 @@ export class IntactCopies {
     this.add(content, `/${path}`, async function* () {
       await using live = await volume.locate(path);
       await using handle = await volume.openRead(live);
-      // A file that has only grown begins with each of its older revisions.
+      // Read only a prefix: a file that has only been appended to still begins with the older content.
       yield* readHandle(handle, 0, content.sizeBytes);
     });
   }

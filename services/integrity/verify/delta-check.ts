@@ -16,7 +16,7 @@ export interface VerifyContext extends VerifyScope {
 
 /** Checks revisions that are stored as deltas, since damage to a delta base also damages its dependents. */
 export class DeltaCheck {
-  /** Whether this run has asked the mirror for all damaged packs, any of which may hold a delta base. */
+  /** Whether this run has already tried to fetch all damaged packs from the mirror, to recover delta bases in them. */
   hasFetchedBases = false;
   private readonly unpacked: RevisionId[] = [];
   private soundness: BlockVerifier;
@@ -32,7 +32,7 @@ export class DeltaCheck {
     this.layouts = undefined;
   }
 
-  /** Whether all bytes of a packed revision are there, in whichever pack. */
+  /** Whether all bytes of a packed delta are readable, including those of its bases in other packs. */
   async isWhole(body: DeltaBody): Promise<boolean> {
     for (;;) {
       this.layouts ??= new Layouts(this.scope.history.packs.fresh(), await this.scope.manifest());
@@ -61,7 +61,7 @@ export class DeltaCheck {
       } catch (error) {
         if (error instanceof ContentCorruptError || isUnreadable(error))
           yield { problem: "CORRUPT", path, revision, message: UNPACKED };
-        // The operation did not commit, or the check of its journal has reported the damage.
+        // Ignore two cases: the revision does not exist, or its record is damaged, which the journal check reports.
         else if (!(error instanceof BackupVersionError || error instanceof RevisionRemovedError || isDamage(error)))
           throw error;
       }

@@ -5,7 +5,7 @@ export const Finding = z.object({
   problem: z.enum(["CORRUPT", "MISSING", "LIVE_DIFFERS"]),
   path: z.string().optional(),
   revision: z.number().optional(),
-  /** Below `.safefile/`. */
+  /** The name of the affected file, relative to `.safefile/`. */
   storeName: z.string().optional(),
   offset: z.number().optional(),
   message: z.string(),
@@ -13,5 +13,5 @@ export const Finding = z.object({
 });
 export type Finding = z.infer<typeof Finding>;
 
-/** Ends the message about a stored file that no copy can repair. */
+/** The advice that is appended to a finding when a stored file is damaged and no intact copy was found. */
 export const FROM_BACKUP = "Put that file back from a backup of the volume, and no other one, and verify again.";

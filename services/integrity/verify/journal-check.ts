@@ -15,7 +15,7 @@ import { type Finding, FROM_BACKUP } from "./finding.js";
 import { type Hole, JournalScan } from "./journal-scan.js";
 import { GONE_OR_STALE, isUnreadable, matches, readChunks } from "./scope.js";
 
-/** How often a journal is read again until two passes agree. */
+/** The maximum number of times a journal is reread to confirm that records are missing. */
 const PASSES_MAX = 8;
 
 interface BadObject extends RevisionContent {
@@ -23,7 +23,7 @@ interface BadObject extends RevisionContent {
   readonly storeName: string;
 }
 
-/** Checks the records of a journal that are not packed, and their objects. */
+/** Checks the uncompacted records of a journal, and the object files that hold their contents. */
 export async function* checkJournal(scope: VerifyContext, incarnation: IncarnationId): AsyncGenerator<Finding> {
   const scan = new JournalScan(scope, incarnation);
   const bad: BadObject[] = [];
@@ -68,7 +68,8 @@ async function problemOf(
 }
 
 /**
- * Aborted operations may have deleted their objects, which is no damage. If the history is unreadable, assume a commit.
+ * Whether the operation has committed. An aborted operation may have deleted its objects, which is no damage. Returns
+ * true if the history is unreadable, so that possible damage is reported.
  */
 async function hasCommitted(
   { revisions }: VerifyContext,
@@ -84,7 +85,10 @@ async function hasCommitted(
   }
 }
 
-/** Rescans until two passes agree on the missing records. Concurrent writes or compaction cause transient gaps. */
+/**
+ * Returns the holes (ranges of missing records) that persist. Concurrent writes or compaction cause transient holes, so
+ * the journal is rescanned until two passes agree.
+ */
 async function lasting(
   scope: VerifyContext,
   incarnation: IncarnationId,

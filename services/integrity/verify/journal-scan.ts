@@ -9,7 +9,10 @@ import { type Handle, unless, type Volume } from "../../volume/volume.js";
 import { GONE_OR_STALE, isUnreadable, type VerifyScope } from "./scope.js";
 
 const WINDOW_BYTES = 256 * 1024;
-/** The offset of the incarnation id in a frame. After damage, the scan searches for the id to find the next frame. */
+/**
+ * The offset of the writer's id in a journal frame. That id names an incarnation, one run of a replica. After damage,
+ * the scan searches for the id to find the next frame.
+ */
 const ID_AT = 24;
 
 /** A range of records that were durable but are unreadable: from `sequence + 1` to `last`. */
@@ -17,7 +20,10 @@ export interface Hole extends Mark {
   readonly last: number;
 }
 
-/** The incarnations that have a journal, or a checkpoint that says that they should. */
+/**
+ * The incarnations that have a journal or a checkpoint. A checkpoint without a journal may mean that the journal is
+ * lost.
+ */
 export async function journalsOf(volume: Volume): Promise<IncarnationId[]> {
   const lists = await Promise.all(["journal", "checkpoints"].map((name) => volume.list(volume.control(name))));
   return [...new Set(lists.flatMap((names) => names ?? []))].filter(isIncarnationId).sort();
@@ -40,7 +46,10 @@ export class JournalScan {
     this.id = incarnationBytes(incarnation);
   }
 
-  /** Valid once `records` has ended. A gap beyond the last record known to be durable is a torn tail, not damage. */
+  /**
+   * The ranges of lost records. Valid once `records` has ended. Gaps after the last record known to be durable are
+   * omitted, because they are a torn tail rather than damage.
+   */
   get holes(): Hole[] {
     const checkpointed = this.gaps.filter(({ sequence }) => sequence < this.durableSequence);
     return checkpointed.map((gap) => ({ ...gap, last: Math.min(gap.last, this.durableSequence) }));
@@ -50,7 +59,7 @@ export class JournalScan {
     for await (const scanned of this.all()) if (scanned.type === "operation") yield scanned;
   }
 
-  /** As `records`, with the aborts. */
+  /** Like `records`, but also yields the abort records. */
   async *all(): AsyncGenerator<Scanned> {
     const { scope, incarnation } = this;
     const { volume } = scope;
@@ -84,7 +93,8 @@ export class JournalScan {
   }
 
   /**
-   * The checkpointed sequence. It bypasses `Checkpoints.read`, which discards the checkpoint of a truncated journal.
+   * The last sequence number that the journal's checkpoint declares durable. `Checkpoints.read` is not used, because it
+   * discards the checkpoint of a truncated journal, and so would hide the truncation.
    */
   private async checkpointed(): Promise<number> {
     const { volume } = this.scope;
@@ -93,7 +103,7 @@ export class JournalScan {
     return 0;
   }
 
-  /** The valid frames of a file, wherever they lie. What cannot be read counts as zeros. */
+  /** Yields the valid frames of a file, and skips any damage between them. Unreadable bytes are treated as zeros. */
   private async *frames(handle: Handle, from: number): AsyncGenerator<{ frame: Frame; end: number }> {
     const sizeBytes = (await unless(GONE_OR_STALE, handle.stat()))?.sizeBytes ?? 0;
     for (let offset = from, wanted = WINDOW_BYTES; offset + FRAME_HEADER_BYTES <= sizeBytes; ) {

@@ -11,12 +11,13 @@ import { codeOf, NotPlainError } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";
 import { GONE_OR_STALE, isUnreadable, matches, readChunks, type VerifyScope } from "./scope.js";
 
-/** The fixed cost per path that is charged to the rate limit, to account for its system calls. */
+/** The number of bytes that each path counts against the verification's rate limit, to account for its system calls. */
 const PATH_BYTES = 32 * 1024;
 
 /**
- * Checks the live files of the paths whose batons are in `shard`, except those in the head tables, which are checked
- * later. It also detects a lost journal, since a baton names its path's last operation.
+ * Checks the live files of the paths whose batons (ownership records) are in the directory `shard`. Paths that the head
+ * tables list are skipped, because a later step checks those. A baton names its path's last operation, so this also
+ * detects the loss of that operation's journal record.
  */
 export async function* checkBatons(
   scope: VerifyScope,
@@ -62,17 +63,18 @@ export async function* checkLive(scope: VerifyScope, path: FilePath): AsyncGener
     const head = await scope.revisions.head(path);
     if (!head) return;
     if (head.change.isLost) throw new MissingRecordError(head.record.operation);
-    // Other programs own a captured file, and `safefile status` tells what they have changed since.
+    // Skip a revision that a capture has recorded. Other programs are expected to change such a file, and
+    // `safefile status` reports those changes.
     if (head.change.captured) return;
     await scope.volume.refresh(path);
     const difference = await differenceOf(scope, head.change);
-    // A file that the service has changed meanwhile was verified by that change.
+    // Ignore the difference if the service has written the file meanwhile. That write has verified the file itself.
     if (!difference || (await scope.revisions.head(path))?.record.operation !== head.record.operation) return;
     const { revision } = head.change;
     const baton = await scope.batons.probe(path);
     if (!baton || isFinished(baton)) yield { ...difference, path, revision };
     else if (isRedo(baton.owner) && !isWaiting(baton)) yield { ...NOT_REPAIRED, path, revision };
-    // `checkPublished` reports a committed change that waits to be published.
+    // If the change is committed but not yet applied to the live file, leave the report to `checkPublished`.
     else if (!(await scope.volume.stat(scope.volume.control(committedName(head.record.operation)))))
       yield { ...difference, path, revision };
   } catch (error) {
@@ -125,15 +127,15 @@ async function differenceOf(
 }
 
 /**
- * Finds committed changes that their live paths do not show. Like a read of such a path, it first tries to publish
- * them.
+ * Reports committed changes that are not published, that is, not applied to their live paths. It first tries to publish
+ * each change, as a read of the path would.
  */
 export async function* checkPublished({ volume, resolver, tree }: VerifyScope): AsyncGenerator<Finding> {
   for (const operation of (await namesIn(volume, "committed")).filter(isOperationId)) {
     try {
       await resolver.finish(operation);
     } catch (error) {
-      // The check of its journal reports a damaged record.
+      // Skip a damaged record here, because the journal check reports it.
       if (isDamage(error)) continue;
       if (!(error instanceof UnpublishedError)) throw error;
       const message = `This revision is committed, but the path does not show it. ${obstacleAndRemedyOf(error)} It is published once that is corrected.`;

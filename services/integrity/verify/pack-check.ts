@@ -20,9 +20,9 @@ import { type Finding, FROM_BACKUP } from "./finding.js";
 import { isUnreadable, matches } from "./scope.js";
 
 interface Damage {
-  /** What is wrong with the file, by offset. */
+  /** The descriptions of damage in the pack file, by byte offset. */
   readonly problems: Map<number, string>;
-  /** Revisions with a piece in a damaged block. */
+  /** Revisions with part of their content in a damaged block. */
   readonly hit: RevisionContent[];
   /** Revisions whose content was already lost when this pack was written, or whose delta base is damaged. */
   readonly lost: RevisionContent[];
@@ -30,9 +30,9 @@ interface Damage {
 }
 
 /**
- * Verifies a pack's blocks against their digests, and repairs what it can. That suffices, since each content's digest
- * was checked when the pack was written. `paths` lists the packed paths of the verified tree, if they are few. Returns
- * "replaced" if compaction has replaced the pack meanwhile.
+ * Verifies a pack's blocks against their digests, and repairs what it can. The contents need not be hashed again, since
+ * their digests were checked when the pack was written. For a small subtree, `paths` lists its paths, so that they can
+ * be looked up without a full scan. Returns "replaced" if compaction has replaced the pack meanwhile.
  */
 export async function* checkPack(
   scope: VerifyContext,
@@ -43,7 +43,8 @@ export async function* checkPack(
   let damage = await damageIn(scope, pack, paths);
   const again = (): Promise<Damage> => {
     scope.deltas.forget();
-    // Its revisions are counted already, unless it was missing.
+    // `scope.takes` also counts revisions. The first pass has counted them unless the pack was missing, so do not count
+    // them twice.
     const takes = damage.isMissing ? scope.takes : ({ path }: { path: FilePath }) => isWithin(path, scope.tree);
     return damageIn({ ...scope, takes }, pack, paths);
   };
@@ -57,14 +58,14 @@ export async function* checkPack(
     // While the mirror is unreachable, do not rewrite the pack: that would give up revisions that the mirror may have.
     if (fetched.result === "away")
       return yield { ...finding, message: `${found} ${fetched.why} Verify again when it works.` };
-    // The result is "fetched", or "sound" if a concurrent read has already had the pack fetched.
+    // The pack has been fetched from the mirror, by this call ("fetched") or a concurrent one ("sound"). Check again.
     damage = await again();
     if (!damage.isMissing && damage.problems.size === 0)
       yield { ...finding, repaired: true, message: `${found} It was fetched from the mirror.` };
   }
   if (damage.lost.length > 0 && (yield* fetchDeltaBases(scope))) damage = await again();
   const { problems, hit, lost, isMissing } = damage;
-  // Compaction may have replaced the pack meanwhile (H6).
+  // Report damage only if the manifest still lists the pack. Compaction may have replaced and deleted it (H6).
   if (!isMissing && problems.size + lost.length === 0) return;
   if (!(await counts(scope, pack))) return "replaced";
   if (isMissing) return yield { problem: "MISSING", storeName, message: `${storeName} is missing. ${FROM_BACKUP}` };
@@ -162,7 +163,7 @@ async function inspect(
     return !damage.problems.has(block.offset);
   };
   const records = file.blocksOf(BlockKind.revisions);
-  // A look-up reads a block or two, so a scan is cheaper for a small pack.
+  // Each lookup reads a block or two. So look up the paths only if they are fewer than the blocks that a scan reads.
   const found = paths && paths.length + 1 < records.length ? await lookUp(scope, packs, pack, paths) : undefined;
   if (!found) for (const { number } of scope.tree === "" ? file.blocks : records) await isSound(number);
   const scan = { throttle: scope.throttle, onDamage: (error: unknown) => note(damage, error, 0) };
@@ -189,9 +190,9 @@ function blocksOf(body: PackedBody): number[] {
 }
 
 interface Repair {
-  /** The revisions that have their bytes again. */
+  /** The revisions whose content the repair has recovered. */
   readonly saved: ReadonlySet<RevisionContent>;
-  /** Whether this damage has cost no revision. */
+  /** Whether the repair has recovered every revision that the pack's damage affected. */
   readonly isWhole: boolean;
 }
 
@@ -204,7 +205,7 @@ async function repair(
   const { history } = scope;
   const wanted = [...hit, ...lost];
   const copies = await IntactCopies.search(scope, wanted);
-  // A damaged pack is replaced even without a copy: it would hold up the retention of all its other revisions.
+  // Rewrite a damaged pack even if no intact copy was found. Otherwise retention could not remove any revision from it.
   let isWorthIt = problems.size > 0;
   for (const { content } of lost) isWorthIt ||= (await copies.of(content)) !== undefined;
   if (!isWorthIt) return undefined;
@@ -216,8 +217,8 @@ async function repair(
   if (!written) return undefined;
   const saved = new Set<RevisionContent>();
   for (const held of wanted) if (await hasBytes(scope, held)) saved.add(held);
-  // Also check the rewrite's own count of losses. A damaged pack directory hides damaged contents from our check, while
-  // the rewrite may find them through a cached directory.
+  // Also check how many contents the rewrite has lost. If the pack's block directory is damaged, `hit` may be
+  // incomplete, while the rewrite may have used a cached directory and found more damaged contents.
   const isWhole =
     hit.every((held) => saved.has(held)) && written.lost <= lost.filter((held) => !saved.has(held)).length;
   return { saved, isWhole };

@@ -32,22 +32,24 @@ export interface VerifyDependencies {
 /** What one verification reads, and at which rate. */
 export interface VerifyScope extends VerifyDependencies {
   readonly recordBytesMax: number;
-  /** A file or a tree; "" is the whole store. */
+  /** The path of the file or directory whose history is verified; "" for the whole store. */
   readonly tree: FilePath | "";
   readonly dryRun: boolean;
   readonly signal: AbortSignal;
   readonly throttle: Throttle;
   manifest(): Promise<Manifest>;
-  /** Counts bytes as read, and waits as the rate demands. */
+  /** Adds `sizeBytes` to the bytes read, and sleeps as needed to keep to the rate limit. */
   read(sizeBytes: number): Promise<void>;
   /** Whether `change` lies in the verified tree. If so, its revisions are added to the counts. */
   takes(change: PathChange): boolean;
 }
 
-/** ESTALE: another file has taken the name of the one that was being read. */
+/**
+ * The error codes for a file that no longer exists. ESTALE means that the file was replaced while it was being read.
+ */
 export const GONE_OR_STALE = ["ENOENT", "ENOTDIR", "ESTALE"];
 
-/** A bad sector, or a checksum of the file system that does not match. */
+/** Whether `error` indicates a bad sector or a checksum failure in the file system. */
 export const isUnreadable = (error: unknown): boolean => ["EIO", "EBADMSG", "EUCLEAN"].includes(codeOf(error) ?? "");
 
 export async function* readChunks(volume: Volume, name: Name): AsyncGenerator<Uint8Array> {

@@ -7,13 +7,14 @@ import { ignoreDamage } from "../../storage/protocol/heads.js";
 import type { Finding } from "./finding.js";
 import type { VerifyScope } from "./scope.js";
 
-/** A finding names this many snapshots. */
+/** The maximum number of snapshots that the message of one finding names. */
 const NAMED_MAX = 5;
 
 /** Finds revisions that were removed although a snapshot needs them. The pack checks cover the retained revisions. */
 export async function* checkSnapshots(scope: VerifyScope): AsyncGenerator<Finding> {
   const { packs, snapshots } = await scope.manifest();
-  // Ignore damage, which `checkPack` reports. If a pack was replaced meanwhile, its successor has the same gaps.
+  // Ignore damage, which `checkPack` reports. A pack that is replaced during the scan may be skipped too: its
+  // replacement lists the same removed revisions, for the next run to check.
   const scan = { throttle: scope.throttle, onDamage: () => undefined };
   for (const pack of snapshots ? packs.filter(({ hasGaps }) => hasGaps) : [])
     try {
@@ -25,8 +26,9 @@ export async function* checkSnapshots(scope: VerifyScope): AsyncGenerator<Findin
 }
 
 /**
- * Checks the gaps (ranges of removed revisions) of one path. Manifest generations never decrease along a path's changes
- * (H12), so it suffices to test the first snapshot at or after the start of each gap.
+ * Checks the gaps (ranges of removed revisions) of one path. A snapshot needs the path's last revision at or before the
+ * snapshot's manifest generation. Generations never decrease along a path's revisions (H12). So if any snapshot falls
+ * into a gap, the first snapshot at or after the gap's start does, and only that snapshot is tested.
  */
 async function* checkGaps(scope: VerifyScope, { path, ranges, changes }: PackedPath): AsyncGenerator<Finding> {
   const { snapshots = [] } = scope.history.manifests.known.manifest;
@@ -60,7 +62,7 @@ export async function withSnapshots(scope: VerifyScope, finding: Finding): Promi
   return names ? { ...finding, message: `${message} It is part of ${names}.` } : finding;
 }
 
-/** The snapshots in which `path` has that revision, in words; "" for none. */
+/** Names the snapshots in which `path` has `revision`, as in "the snapshots a, b". Returns "" if there are none. */
 async function namesWith(scope: VerifyScope, path: FilePath, revision: number): Promise<string> {
   const { snapshots = [] } = scope.history.manifests.known.manifest;
   const own = snapshots.filter((each) => isWithin(path, each.path));

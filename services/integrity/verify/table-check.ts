@@ -8,14 +8,17 @@ import { codeOf } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";
 import { isUnreadable, type VerifyScope } from "./scope.js";
 
-/** Checks the blocks of a head table against their digests. The tables are rebuilt if one is damaged. */
+/**
+ * Checks the blocks of a head table (an index of each path's newest revision) against their digests. If the table is
+ * damaged, all head tables are rebuilt from the packs.
+ */
 export async function* checkTable(scope: VerifyScope, table: ListedTable): AsyncGenerator<Finding> {
   const error = await new TableReader(scope.history.packs.fresh()).check(table, scope.read).catch((error: unknown) => {
     if (isUnreadable(error)) return new PackDamagedError(table.name, 0, `the volume answers ${codeOf(error)}`);
     if (!isTableDamage(error)) throw error;
     return error;
   });
-  // A merge may have replaced the table meanwhile (H6).
+  // Report the error only if the manifest still lists the table. A merge may have replaced and deleted it (H6).
   if (!error || !(await scope.manifest()).heads?.some(({ name }) => name === table.name)) return;
   let next = "";
   let repaired = false;

@@ -16,11 +16,17 @@ import type { VerifyDependencies } from "./scope.js";
 import { checkSnapshots, withSnapshots } from "./snapshot-check.js";
 import { checkTable } from "./table-check.js";
 
-/** How many live files of packed paths are checked per step. A resumed run skips the finished steps. */
+/**
+ * The number of live files checked in one step. A verification saves a checkpoint of its finished steps, and skips them
+ * when it resumes.
+ */
 const STEP_PATHS = 5000;
 /** The limit of findings in the checkpoint. A step that would exceed it is not saved, and is repeated on resume. */
 const FINDINGS_KEPT_MAX = 1000;
-/** A full run caches this many paths by hash. Beyond that, a baton's path is read from the record that it names. */
+/**
+ * The size of the cache from path hash to path in a run over the whole store. A baton (a path's ownership record) has
+ * only the hash, so on a cache miss the path is read from the record of the baton's last operation.
+ */
 const PATHS_KEPT_MAX = 200_000;
 
 export interface VerificationOptions extends Pick<VerifyContext, "tree" | "dryRun" | "signal" | "recordBytesMax"> {
@@ -28,20 +34,21 @@ export interface VerificationOptions extends Pick<VerifyContext, "tree" | "dryRu
 }
 
 /**
- * With more paths than this, lookups would touch most blocks of a hash-ordered pack, so the pack is scanned instead.
+ * The maximum number of paths that are looked up individually in a pack. More lookups would touch most of the pack's
+ * blocks, so the pack is scanned instead.
  */
 const LOOKED_UP_MAX = 10_000;
 const NO_COUNTS: VerifyCounts = { bytes: 0, revisions: 0, findings: 0, repaired: 0, damaged: 0 };
 
 /**
- * One verification run: the manifest, then journals with their objects, then packs, then live files. Compaction moves
- * revisions from journals to packs, in the same order, and verifies what it moves. So a concurrent compaction lets no
- * revision go unchecked.
+ * One verification run. It checks the manifest, then journals with their objects, then packs, then live files. A
+ * concurrent compaction cannot make it miss a revision: compaction only moves revisions from journals to packs, which
+ * are checked later, and verifies what it moves.
  */
 export class Verification {
   readonly counts: VerifyCounts;
   private readonly scope: VerifyContext;
-  /** The paths seen in records. When verifying a subtree, they select the live files without a scan of all batons. */
+  /** The paths seen in records, by hash. A run for a subtree checks the live files of exactly these paths. */
   private readonly paths = new Map<PathHash, FilePath>();
   private expectedBytes = 0;
 
@@ -73,7 +80,7 @@ export class Verification {
     this.scope = { ...scope, deltas: new DeltaCheck(scope) };
   }
 
-  /** An estimate, which grows when the live files are reached. */
+  /** The estimated total of bytes to verify. It includes the live files only once their check has begun. */
   get bytesTotal(): number {
     return Math.round(Math.max(this.counts.bytes, this.expectedBytes));
   }
@@ -105,8 +112,8 @@ export class Verification {
   }
 
   /**
-   * Checks all packs. A subtree's live files are found only through its records, so a run for a subtree also checks the
-   * successors of packs that compaction replaces meanwhile.
+   * Checks all packs. If compaction replaces a pack meanwhile, a run for a subtree also checks the new packs. Such a
+   * run learns its paths from the records, and would otherwise miss some live files.
    */
   private async *checkPacks(): AsyncGenerator<Finding> {
     const { scope } = this;
@@ -125,7 +132,10 @@ export class Verification {
     }
   }
 
-  /** The packed paths of the tree. Undefined if they are many, or damage hides them. */
+  /**
+   * The tree's paths that have revisions in packs. Undefined if they exceed LOOKED_UP_MAX, or damage prevents the
+   * listing.
+   */
   private async fewPackedPaths(): Promise<FilePath[] | undefined> {
     const paths: FilePath[] = [];
     try {
@@ -151,13 +161,16 @@ export class Verification {
     const before = this.counts.bytes;
     for (const [at, shard] of shards.entries()) {
       yield* this.step(shard, checkBatons(this.scope, shard, this.paths));
-      // Hashes spread the paths evenly.
+      // Extrapolate the total from the finished shards. Paths are sharded by hash, so the shards are of similar size.
       this.expectedBytes = before + ((this.counts.bytes - before) * shards.length) / (at + 1);
     }
     if (this.scope.batons.cold.isOn) yield* this.checkPackedLive();
   }
 
-  /** Runs after the scan of batons, so that a path whose baton is retired meanwhile is found in the head tables. */
+  /**
+   * Checks the live files of the paths in the head tables. This must follow the scan of batons: a path whose baton is
+   * removed during that scan is in the head tables by then, and so is not missed.
+   */
   private async *checkPackedLive(): AsyncGenerator<Finding> {
     const { scope } = this;
     async function* checkAll(paths: readonly FilePath[]): AsyncGenerator<Finding> {

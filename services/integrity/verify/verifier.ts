@@ -36,10 +36,16 @@ interface Running {
   readonly ended: Promise<void>;
 }
 
-/** Runs one verification at a time, for a caller or when one is due. Two replicas that run at once only waste work. */
+/**
+ * Runs one verification at a time in this replica, on request or periodically in the background. If two replicas verify
+ * at once, that wastes work but is safe.
+ */
 export class Verifier {
   private running: Running | undefined;
-  /** When the last full run ended here. A fallback for a volume that is too full to store the bookmark (checkpoint). */
+  /**
+   * When this replica last finished a full run. That time is normally read from the bookmark (the checkpoint file).
+   * This copy prevents endless reruns on a volume that is too full to store the bookmark.
+   */
   private endedMs = 0;
   private readonly startMs = performance.now();
 
@@ -55,7 +61,7 @@ export class Verifier {
     const { verifyMs } = limits;
     if (verifyMs === 0 || performance.now() - this.startMs < Math.min(FIRST_MS_MAX, verifyMs / 2)) return;
     const bookmark = await readBookmark(dependencies);
-    // A time far ahead comes from a wrong clock, and must not put off verification until then.
+    // Use the absolute difference: a time far in the future comes from a wrong clock, and must not postpone the run.
     const isRecent = (timeMs: number): boolean => Math.abs(Date.now() - timeMs) < verifyMs;
     if (this.running || isRecent(bookmark.endedMs) || isRecent(this.endedMs)) return;
     const take = () =>
@@ -63,12 +69,15 @@ export class Verifier {
         () => true,
         () => false,
       );
-    // A caller may have begun one meanwhile.
+    // Check `running` again, because a caller may have started a verification during the await.
     if (!(await isOnDuty({ ...dependencies, limits }, { holder: bookmark.holder, take })) || this.running) return;
     for await (const _event of this.verify({ tree: "", dryRun: false, resume: true, bytesPerSecond: 0, signal }, true));
   }
 
-  /** Ends without a summary if it is aborted. A caller's run preempts a background run, which resumes later. */
+  /**
+   * Runs a verification, and yields its events. An aborted run yields no summary. A caller's run preempts a background
+   * run, which resumes later.
+   */
   async *verify(request: VerifyRequest, isBackground = false): AsyncGenerator<VerifyEvent> {
     if (this.running?.isBackground) this.running.stop.abort();
     if (this.running?.signal.aborted) await this.running.ended;
@@ -118,10 +127,13 @@ export class Verifier {
     yield { summary: { ...run.counts, resumed: from !== undefined } };
   }
 
-  /** Repaired damage is an incident, too: the disk that caused it is still there. */
+  /**
+   * Reports a finding as an incident. Repaired damage is reported too, because the disk that caused it may fail again.
+   */
   private record({ problem, path = "", revision = 0, storeName, message }: Finding): void {
     const kind = problem === "LIVE_DIFFERS" ? "EXTERNAL_CHANGE" : "CORRUPTION";
-    // Deduplicates incidents: one per damaged store file, and one a minute for all external changes together.
+    // Incidents with the same key are recorded once a minute. Each damaged file has its own key, while all changes by
+    // other programs share one.
     const key = problem === "LIVE_DIFFERS" ? problem : (storeName ?? path);
     this.incidents.report(
       { kind, path, revision, message: `${path && `${path}: `}${message} \`safefile verify\` lists all findings.` },

@@ -1,4 +1,7 @@
-/** Reports open alarms after a rebuild, and keeps the rebuild itself from raising one. */
+/**
+ * An alarm opens when a capture finds mass deletion or damage. This file reports the alarms that are open after a
+ * rebuild from the mirror, and keeps the rebuild itself from raising one.
+ */
 import { differenceKeyOf, LossFiles, REBUILT } from "../../capture/engine/loss-files.js";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import type { Archive } from "../../history/store/archive.js";
@@ -26,7 +29,7 @@ export async function noteOwnDifferences(
       if (head.sha256.length > 0 && wanted?.revision !== head.revision) table.set(differenceKeyOf(head, wanted));
     }
   };
-  // Damage in the heads of other trees must not fail the rebuild of this one.
+  // The scan covers the whole volume. Ignore damage, so that a problem in another tree does not fail this rebuild.
   await collect().catch(ignoreDamagedPack);
   await new LossFiles(archive.packs.volume).write(REBUILT, {}, table);
 }

@@ -1,3 +1,4 @@
+/** Chooses the state from which a volume is rebuilt. A state is a manifest that was uploaded to the mirror. */
 import { allOf } from "../../model/each.js";
 import { MirrorDamagedError } from "../blocks.js";
 import { holds, type Inventory, isForeignObject, type MirrorReader } from "../reader.js";
@@ -6,7 +7,7 @@ import { MirrorFileMissingError, MirrorFileUnreadableError } from "../stores/sto
 import { many, type RebuildReport, timeText } from "./report.js";
 import { RebuildRefusedError } from "./request.js";
 
-/** A search opens one state, then twice as many each time up to this. */
+/** The maximum number of states downloaded in parallel. The search starts with one, and doubles up to this limit. */
 const OPENED_MAX = 16;
 const NAMED_MAX = 5;
 
@@ -14,15 +15,18 @@ export interface Criteria {
   readonly asOfMs: number | undefined;
   readonly snapshot: string | undefined;
   readonly allowIncomplete: boolean;
-  /** Advice about bucket versions, appended to each error message where they may help. */
+  /** Advice on rebuilding from older object versions of an S3 bucket. It is appended to some error messages. */
   readonly otherWay: string;
 }
 
 export interface StateChoice {
   readonly state: MirrorState;
-  /** The `epochFloor` of the newest readable state after `state`; 0 if there is none. */
+  /**
+   * The `epochFloor` (lower bound of fencing tokens) of the newest readable state after `state`; 0 if there is none.
+   * The rebuilt volume must start above it.
+   */
   readonly newestFloor: number;
-  /** Says why a newer state that fits was passed over. */
+  /** Set if a newer state was skipped as unreadable or incomplete. It describes which changes are lost, and why. */
   readonly loss: string | undefined;
 }
 
@@ -35,8 +39,8 @@ interface Incomplete {
 
 /**
  * Chooses the newest mirror state that matches `wanted` and has all its packs and objects. Throws RebuildRefusedError
- * if there is none, or if a newer, incomplete state still has more revisions. Either choice then loses data, so the
- * operator must decide.
+ * if there is none. It also throws if a newer, incomplete state has more revisions left than the complete state. Both
+ * states then lose data, so the operator must choose.
  */
 export async function chooseState(reader: MirrorReader, wanted: Criteria, report: RebuildReport): Promise<StateChoice> {
   const { asOfMs = Number.POSITIVE_INFINITY, snapshot, otherWay } = wanted;
@@ -69,7 +73,8 @@ export async function chooseState(reader: MirrorReader, wanted: Criteria, report
       passed ??= `${lack}. --allow-incomplete takes it without them`;
       continue;
     }
-    // Suggest the latest `--as-of` that selects this state. At its own time it was not in a versioned bucket yet.
+    // Suggest the latest `--as-of` time that selects this state. The state's own timestamp would not work in a
+    // versioned bucket, where a state is visible only from the later time of its upload.
     const untilMs = Math.max(name.endMs, (early[early.indexOf(name) - 1]?.endMs ?? 0) - 1);
     if (incomplete && incomplete.revisions > revisions)
       throw new RebuildRefusedError(
@@ -101,7 +106,10 @@ function revisionsOf({ manifest }: MirrorState, missing: readonly MirrorFile[]):
   return left.reduce((sum, { counts, changes }) => sum + (counts?.revisions ?? changes), 0);
 }
 
-/** A damaged or archived state comes as its error. One that has expired since the listing is left out. */
+/**
+ * Downloads the states, and yields them in order. For a damaged or archived state it yields the error instead. A state
+ * that was deleted since the listing is skipped.
+ */
 async function* opened(reader: MirrorReader, names: readonly StateName[]) {
   for (let [at, count] = [0, 1]; at < names.length; at += count, count = Math.min(OPENED_MAX, 2 * count)) {
     const some = names.slice(at, at + count);

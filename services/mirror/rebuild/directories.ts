@@ -9,11 +9,14 @@ type Recorded = Pick<PathChange, "directoryMode" | "directoryRights"> & { readon
 
 /** The directories of a rebuild plan, including parents without a revision. Their permissions are applied last. */
 export class PlannedDirectories {
-  /** Each comes after its parent. */
+  /** All directories to create, each after its parent. */
   readonly paths: readonly FilePath[];
-  /** How many have no revision. */
+  /** The number of directories that have no revision. */
   readonly unrecorded: number;
-  /** "unread" until the record is found. Without it, a directory stays closed to other users. */
+  /**
+   * The recorded attributes of each directory that has a revision, or "unread" until the record is found. If the record
+   * is never found, the directory keeps its initial mode, which denies access to other users.
+   */
   private readonly recorded = new Map<FilePath, Recorded | "unread">();
 
   constructor({ entries, emptied }: RebuildPlan) {
@@ -38,7 +41,8 @@ export class PlannedDirectories {
   rightsSteps(root: DirectoryRights): FillStep[] {
     const given = new Map<string, DirectoryRights>([["", root]]);
     const steps: FillStep[] = [];
-    // Root rebuilds for the owner of the volume, whose replicas have to write in these directories.
+    // Choose the owner of directories without a revision. If the superuser runs the rebuild, use the owner of the
+    // volume's top directory, because the replicas run as that user and must be able to write there.
     const own = volumeUser();
     const maker = own.uid === 0 && root.owner.uid !== 0 ? root.owner : own;
     for (const path of this.paths) {

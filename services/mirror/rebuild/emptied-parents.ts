@@ -9,7 +9,8 @@ type Deletion = Pick<HeadEntry, "path" | "revision" | "timeMs">;
 /**
  * Finds empty directories that a rebuild must recreate although they have no revision: a write created them implicitly
  * as parents, and their entries were deleted later. A deletion through the service proves that the parent existed, and
- * the service would have recorded the parent's own removal.
+ * the service would have recorded the parent's own removal. So unless such a removal is recorded, the parent still
+ * exists.
  */
 export class EmptiedParents {
   /** By directory: the latest deletion of one of its entries. */
@@ -37,7 +38,8 @@ export class EmptiedParents {
 
   private async outlasts({ path, revision, timeMs }: Deletion): Promise<boolean> {
     const { archive } = this;
-    // A later capture would have given the directory a revision.
+    // If the tree was captured after the deletion, the directory is gone. Otherwise that capture would have recorded
+    // it.
     const { captures = [] } = archive.manifests.known.manifest;
     if (captures.some((tree) => isWithin(parentOf(path), tree.path) && tree.states.at(-1)!.lastMs > timeMs))
       return false;

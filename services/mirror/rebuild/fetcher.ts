@@ -18,7 +18,7 @@ import type { RebuildDirectory } from "./rebuild-directory.js";
 import { type RebuildProgress, type RebuildReport, sizeText } from "./report.js";
 import { RebuildRefusedError } from "./request.js";
 
-/** One connection to an object store is slow, and a few keep a disk busy. */
+/** The number of concurrent downloads. One connection to an object store is slow, while a few saturate a disk. */
 const PARALLEL = 8;
 const DAMAGED = "rebuild/damaged";
 const markOf = (place: string): string => baseNameOf(place as FilePath);
@@ -38,11 +38,13 @@ export class RebuildFetcher {
     private readonly allowIncomplete: boolean,
   ) {}
 
-  /** Fetches what the volume lacks of `state`. Returns the losses that it has reported. */
+  /**
+   * Downloads the files of `state` (a mirrored manifest) that the volume lacks. Reports and returns the data losses.
+   */
   async state(state: MirrorState): Promise<string[]> {
     const { volume } = this.workDir;
     const files = filesOf(state);
-    // An earlier run has marked what it found damaged, so that this one tries again.
+    // An earlier run has left a marker for each file that it downloaded damaged. Remove those files, to try them again.
     const marked = new Set(await volume.list(volume.control(DAMAGED)));
     await this.removeAllBut(new Set(files.flatMap(({ place }) => (marked.has(markOf(place)) ? [] : place))));
     const lacking: MirrorFile[] = [];
@@ -55,7 +57,7 @@ export class RebuildFetcher {
       );
     const progress = this.report.begin("fetch", files.length, bytesOf(files));
     Object.assign(progress, { done: files.length - lacking.length, doneBytes: bytesOf(files) - sizeBytes });
-    // The largest first, so that none is left to run alone at the end.
+    // Download the largest files first, so that no long download runs alone at the end.
     lacking.sort((left, right) => right.sizeBytes - left.sizeBytes);
     const flaws: FetchFailure[] = [];
     await eachOf(lacking, PARALLEL, (file) => this.file(file, progress, flaws));
@@ -85,7 +87,9 @@ export class RebuildFetcher {
     return [...losses, ...tables.map(({ what }) => `the list of some live files: ${what}. ${unnamed}`)];
   }
 
-  /** Replaces a directory of the store by the small files that a state has for it. */
+  /**
+   * Replaces the contents of `directory` in `.safefile/` by `files`, small text files that are embedded in the state.
+   */
   async replace(directory: "captures" | "incidents", files: MirrorState["schedules"]): Promise<void> {
     const { volume } = this.workDir;
     await removeTree(volume, directory);
@@ -95,7 +99,10 @@ export class RebuildFetcher {
     }
   }
 
-  /** The whole trail, also the entries after the state: they tell what was lost, and who did what before the loss. */
+  /**
+   * Downloads the whole audit trail. Entries newer than the rebuilt state are included, because they show which changes
+   * were lost, and who did what before the loss.
+   */
   async auditTrail(): Promise<void> {
     const { volume } = this.workDir;
     const chains = new Set<string>();
@@ -115,7 +122,9 @@ export class RebuildFetcher {
     await markClosed(volume, chains);
   }
 
-  /** An earlier run may have fetched another state. */
+  /**
+   * Removes all packs and objects that are not in `places`. An earlier run may have downloaded them for another state.
+   */
   private async removeAllBut(places: ReadonlySet<string>): Promise<void> {
     const { volume } = this.workDir;
     const list = async (name: string) =>
@@ -136,7 +145,8 @@ export class RebuildFetcher {
     } catch (error) {
       const isDamaged = error instanceof MirrorDamagedError;
       const isAway = error instanceof MirrorFileMissingError || error instanceof MirrorFileUnreadableError;
-      // A pack of a whole state is missing only if that state has expired since. The next run chooses again.
+      // The state was complete when it was chosen, so a missing pack means that it has expired since. Fail, so that the
+      // next run chooses another state.
       if (!isDamaged && !(isAway && (this.allowIncomplete || isTable(file)))) throw error;
       const what = "why" in error ? error.why : `${file.key} is ${isDamaged ? "damaged" : "missing"}`;
       flaws.push({ file, what: `${what} in the mirror` });
@@ -146,7 +156,10 @@ export class RebuildFetcher {
     progress.doneBytes += file.sizeBytes - countedBytes;
   }
 
-  /** Each block of a pack has a digest of its own, so the sound ones of a damaged pack are still of use. */
+  /**
+   * Downloads a damaged pack without verification. Each block has its own digest, so the intact blocks are still
+   * usable.
+   */
   private async asItIs({ key, place }: MirrorFile): Promise<void> {
     const { volume } = this.workDir;
     const draft = volume.control(this.workDir.draft());
@@ -174,8 +187,8 @@ export class RebuildFetcher {
 const isTable = ({ name }: MirrorFile): boolean => name.endsWith(".heads");
 
 /**
- * Whether all revisions of a damaged pack are readable. Its header, directory, trailer and a block of revisions can be
- * reconstructed from the rest (docs/internals/damage.md).
+ * Whether all revisions of a damaged pack are readable. That is possible because the pack has redundancy: a damaged
+ * header, directory, trailer or block of revision records can be reconstructed (docs/internals/damage.md).
  */
 async function hasAllRevisions(packs: Packs, file: MirrorFile): Promise<boolean> {
   try {

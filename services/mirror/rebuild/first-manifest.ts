@@ -7,13 +7,16 @@ import { closedName } from "../../storage/protocol/names.js";
 import { EPOCH_MARGIN } from "../../storage/recovery/lost-batons.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 
-/** Lost changes and locks used epochs that the mirror never saw. This margin avoids reusing their fencing tokens. */
+/**
+ * How far the rebuilt volume's epochs (fencing tokens) start above the mirror's `epochFloor`. The lost volume has
+ * issued epochs that the mirror never saw, and those must not be issued again.
+ */
 const FLOOR_MARGIN = 256 * EPOCH_MARGIN;
 
 /**
- * The initial manifest of a rebuilt volume: the mirrored one, without the coordination state of the old replicas. A
- * committed large transaction no longer needs its claim: its packs are listed, and the rebuild writes all live files.
- * `newestFloor` is the `epochFloor` of the mirror's newest state.
+ * The initial manifest of a rebuilt volume: the mirrored manifest, without the coordination state of the old replicas.
+ * That includes the claims, which reserve the trees of large transactions until their live files are written. The
+ * rebuild writes all live files itself. `newestFloor` is the `epochFloor` of the mirror's newest manifest.
  */
 export function firstManifest(shipped: Manifest, newestFloor: number): Manifest {
   const { offer, claims, instant, paused, carriedMoves, forgottenPacks, ...kept } = shipped;
@@ -32,7 +35,10 @@ export function firstManifest(shipped: Manifest, newestFloor: number): Manifest 
   return withDue(first, treesFreed(shipped, first));
 }
 
-/** Makes `manifest` current, with an epoch above `epoch`. It replaces any that an interrupted run has installed. */
+/**
+ * Makes `manifest` current, with an epoch above `epoch`. It replaces any manifest that an interrupted run has
+ * installed.
+ */
 export async function installManifest(volume: Volume, manifest: Manifest, epoch = 0): Promise<void> {
   const own = ulid() as IncarnationId;
   await markClosed(volume, [own, ...Object.keys(manifest.journals)]);
@@ -46,7 +52,10 @@ export async function installManifest(volume: Volume, manifest: Manifest, epoch 
     if (leaf.startsWith(BATON) && leaf !== BATON + name) await volume.unlink(volume.control(`${HISTORY}/${leaf}`));
 }
 
-/** Sweeps, retention and the audit trail wait for an incarnation until it is closed. */
+/**
+ * Marks incarnations (runs of replicas) as ended. Otherwise garbage collection, retention and the audit trail would
+ * keep waiting for them.
+ */
 export async function markClosed(volume: Volume, incarnations: Iterable<string>): Promise<void> {
   for (const incarnation of incarnations)
     await succeeded(volume.createWith(volume.control(closedName(incarnation as IncarnationId)), "", false), ["EEXIST"]);

@@ -1,4 +1,7 @@
-/** The extra steps of `rebuild --in-place`: the old store is moved aside, and the new one keeps its id and mirror. */
+/**
+ * The extra steps of `rebuild --in-place`. The old store (`.safefile/`) is moved aside, and is rebuilt from a "state",
+ * a manifest in the mirror. The volume keeps its id and its mirror.
+ */
 import { numberOf } from "../../history/manifest/manifests.js";
 import { ScheduleFiles } from "../../jobs/schedule-files.js";
 import { formatLeft } from "../../storage/protocol/format.js";
@@ -14,13 +17,21 @@ import type { MirrorState, StateName } from "../state.js";
 import { many, timeText } from "./report.js";
 import { RebuildRefusedError } from "./request.js";
 
-/** A copy of a volume that takes a new id keeps this many letters of the old one (replica/key-space.ts). */
+/**
+ * The length of the id prefix that is compared to recognize a volume. When a copy of a volume takes a new id, it keeps
+ * this prefix (replica/key-space.ts).
+ */
 const KEPT_ID_CHARS = 10;
-/** A key that is this many epochs ahead of the chosen state is taken for another program's object. */
+/**
+ * A state whose epoch (manifest sequence number) is this far ahead of the chosen state is implausible. It is ignored as
+ * another program's object.
+ */
 const EPOCHS_AHEAD_MAX = 1_000_000_000;
 const NAMED_MAX = 100;
 
-/** Throws RebuildRefusedError unless the store is lost, or lacks what `state` has. Changes nothing. */
+/**
+ * Throws RebuildRefusedError unless the store may be replaced: it must be lost, or older than `state`. Changes nothing.
+ */
 export async function assertReplaceable(volume: Volume, state: MirrorState, watchMs: number): Promise<void> {
   const other = await livingReplica(volume, watchMs);
   if (other) throw new RebuildRefusedError(`A replica (${other}) serves it. Stop all replicas first.`);
@@ -34,8 +45,8 @@ export async function assertReplaceable(volume: Volume, state: MirrorState, watc
   if (volume.roots && current && numberOf(current.name) >= state.epoch && (await hasIntent(volume, state)))
     throw new RebuildRefusedError("Its history root is no older than the mirror. Leave out --from.");
   if (!current || numberOf(current.name) < state.epoch) return;
-  // An old copy that has been served since may have any epoch. It is recognized by having no intent record (lineage.ts)
-  // for this state or a later one.
+  // A high epoch does not prove the store up to date: an old copy that has been served since may have any epoch. Such a
+  // copy has no record of uploading this state or a later one (`hasIntent`), and may be replaced.
   if (current.name !== state.manifestName && !(await hasIntent(volume, state))) return;
   throw new RebuildRefusedError(
     "Its own history is no older than the mirror's. `safefile restore` brings lost files back from it, " +
@@ -43,7 +54,7 @@ export async function assertReplaceable(volume: Volume, state: MirrorState, watc
   );
 }
 
-/** The changes after `state` that the old journals still name. */
+/** Describes the changes that the rebuild loses: those in the old journals that are newer than `state`. */
 export async function lostChangesOf(volume: Volume, state: MirrorState): Promise<string[]> {
   const lines: string[] = [];
   let count = 0;
@@ -64,7 +75,9 @@ export async function setAside(volume: Volume, aside: string, staying: readonly 
   await volume.syncAll();
 }
 
-/** The mirror's last state, which the next upload must sort after, even if the rebuild has chosen an earlier one. */
+/**
+ * The last state in the mirror. The next upload must sort after it, even if the rebuild has chosen an earlier state.
+ */
 export interface MirrorEnd {
   readonly url: string;
   readonly last: StateName;
@@ -72,7 +85,7 @@ export interface MirrorEnd {
   readonly newest: MirrorState;
 }
 
-/** `reader` reads the current objects of the mirror. */
+/** Finds the last state in the mirror. `reader` must show the mirror as it is now, not older object versions. */
 export async function mirrorEndOf(reader: MirrorReader, chosen: MirrorState): Promise<MirrorEnd> {
   const later = (await reader.names(undefined, chosen.key)).filter(
     ({ epoch }) => epoch < chosen.epoch + EPOCHS_AHEAD_MAX,
@@ -93,7 +106,8 @@ export async function continueVolume(
   chosen: MirrorState,
   { url, last, newest }: MirrorEnd,
 ): Promise<void> {
-  // Without tombstones, the shipper would take these schedules for lost, and restore them from the newest state.
+  // Add tombstones for the capture schedules that `newest` has but `chosen` lacks. Otherwise the next upload would
+  // consider those schedules lost, and restore them from the mirror.
   for (const file of newest.schedules)
     if (!chosen.schedules.some(({ place }) => place === file.place)) await new ScheduleFiles(volume).addTombstone(file);
   await continueMirror(volume, url, last);

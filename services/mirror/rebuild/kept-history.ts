@@ -1,4 +1,7 @@
-/** A rebuild in place whose source is the history root: only the tree's `.safefile` is recreated. */
+/**
+ * Rebuilds a volume from its history root, a directory on a second file system that holds the packs and the manifest.
+ * The history root is kept. Only the `.safefile` directory in the served tree is recreated.
+ */
 import assert from "node:assert/strict";
 import { decodeTime } from "ulid";
 import { assertCurrent } from "../../history/manifest/evidence.js";
@@ -35,13 +38,15 @@ import { many, type RebuildReport, timeText } from "./report.js";
 import { RebuildRefusedError } from "./request.js";
 
 const NAMED_MAX = 100;
-/** These jobs have planned their steps for a tree that is gone. */
+/** The job directories that a rebuild deletes, because the plans of those jobs refer to the lost tree. */
 const JOBS_OF_THE_TREE = ["restores", "tree-jobs", "imports"];
 
 const list = async (volume: Volume, directory: string): Promise<string[]> =>
   (await volume.list(volume.control(directory))) ?? [];
 
-/** The id of the volume whose history this is. Throws RebuildRefusedError if it cannot be the source of a rebuild. */
+/**
+ * Returns the volume id stored in a history root. Throws RebuildRefusedError if the id or the manifest is unreadable.
+ */
 export async function idOfHistory(history: Volume, historyPath: string): Promise<string> {
   const mark = await readHistoryMark({ history });
   if (mark && (await new DamagedStore(history).manifest())) return mark.volumeId;
@@ -74,7 +79,7 @@ export async function inspectTree(volume: Volume, keys: readonly PackKey[], watc
   return await lostChanges(volume, archive);
 }
 
-/** The committed changes that the audit trail names, and no pack has. */
+/** Describes the lost changes: those that the audit trail shows as committed, but that no pack contains. */
 async function lostChanges(volume: Volume, archive: Archive): Promise<string[]> {
   const sinceMs = await wholeUntilMs(volume, archive.manifests.known.manifest);
   const end = { timeMs: Number.MAX_SAFE_INTEGER, chain: "", sequence: 0 };
@@ -123,14 +128,14 @@ export async function continueHistory(
   if (kept > 0)
     report.say(`${volume.roots?.historyPath}/found has ${many(kept, "content")} of changes that no pack has.`);
   for (const name of JOBS_OF_THE_TREE) await removeTree(volume, name);
-  // Drop the schedules' past runs, so that each captures the current files at once.
+  // Remove the past runs of the capture schedules, so that each schedule is due at once and captures the current files.
   for (const name of await list(volume, SCHEDULES))
     if (/\.\d+$/.test(name)) await removeTree(volume, `${SCHEDULES}/${name}`);
   const { keptForRepair, forgottenPacks } = manifest;
-  // A later capture may have had some of its revisions in a journal.
+  // Drop the captures after `timeMs`. Some of their revisions may have been only in the lost journals.
   const captures = capturedUntil(manifest.captures, timeMs);
   await installManifest(volume, { ...firstManifest(manifest, 0), keptForRepair, forgottenPacks, captures });
-  // The next replica keeps the keys in Redis, and rebuilds the index.
+  // These marks tell the next replica to keep using the volume's Redis key space, and to rebuild the index there.
   await new RebuildMark(volume).set();
   const mark = new RepairMark(volume);
   await mark.begin();

@@ -42,7 +42,7 @@ export interface WrittenTree {
   readonly links: number;
   readonly directories: number;
   readonly sizeBytes: number;
-  /** Directories that have no revision, and so no recorded rights. */
+  /** The number of directories that have no revision, and so no recorded permissions. */
   readonly unrecorded: number;
   readonly unowned: number;
 }
@@ -51,28 +51,28 @@ export interface LiveTreeParts {
   readonly archive: Archive;
   readonly filler: Filler;
   readonly report: RebuildReport;
-  /** By pack that an earlier run has finished: the number of its files whose owner could not be set. */
+  /** The packs whose live files an earlier run has written. The value counts the files whose owner could not be set. */
   readonly written: Readonly<Record<string, number>>;
-  /** All files of this pack are written, though not durably. */
+  /** Called when all live files of `pack` are written. They are not fsynced yet. */
   onWritten(pack: string, unowned: number): void;
 }
 
 /**
- * Writes the entries of a plan: directories, then files pack by pack in the order of their blocks, then hard and
- * symbolic links, and last the rights and times of directories. So no link exists while files are written, and other
- * users see no unfinished tree.
+ * Writes the live tree of a rebuilt volume. Directories come first, then the files, pack by pack in block order. Hard
+ * and symbolic links follow, so that no file is written through a link. The permissions and times of directories come
+ * last, so that other users cannot enter an unfinished tree.
  */
 export class LiveTree {
   private readonly directories: PlannedDirectories;
   private readonly layouts: Layouts;
   private readonly links: FillStep[] = [];
-  /** By `hardLinkId`: the first path, which gets the content. The other paths become hard links to it. */
+  /** For each group of hard links: the first path, which gets the content. The other paths are linked to that path. */
   private readonly firstNames = new Map<string, FilePath>();
   private readonly furtherNames: (PackedFile & { readonly of: FilePath })[] = [];
   private readonly counts = { files: 0, sizeBytes: 0, unowned: 0 };
   private readonly progress: RebuildProgress;
 
-  /** Takes each entry out of `plan` when it has found its record. */
+  /** `plan` is consumed: each entry is removed from it once the entry's record is found in a pack. */
   constructor(
     private readonly parts: LiveTreeParts,
     private readonly plan: RebuildPlan,
@@ -101,14 +101,14 @@ export class LiveTree {
     return { ...this.counts, links: linked, directories: made, unrecorded: directories.unrecorded };
   }
 
-  /** Returns how many steps have succeeded. */
+  /** Runs the steps in order, in batches. Returns how many have succeeded. */
   private async inOrder(steps: readonly FillStep[]): Promise<number> {
     let done = 0;
     for await (const some of batchesOf(steps, TRIP_STEPS_MAX)) done += some.length - (await this.take(some)).size;
     return done;
   }
 
-  /** Returns the paths that were not made. */
+  /** Runs one batch of steps, and reports its problems. Returns the paths that could not be created. */
   private async take(steps: readonly FillStep[], share?: Share): Promise<Set<string>> {
     const { problems, unowned } = await this.parts.filler.run(steps);
     this.counts.unowned += unowned;
@@ -135,11 +135,11 @@ export class LiveTree {
         if (--share.trips === 0 && !share.hasLosses) this.parts.onWritten(share.pack, share.unowned);
       }
     };
-    // Two more than threads, so that the next trips are read while those write.
+    // Run two more workers than there are writer threads, so that the next batches are read while the threads write.
     await allOf(Array.from({ length: this.parts.filler.threads + 2 }, worker));
   }
 
-  /** A name that cannot become a hard link is written as a file of its own. */
+  /** Creates the hard links. If a link cannot be created, the path is written as a separate copy. */
   private async linkFiles(): Promise<void> {
     const { filler, report } = this.parts;
     const share = { pack: "", trips: 0, unowned: 0, hasLosses: false };
@@ -225,7 +225,7 @@ export class LiveTree {
     if (id && !of) this.firstNames.set(id, path);
   }
 
-  /** Returns the files that are written. */
+  /** Writes a batch of small files, and returns those that were written successfully. */
   private async writeSmall(files: readonly PackedFile[], share: Share): Promise<PackedFile[]> {
     const sizeBytes = bytesOf(files);
     const arena = Buffer.allocUnsafeSlow(sizeBytes);
@@ -271,7 +271,7 @@ export class LiveTree {
         if ((await writing).size > 0) return [];
         const attributes = end === content.sizeBytes ? attributesOf(file) : undefined;
         writing = this.take([{ is: "file", path, offset, bytes, attributes }], share);
-        // A failure is thrown where `writing` is next awaited.
+        // Avoid an unhandled rejection. The error is still thrown where `writing` is next awaited.
         writing.catch(() => undefined);
         this.progress.doneBytes += end - offset;
         [bytes, offset] = [[], end];
@@ -310,7 +310,8 @@ const bytesOf = (files: readonly PackedFile[]): number =>
 /** Sorts files by pack block, and splits them into batches. A large file is a batch of its own. */
 function tripsOf(files: readonly PackedFile[]): PackedFile[][] {
   const placed = files.map((file) => {
-    // Sort by the last piece: the first one is more often shared with other files.
+    // Sort by the block of the file's last chunk. The first chunk is more often deduplicated against another file, and
+    // then lies far from the rest.
     const last = file.body === "lost" || isDelta(file.body) ? undefined : file.body.at(-1);
     return { file, block: last?.block ?? -1 };
   });

@@ -8,8 +8,8 @@ import { markClosed } from "./first-manifest.js";
 
 /**
  * Rebuilds the head tables (each path's newest revision) from the readable parts of tables and packs, as a repair does.
- * Readers can fall back from a damaged table to the packs only if all packs are readable. With both damaged, no path
- * could be listed without this.
+ * Readers can fall back from a damaged table to the packs only if all packs are readable. So if both a table and a pack
+ * are damaged, paths can be listed only after this function has run.
  */
 export async function makeHeads(packs: Packs): Promise<void> {
   const { volume } = packs;

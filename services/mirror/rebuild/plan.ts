@@ -15,7 +15,7 @@ import type { RebuildReport } from "./report.js";
 
 const LOOKUPS_PARALLEL = 16;
 
-/** The revision that a live path gets. */
+/** The revision that a rebuild writes to a live path. */
 export interface PlannedRevision {
   readonly revision: number;
   readonly type: "file" | "link" | "directory";
@@ -25,22 +25,25 @@ export interface PlannedRevision {
   readonly isOfSnapshot: boolean;
 }
 
-/** Which revision each live path gets. No entry lies below a file or a link. */
+/** Which revision a rebuild writes to each live path. No entry has an ancestor that is planned as a file or link. */
 export interface RebuildPlan {
   readonly entries: Map<FilePath, PlannedRevision>;
   /** Implicitly created directories, which have no revision and must be created even if they stay empty. */
   readonly emptied: readonly FilePath[];
-  /** How many paths have another revision in the snapshot than their newest. */
+  /** The number of paths whose revision in the chosen snapshot is not their newest revision (their head). */
   readonly behindHeads: number;
 }
 
 export interface RebuildSelection {
   readonly tree: FilePath | "";
-  /** Selects the revision of each path that it covers. All other paths get their newest revision. */
+  /** The snapshot to rebuild. Paths that it does not cover get their newest revision. */
   readonly snapshot: Snapshot | undefined;
 }
 
-/** Reads the head tables, and for a snapshot the records of the paths that may have changed since. */
+/**
+ * Builds the plan from the head tables, which list each path's newest revision. With a snapshot, it also reads the
+ * records of the paths that may have changed since the snapshot.
+ */
 export async function planRebuild(
   archive: Archive,
   { tree, snapshot }: RebuildSelection,
@@ -70,7 +73,7 @@ export async function planRebuild(
   return { entries, emptied: await parents.beside(entries, tree), behindHeads };
 }
 
-/** Returns how many of the paths have another revision in the snapshot than their head. */
+/** Plans the paths that may have changed since the snapshot. Returns how many of them have really changed. */
 async function planDoubtful(
   archive: Archive,
   snapshot: Snapshot,
@@ -92,7 +95,10 @@ async function planDoubtful(
   return behindHeads;
 }
 
-/** For a path that has changed often since the snapshot, or whose later changes are damaged. */
+/**
+ * Searches the packs for a path's revision in the snapshot. This is the fallback if the batch lookup fails, because the
+ * path has changed often since the snapshot or its later records are damaged.
+ */
 async function searched(archive: Archive, { generation }: Snapshot, path: FilePath): Promise<SnapshotState> {
   const revision = await archive.revisionAt(path, generation).catch(ignoreDamage);
   if (revision === 0) return "none";
@@ -103,7 +109,7 @@ async function searched(archive: Archive, { generation }: Snapshot, path: FilePa
 export const hasEntryIn = ({ entries }: RebuildPlan, tree: string): boolean =>
   [...entries.keys()].some((path) => isWithin(path, tree));
 
-/** The heads of `tree`, and of the directories above it, which have their own rights. */
+/** Yields the heads in `tree`, and those of its ancestor directories, whose permissions are restored too. */
 async function* headsAround(archive: Archive, tree: FilePath | ""): AsyncGenerator<HeadEntry> {
   for (const above of ancestorsOf(tree as FilePath)) {
     const head = await archive.headOf(above);
@@ -113,8 +119,8 @@ async function* headsAround(archive: Archive, tree: FilePath | ""): AsyncGenerat
 }
 
 /**
- * Another program may have put a directory in the place of a file or link, or the other way round, and no capture has
- * recorded the deletion. Then heads contradict each other, and the later one tells what was there.
+ * Resolves contradictions such as a planned file `a` and a planned file `a/b`. They arise when another program has
+ * replaced a file by a directory or the reverse, and no capture has recorded the deletion. The later revision wins.
  */
 function dropReplaced(entries: Map<FilePath, PlannedRevision>, report: RebuildReport): void {
   const replaced = new Set<FilePath>();

@@ -35,7 +35,10 @@ import { assertMayTake, assertSameRoots, setHistoryAside } from "./second-root.j
 
 const DIRECTORY = "rebuild";
 const NOTE = `${DIRECTORY}/note`;
-/** A file with an `OldStore`. It is renamed from CLEARING to CLEARED once the old store has been moved aside. */
+/**
+ * The state file of an in-place rebuild, which first moves the old store (the contents of `.safefile/`) aside. The file
+ * holds an `OldStore`, and is renamed from CLEARING to CLEARED once the move is done.
+ */
 const CLEARING = `${DIRECTORY}/clearing`;
 const CLEARED = `${DIRECTORY}/cleared`;
 
@@ -48,24 +51,27 @@ export interface Site {
   readonly historyRoot?: string | undefined;
 }
 
-/** What a rebuild in place needs to take a directory. */
+/** What an in-place rebuild needs in order to take over an existing directory. */
 export interface InPlaceTakeover {
   readonly volumeId: string;
-  /** Returns the lost changes that the old store names. Throws RebuildRefusedError if that store has to stay. */
+  /**
+   * Describes the changes in the old store that the rebuild loses. Throws RebuildRefusedError if the old store must not
+   * be replaced.
+   */
   inspect(volume: Volume): Promise<string[]>;
 }
 
 const RebuildCheckpoint = z.object({
-  /** `optionsOf` the request. */
+  /** The command-line options that select what is rebuilt. A resumed run must have the same options. */
   options: z.string(),
-  /** The state has all changes that were acknowledged before this time. */
+  /** The state (the version of the history being rebuilt) has all changes acknowledged before this time. */
   timeMs: z.number(),
   schedules: z.number(),
-  /** What was lost in choosing and fetching the state. */
+  /** Descriptions of the data losses found while the state was chosen and downloaded. */
   losses: z.array(z.string()),
-  /** By pack whose live files are durable: the number of files whose owner could not be set. */
+  /** The packs whose live files are written and synced. The value counts the files whose owner could not be set. */
   written: z.record(z.string(), z.number()),
-  /** In place: the directory had live entries, so none is written. */
+  /** Set if an in-place rebuild has found live files in the directory. It then writes no live files. */
   keepsFiles: z.boolean().optional(),
 });
 /** How far a rebuild has come. It is first written when a state is fetched, before any live entry is made. */
@@ -117,20 +123,26 @@ export class RebuildDirectory implements AsyncDisposable {
     return await isInPlace(volume).finally(() => volume.close());
   }
 
-  /** Call `hasBegun` first. */
+  /**
+   * Opens and locks the directory for a new or resumed rebuild. Call `hasBegun` first, which rejects other contents.
+   */
   static open(site: Site): Promise<RebuildDirectory> {
     return RebuildDirectory.take(site, async (volume, lock) => {
       if (volume.roots && !(await formatLeft(volume))) await assertUnused(volume.roots, true);
       else await assertSameRoots(volume);
       await createFormat(volume, 3, [REBUILDING]);
-      // Throws if a replica has made this a volume meanwhile, or another rebuild has finished here.
+      // `isRebuilding` is called for its error: it throws if a replica or another rebuild has turned the directory into
+      // a volume meanwhile. The check is repeated under the lock.
       await isRebuilding(volume);
       await lock();
       await isRebuilding(volume);
     });
   }
 
-  /** Without `takeover`, it goes on with the rebuild that has begun. With `keepsHistory`, the history root stays. */
+  /**
+   * Opens and locks the directory for an in-place rebuild. Without `takeover`, it only resumes an interrupted one. With
+   * `keepsHistory`, the history root (the history on a second file system) is not moved aside.
+   */
   static openInPlace(site: Site, takeover?: InPlaceTakeover, keepsHistory = false): Promise<RebuildDirectory> {
     return RebuildDirectory.take(site, async (volume, lock) => {
       await lock();
@@ -138,7 +150,7 @@ export class RebuildDirectory implements AsyncDisposable {
         if (!takeover) throw new RebuildRefusedError("Another rebuild has just ended there.");
         await assertMayTake(volume, takeover.volumeId);
         const old = { keepsHistory, aside: `${FOUND}/${ulid()}.store`, losses: await takeover.inspect(volume) };
-        // The reserve holds no data, and its space may be needed.
+        // Also remove `reserve`, which only sets disk space aside. The rebuild may need that space.
         for (const name of [NOTE, CLEARING, CLEARED, ...inEachRoot(volume, "reserve")]) await removeTree(volume, name);
         await volume.createWith(volume.control(CLEARING), JSON.stringify(old), true);
         await volume.syncAll();
@@ -169,7 +181,7 @@ export class RebuildDirectory implements AsyncDisposable {
     claim: (volume: Volume, lock: () => Promise<void>) => Promise<void>,
   ): Promise<RebuildDirectory> {
     await makeTarget(site.directory).catch(refuseDirectory);
-    // A failed flush also rejects its call, which ends the rebuild.
+    // No handler for fsync failures is passed: the failing call also throws, which ends the rebuild.
     const volume = await openRoots({ ...site, volumeRoot: site.directory });
     let lock: AsyncDisposable | undefined;
     try {
@@ -203,7 +215,7 @@ export class RebuildDirectory implements AsyncDisposable {
     return `${DIRECTORY}/draft.${++this.drafts}`;
   }
 
-  /** Undefined unless the rebuild is in place. */
+  /** Reads where the old store was moved, and its lost changes. Undefined unless the rebuild is in place. */
   oldStore() {
     return readOldStore(this.volume, CLEARED);
   }
@@ -255,7 +267,10 @@ async function readOldStore(volume: Volume, name: string) {
   return bytes && OldStore.parse(JSON.parse(bytes.toString()));
 }
 
-/** Throws RebuildRefusedError for an unfinished rebuild that is not in place, and FormatError for a newer version. */
+/**
+ * Whether an in-place rebuild has begun. Throws RebuildRefusedError for an unfinished rebuild that is not in place, and
+ * FormatError for a newer version.
+ */
 async function isInPlace(volume: Volume): Promise<boolean> {
   const format = await formatLeft(volume);
   if (format?.features.includes(REBUILDING_IN_PLACE)) return true;
@@ -265,7 +280,7 @@ async function isInPlace(volume: Volume): Promise<boolean> {
   return false;
 }
 
-/** False for a `.safefile` that was never used. Throws RebuildRefusedError for a volume. */
+/** Whether a rebuild has begun. False for an unused `.safefile`. Throws RebuildRefusedError for an existing volume. */
 async function isRebuilding(volume: Volume): Promise<boolean> {
   if (!(await wasServed(volume))) return false;
   const format = await formatOf(volume).catch(() => undefined);

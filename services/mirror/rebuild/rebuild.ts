@@ -1,4 +1,7 @@
-/** Rebuilds a volume from its mirror or history root. docs/internals/rebuild.md has the steps. */
+/**
+ * Rebuilds a lost volume. The source is either a "state" (an uploaded manifest) in the mirror, or the history root (the
+ * volume's history on a second file system). docs/internals/rebuild.md has the steps.
+ */
 import assert from "node:assert/strict";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { Manifests } from "../../history/manifest/manifests.js";
@@ -39,7 +42,7 @@ import { WrittenPacks } from "./written-packs.js";
 
 export interface RebuildSettings extends Site {
   readonly keys: readonly PackKey[];
-  /** For how long a rebuild in place watches the heartbeats of replicas that may still run. */
+  /** How long an in-place rebuild watches for heartbeats, to make sure that no replica is still running. */
   readonly incarnationDeadMs?: number;
 }
 
@@ -47,15 +50,15 @@ const WATCH_MS = 10_000;
 const NOTHING_WRITTEN: WrittenTree = { files: 0, links: 0, directories: 0, sizeBytes: 0, unrecorded: 0, unowned: 0 };
 
 export interface RebuiltVolume extends WrittenTree, RebuildSelection, Pick<RebuildPlan, "behindHeads"> {
-  /** The volume has all that was acknowledged before this time. */
+  /** The rebuilt volume has all changes that were acknowledged before this time. */
   readonly timeMs: number;
   readonly manifest: Manifest;
   /** How many schedules of captures the state has. */
   readonly schedules: number;
   readonly inPlace: boolean;
-  /** The directory had live entries, and they are as they were. */
+  /** Whether the directory already had live files, which the rebuild has left untouched. */
   readonly keepsFiles: boolean;
-  /** With `keepsFiles`: the point at which a restore finds the rebuilt history. */
+  /** Set with `keepsFiles`: the time to pass to a restore in order to bring the live files to the rebuilt state. */
   readonly rebuiltMs?: number | undefined;
   /** The source was the history root. */
   readonly keepsHistory?: true;
@@ -195,7 +198,7 @@ class FromMirror extends Rebuild {
     request: RebuildRequest,
     private readonly asOfMs: number | undefined,
     private readonly reader: MirrorReader,
-    /** The mirror as it is now, where `reader` may show an earlier time. */
+    /** The mirror as it is now. In contrast, `reader` may show a versioned bucket as of an earlier time. */
     private readonly store: MirrorStore,
     report: RebuildReport,
   ) {
@@ -215,7 +218,10 @@ class FromMirror extends Rebuild {
     return rebuilt;
   }
 
-  /** A wrong URL, key, time or snapshot leaves the directory as it was. */
+  /**
+   * Chooses the state, then opens the directory. In this order, a wrong URL, key, time or snapshot fails before the
+   * directory is changed.
+   */
   private async claim(): Promise<{ choice: StateChoice | undefined; opened: RebuildDirectory }> {
     const { directory, volumeKind, incarnationDeadMs = WATCH_MS } = this.settings;
     const { inPlace } = this.request;
@@ -267,7 +273,8 @@ class FromMirror extends Rebuild {
       : undefined;
     if (end && (await readVolumeId(volume)) !== state.format.volumeId)
       throw new RebuildRefusedError("The rebuild has begun with the mirror of another volume. Repeat that one.");
-    // The mirror's expiry relies on generations that never go back.
+    // Continue from the mirror's newest manifest generation, even if an older state is rebuilt. The mirror's garbage
+    // collection assumes that generations never decrease.
     const { generation, epochFloor = 0 } = (end?.newest ?? state).manifest;
     const first = firstManifest(state.manifest, Math.max(newestFloor, epochFloor));
     await installManifest(volume, { ...first, generation: Math.max(generation, first.generation) }, end?.last.epoch);
@@ -289,7 +296,7 @@ class FromMirror extends Rebuild {
     };
   }
 
-  /** Live files of one state must not be mixed with those of another. */
+  /** Refuses to resume with different options, because that would mix the live files of two states. */
   private assertSame({ options, timeMs }: RebuildCheckpoint, asked: string): void {
     if (options === asked) return;
     throw new RebuildRefusedError(

@@ -3,7 +3,7 @@ export interface RebuildProgress {
   readonly step: "search" | "fetch" | "plan" | "write" | "audit" | "flush";
   done: number;
   doneBytes: number;
-  /** 0 where it is not known. */
+  /** The number of items in this step, or 0 if it is unknown. */
   readonly total: number;
   readonly totalBytes: number;
 }
@@ -11,7 +11,7 @@ export interface RebuildProgress {
 /** The progress and the output lines of a running rebuild. */
 export class RebuildReport {
   progress: RebuildProgress = { step: "search", done: 0, doneBytes: 0, total: 0, totalBytes: 0 };
-  /** How many lines "lost" there were. */
+  /** The number of losses reported through `lose`. */
   losses = 0;
 
   constructor(readonly say: (line: string) => void) {}

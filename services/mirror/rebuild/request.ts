@@ -3,7 +3,9 @@ import { parseWhen } from "../../model/when.js";
 
 /** The operator's arguments, as typed. Repeating the same request resumes an interrupted rebuild. */
 export interface RebuildRequest {
-  /** Without it, the history root is the source. */
+  /**
+   * The URL of the mirror. Without it, the source is the history root, the volume's history on a second file system.
+   */
   readonly from?: string | undefined;
   readonly asOf?: string | undefined;
   readonly snapshot?: string | undefined;
@@ -12,7 +14,7 @@ export interface RebuildRequest {
   readonly allowIncomplete?: boolean | undefined;
 }
 
-/** A person has to decide or change something first. The message says what. */
+/** The rebuild cannot proceed until the operator decides or changes something. The message says what. */
 export class RebuildRefusedError extends Error {}
 
 export function timeAskedFor({ asOf }: RebuildRequest, nowMs: number): number | undefined {
@@ -23,7 +25,7 @@ export function timeAskedFor({ asOf }: RebuildRequest, nowMs: number): number | 
   }
 }
 
-/** The tree whose live files are written. People type it with "./" before it or "/" after it, too. */
+/** Returns the tree whose live files are written, from `--path`. A leading "./" and a trailing "/" are removed. */
 export function treeAskedFor({ path = "." }: RebuildRequest): FilePath | "" {
   const tree = path.normalize("NFC").replace(/^(\.\/+)+(?=.)|(?<=.)\/+$/g, "");
   const problem = tree === "." ? undefined : problemOfPath(tree);
@@ -39,7 +41,7 @@ export function otherWayOf({ from = "", asOf }: RebuildRequest): string {
     : " If the bucket keeps versions and was harmed before that time, give --as-of an earlier one.";
 }
 
-/** The options that choose what is rebuilt, as a shell takes them. */
+/** Formats the options that select what is rebuilt as command-line arguments, quoted for a shell. */
 export function optionsOf({ asOf, snapshot, path }: RebuildRequest): string {
   const quoted = (value: string): string =>
     /^[\w./:+@-]+$/.test(value) ? value : `'${value.replaceAll("'", "'\\''")}'`;

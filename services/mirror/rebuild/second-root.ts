@@ -1,4 +1,7 @@
-/** What a rebuild adds for a volume with a history root. */
+/**
+ * The extra steps of a rebuild for a volume with a history root: a directory on a second file system that holds the
+ * volume's history, and is marked with the volume's id.
+ */
 import { assertNotShared } from "../../history/pairing.js";
 import { formatLeft, HISTORY_ROOT } from "../../storage/protocol/format.js";
 import { isMarkOf, readHistoryMark } from "../../storage/protocol/history-mark.js";
@@ -10,11 +13,15 @@ import { setAside } from "./in-place.js";
 import { RebuildRefusedError } from "./request.js";
 
 /**
- * The default of `heartbeatMs`. The rebuild command that error messages suggest runs without the replicas' settings.
+ * The heartbeat interval assumed when checking for running replicas. It is the default of `heartbeatMs`, because the
+ * rebuild command usually runs without the replicas' settings.
  */
 const HEARTBEAT_MS = 2_000;
 
-/** Before a rebuild in place. Throws if the history root is not named, is another volume's, or is in use. */
+/**
+ * Call this before an in-place rebuild. Throws if the volume has a history root but `--history` is missing, or if the
+ * history root belongs to another volume or is in use.
+ */
 export async function assertMayTake(volume: Volume, volumeId: string): Promise<void> {
   const { roots } = volume;
   if (!roots) {
@@ -29,7 +36,7 @@ export async function assertMayTake(volume: Volume, volumeId: string): Promise<v
   await assertNotShared(roots, HEARTBEAT_MS);
 }
 
-/** A rebuild that has begun goes on only with the history root that it has marked. */
+/** Throws unless a resumed rebuild uses the same history root as the run that began it. */
 export async function assertSameRoots(volume: Volume): Promise<void> {
   const { roots } = volume;
   const format = await formatLeft(volume);
@@ -41,7 +48,10 @@ export async function assertSameRoots(volume: Volume): Promise<void> {
   );
 }
 
-/** Moves the old history aside. Other names stay: the directory may be a mount point, or a mistyped argument. */
+/**
+ * Moves the old history to `aside`. Only Safefile's own files are moved: the directory may hold other data if it is a
+ * mount point, or if the operator has mistyped `--history`.
+ */
 export async function setHistoryAside({ history }: Roots, aside: string): Promise<void> {
   const isOwn = (name: string): boolean =>
     HISTORY_NAMES.has(name) || name === PACKED_TIME || name.startsWith("witness.");

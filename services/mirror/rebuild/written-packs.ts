@@ -1,7 +1,7 @@
 import { pause } from "../../model/waiting.js";
 import type { RebuildCheckpoint, RebuildDirectory } from "./rebuild-directory.js";
 
-/** The checkpoint interval. A kill loses this much work, plus the packs in progress. */
+/** The interval between a rebuild's checkpoints. A killed rebuild repeats this much work, plus its unfinished packs. */
 const NOTE_MS = 10_000;
 
 /**

@@ -17,19 +17,23 @@ import {
 const DRAFTS = "drafts";
 const SPARE = "spare";
 const CHUNK_BYTES = 1024 * 1024;
-/** Flushes come this often, so that none takes long. */
+/** A file being written is fsynced each time it has grown by this many bytes, so that no single fsync takes long. */
 const UNSYNCED_BYTES_MAX = 32 * 1024 * 1024;
-/** A call that takes longer counts as hung. */
+/** The timeout for one file system call. A call that exceeds it counts as hung. */
 const CALL_MS_MAX = 60_000;
 
 type Call = <T>(work: () => Promise<T>) => Promise<T>;
 
-/** A mirror in a directory. That must exist: making it could fill the disk below a mount that is missing. */
+/**
+ * A mirror in a directory. The directory must already exist. If it were created on demand, a missing mount would go
+ * unnoticed, and the mirror would fill the underlying disk.
+ */
 export class DirectoryStore implements MirrorStore {
   readonly url: string;
   private readonly root: string;
   /**
-   * The number of hung calls. Each blocks a thread of the pool that the volume also uses, so new calls fail meanwhile.
+   * The number of hung calls. Each blocks a thread of the pool that the volume also uses. To keep the pool from being
+   * exhausted, new calls fail at once while any call is hung.
    */
   private hung = 0;
 
@@ -110,7 +114,8 @@ export class DirectoryStore implements MirrorStore {
     const call = this.calls("cleaned", signal);
     const directory = path.dirname(this.at(key));
     await call(() => this.unlessMissing(unlink(this.at(key))));
-    // Make the delete durable: a state must not reappear after its files are removed, nor a pack after a purge.
+    // Make the delete durable. After a power cut, a manifest must not reappear without its files, and a purged pack
+    // must not reappear at all.
     await call(() => this.unlessMissing(sync(directory)));
     if (key.split("/").length > 2) await call(() => succeeded(rmdir(directory), ["ENOENT", "ENOTEMPTY", "EEXIST"]));
   }
@@ -139,8 +144,8 @@ export class DirectoryStore implements MirrorStore {
   }
 
   /**
-   * True if the parent directory has entries, but not the mirror. An unmounted mirror looks different: its parent is
-   * empty, or it is a dangling link.
+   * Whether the mirror directory was never created, as opposed to being unmounted. That is assumed if the parent
+   * directory has other entries only. With a missing mount, the parent is empty or the mirror is a dangling link.
    */
   async isNotMadeYet(): Promise<boolean> {
     const call = this.calls("listed", undefined);
@@ -149,7 +154,7 @@ export class DirectoryStore implements MirrorStore {
   }
 
   close(): void {
-    // It keeps nothing open between calls.
+    // Nothing to do: this store keeps no file open between calls.
   }
 
   private at(key: string): string {
@@ -201,7 +206,7 @@ export class DirectoryStore implements MirrorStore {
       signal?.addEventListener("abort", onAbort);
       void work()
         .then(resolve, (error: Error) => {
-          // Without the name of the file, so that one cause is one incident.
+          // Strip the file name from the message, so that failures with the same cause are reported as one incident.
           const why = codeOf(error) ? error.message.replace(/, \w+( '.*)?$/s, "") : error.message;
           reject(new MirrorStoreError(this.url, doing, why, error));
         })
@@ -222,11 +227,11 @@ const fileOf = (key: string, { size, mtimeMs }: Stats): StoredFile => ({
   storedMs: mtimeMs,
 });
 
-/** Does not wait: the file system may hang. */
+/** Closes a handle without waiting for the result, because the file system may hang. */
 const release = (handle: FileHandle): void => void handle.close().catch(() => undefined);
 
 async function sync(directory: string): Promise<void> {
   await using handle = await open(directory);
-  // Some file systems of the network have no flush for directories, and need none.
+  // Some network file systems do not support fsync on a directory, and do not need it. Ignore their errors.
   await unless(["EINVAL", "ENOTSUP"], handle.sync());
 }

@@ -5,7 +5,7 @@ import { NamedFileError } from "../../config/named-files.js";
 import { DirectoryStore } from "./directory-store.js";
 import type { MirrorStore } from "./store.js";
 
-/** Does not call the store yet. Throws the RangeError of `parseMirrorUrl`. */
+/** Creates the storage backend for a mirror URL, without contacting it. Throws RangeError for an invalid URL. */
 export async function openStore(url: string, volumeRoot?: string): Promise<MirrorStore> {
   const location = parseMirrorUrl(url);
   if (location.kind === "directory") return new DirectoryStore(location, undefined, volumeRoot);
@@ -14,7 +14,10 @@ export async function openStore(url: string, volumeRoot?: string): Promise<Mirro
   return new S3Store(location);
 }
 
-/** The store of `mirrorUrl`, which is not called yet; none without that setting. Throws NamedFileError. */
+/**
+ * Like `openStore`, for the setting `mirrorUrl`. Returns undefined if it is unset, and throws NamedFileError if it is
+ * invalid.
+ */
 export async function openMirrorStore(config: Config): Promise<MirrorStore | undefined> {
   const problem = mirrorProblem(config);
   if (problem) throw new NamedFileError("mirrorUrl", problem);

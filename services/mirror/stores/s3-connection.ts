@@ -5,13 +5,18 @@ import { agentFor } from "../../config/proxy.js";
 import { abandoning } from "../../model/waiting.js";
 import { type Doing, MirrorStoreError } from "./store.js";
 
-/** The client repeats a request after throttling, a 5xx answer, an error within a 200, or a broken connection. */
+/**
+ * The maximum number of attempts per request. The SDK retries after throttling, a 5xx status, an error in the body of a
+ * 200 response, or a broken connection.
+ */
 const ATTEMPTS_MAX = 6;
 const CONNECT_MS_MAX = 5_000;
 const SILENT_MS_MAX = 30_000;
-/** The default of the SDK's own HTTP agents. */
+/** The maximum number of connections per server. It equals the default of the SDK's own HTTP agents. */
 const SOCKETS_MAX = 50;
-/** S3 rejects an expired session token with 400 and these names, but other bad credentials with 403. */
+/**
+ * The error names for an expired session token. S3 sends them with status 400, unlike other credential errors (403).
+ */
 const OLD_TOKEN = ["ExpiredToken", "InvalidToken", "TokenRefreshRequired"];
 
 export type S3Request<T> = (client: S3Client, options: { abortSignal?: AbortSignal }) => Promise<T>;
@@ -24,7 +29,8 @@ class HandlerByServer extends NodeHttpHandler {
     const [{ protocol, hostname, port }] = call;
     const origin = `${protocol}//${hostname}${port ? `:${port}` : ""}`;
     if (!this.handlers.has(origin)) {
-      // An agent, not its options: for a large put the handler would make an agent of its own, without the proxy.
+      // Pass an agent instance rather than agent options. Given options, the SDK would create a separate agent for
+      // large uploads, which would bypass the proxy.
       const agent = agentFor(new URL(origin), { keepAlive: true, maxSockets: SOCKETS_MAX });
       const limits = { connectionTimeout: CONNECT_MS_MAX, socketTimeout: SILENT_MS_MAX };
       this.handlers.set(origin, new NodeHttpHandler({ ...limits, httpAgent: agent, httpsAgent: agent }));
@@ -64,7 +70,10 @@ export class S3Connection {
     this.handler.destroy();
   }
 
-  /** The SDK caches non-expiring credentials forever. After an auth error, a new client reloads them for one retry. */
+  /**
+   * Sends a request. After an authentication error it retries once with a new client, because the credentials may have
+   * been rotated, and an existing client never reloads credentials that have no expiry.
+   */
   private async send<T>(request: S3Request<T>, options: Parameters<S3Request<T>>[1]): Promise<T> {
     this.client ??= this.newClient();
     const { client } = this;
@@ -82,7 +91,8 @@ export class S3Connection {
     const { location } = this;
     const { endpoint } = location;
     const isOtherServer = Boolean(endpoint || AWS_ENDPOINT_URL_S3 || AWS_ENDPOINT_URL);
-    // The client does not read AWS_DEFAULT_REGION. A signature needs a region, also for a server that has none.
+    // The SDK ignores AWS_DEFAULT_REGION, so read it here. Request signing needs a region even for a non-AWS server, so
+    // such a server gets a default.
     const region = location.region || AWS_REGION || AWS_DEFAULT_REGION || (isOtherServer ? "us-east-1" : undefined);
     return new S3Client({
       ...(endpoint && { endpoint }),
@@ -92,7 +102,8 @@ export class S3Connection {
       forcePathStyle: location.isPathStyle ?? isOtherServer,
       followRegionRedirects: !isOtherServer,
       maxAttempts: ATTEMPTS_MAX,
-      // Many other servers refuse the newer checksums. All know Content-MD5, which Object Lock accepts, too.
+      // Turn off the SDK's default checksums, which many S3-compatible servers reject. Uploads send Content-MD5
+      // instead, which all servers support and which satisfies Object Lock.
       requestChecksumCalculation: "WHEN_REQUIRED",
       responseChecksumValidation: "WHEN_REQUIRED",
       requestHandler: this.handler,
@@ -100,13 +111,13 @@ export class S3Connection {
   }
 }
 
-/** 0 where the server has not answered. */
+/** The HTTP status of a failed request, or 0 if the server has not answered. */
 export const httpStatusOf = (error: unknown): number =>
   (error as Partial<S3ServiceException> | undefined)?.$metadata?.httpStatusCode ?? 0;
 
 export function s3CauseOf(error: unknown): string {
   const { name, message, code } = error as NodeJS.ErrnoException;
-  // An error of the proxy may quote its URL, with the password.
+  // Remove credentials from URLs in the message: a proxy error may quote the proxy's URL with its password.
   const line = (message || code || name)
     .split("\n")[0]!
     .replace(/\/\/[^/\s]*@/g, "//")

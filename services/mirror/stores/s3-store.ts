@@ -30,7 +30,10 @@ import {
   VersionsRefusedError,
 } from "./store.js";
 
-/** S3 takes up to 10,000 parts, of at least 5 MiB but for the last. Some servers want all of them equal. */
+/**
+ * The part size of multipart uploads. S3 allows 10,000 parts, and each except the last must have at least 5 MiB. Some
+ * servers also require parts of equal size.
+ */
 const PART_BYTES = 8 * 1024 * 1024;
 /** After this many parts, the part size doubles every PARTS_A_DOUBLING parts, which allows over a terabyte. */
 const EQUAL_PARTS = 4_000;
@@ -40,13 +43,19 @@ const BREAKS_MAX = 6;
 const PAGE_KEYS_MAX = 1_000;
 /** The timeout for aborting a failed multipart upload. `removeDrafts` cleans up if the abort fails. */
 const ABORT_MS_MAX = 5_000;
-/** Objects of these classes are read only after a restore. GLACIER_IR needs none. */
+/** The storage classes whose objects must be restored before they can be read. GLACIER_IR is readable directly. */
 const ARCHIVES = ["GLACIER", "DEEP_ARCHIVE"];
-/** How servers refuse a listing of versions that they do not know, or do not allow. */
+/** The HTTP statuses with which a server says that listing object versions is unsupported or forbidden. */
 const NO_VERSIONS = [400, 403, 405, 501];
-/** The statuses for an object with a customer-provided key (SSE-C), or with another account's KMS key or owner. */
+/**
+ * The HTTP statuses for an object that this client may not read. The object may be encrypted with a customer-provided
+ * key (SSE-C) or another account's KMS key, or may belong to another account.
+ */
 const DENIED = [400, 403];
-/** An error within a 200, or the page of a proxy, must not pass for a success, a damaged file or an empty mirror. */
+/**
+ * The error message for a successful status without a valid S3 result, such as a proxy's HTML page. Such a response
+ * must not be mistaken for a success, a damaged file or an empty mirror.
+ */
 const NOT_S3 = "the server's answer is no result of S3; check the endpoint and the proxy";
 
 interface Part {
@@ -55,9 +64,7 @@ interface Part {
   readonly isLast: boolean;
 }
 
-/**
- * A mirror in a bucket of S3, or of a server that speaks its protocol. Credentials come from the client's usual chain.
- */
+/** A mirror in a bucket of S3 or an S3-compatible server. Credentials come from the SDK's default provider chain. */
 export class S3Store implements MirrorStore {
   readonly url: string;
   private readonly connection: S3Connection;
@@ -93,7 +100,8 @@ export class S3Store implements MirrorStore {
         try {
           etagOf(await s3.send(command, on));
         } catch (error) {
-          // A repeated request finds no upload if only the answer to the first one was lost.
+          // If the upload was completed but the response was lost, the SDK's retry fails with NoSuchUpload. Treat that
+          // as a success if the object exists with the right size.
           if ((error as Error).name !== "NoSuchUpload") throw error;
           if ((await this.stat(key, signal).catch(() => undefined))?.sizeBytes !== sizeBytes) throw error;
         }
@@ -131,7 +139,7 @@ export class S3Store implements MirrorStore {
         throw new MirrorStoreError(this.url, "read", NOT_S3);
       }
       IfMatch = answer.ETag;
-      // A server that ignores the range sends all of it again.
+      // A server that ignores the Range header sends the whole object. The bytes already yielded are then skipped.
       let at = answer.ContentRange ? position : 0;
       sizeBytes = at + (answer.ContentLength ?? Number.POSITIVE_INFINITY);
       try {
@@ -152,7 +160,7 @@ export class S3Store implements MirrorStore {
     }
   }
 
-  /** Only this call shows the archive tiers of Intelligent-Tiering. A listing does not. */
+  /** Sends a HEAD request. Unlike a listing, it shows whether Intelligent-Tiering has archived the object. */
   async stat(key: string, signal?: AbortSignal): Promise<StoredFile | undefined> {
     const call = this.connection.calls("read", signal);
     const command = new HeadObjectCommand(this.objectOf(key));
@@ -209,13 +217,17 @@ export class S3Store implements MirrorStore {
     await this.connection.calls("cleaned", signal)((s3, on) => s3.send(command, on).catch(unlessNamed("NoSuchKey")));
   }
 
-  /** One page of up to 1,000 for each directory. The next call gets the rest. */
+  /**
+   * Aborts unfinished multipart uploads from before `beforeMs`. One call handles up to 1,000 uploads per directory, and
+   * leaves the rest to later calls.
+   */
   async removeDrafts(beforeMs: number, signal?: AbortSignal): Promise<void> {
     const call = this.connection.calls("cleaned", signal);
     const { bucket: Bucket, prefix } = this.location;
-    // Other uploads in the bucket are not the mirror's.
+    // Only uploads under these prefixes are aborted. Other uploads in the bucket may belong to other programs.
     const own = ["packs", "objects"].map((directory) => `${prefix}${directory}/`);
-    // MinIO takes a prefix for a whole key, and shows its uploads only without one. A policy may forbid that listing.
+    // Also list without a prefix, because MinIO matches the prefix only against whole keys and would return nothing. A
+    // bucket policy may forbid that listing, so its refusal is ignored.
     for (const Prefix of [...own, undefined]) {
       const listing = new ListMultipartUploadsCommand({ Bucket, Prefix });
       const listed = await call((s3, on) =>
@@ -277,7 +289,7 @@ const etagOf = ({ ETag }: { ETag?: string | undefined }): string => present(ETag
 function fileOf(key: string, found: _Object & Pick<HeadObjectOutput, "ArchiveStatus">): StoredFile {
   const { Size: sizeBytes = 0, ETag, LastModified, StorageClass = "", ArchiveStatus } = found;
   const isArchived = ARCHIVES.includes(StorageClass) || ArchiveStatus !== undefined;
-  // Servers and proxies differ in how they quote it.
+  // Normalize the ETag, because servers and proxies differ in its quotes and its `W/` prefix.
   return { key, sizeBytes, tag: ETag?.replace(/^W\/|"/g, ""), storedMs: LastModified?.getTime(), isArchived };
 }
 

@@ -1,49 +1,62 @@
 export interface StoredFile {
-  /** Parts with slashes in between, such as `packs/<name>`. */
+  /** The file's name in the mirror, a slash-separated path such as `packs/<name>`. */
   readonly key: string;
   readonly sizeBytes: number;
-  /** Changes when the file is overwritten, like an ETag. Undefined, like `storedMs`, if the store reports none. */
+  /** A value that changes when the file is overwritten, such as an ETag. Undefined if the store reports none. */
   readonly tag?: string | undefined;
-  /** By the clock of the store. */
+  /** When the file was stored, by the store's clock. Undefined if the store reports no time. */
   readonly storedMs?: number | undefined;
   /** The file is in an archive tier, and is readable only after a restore, which takes hours. */
   readonly isArchived?: boolean;
 }
 
-/** What a key has held from `storedMs` on, in a bucket that keeps versions. */
+/** One version of an object, or a delete marker, in a versioned bucket. */
 export interface StoredVersion extends Pick<StoredFile, "key" | "sizeBytes"> {
   readonly id: string;
   readonly storedMs: number;
   readonly isDeletion: boolean;
 }
 
-/** What a rebuild needs of a store. Each method throws MirrorStoreError, or the reason of its signal. */
+/**
+ * The read-only part of a mirror's storage backend, which suffices for a rebuild. Each method throws MirrorStoreError
+ * on failure, or `signal.reason` when it is aborted.
+ */
 export interface MirrorSource {
-  /** Holds no secret. */
+  /** The mirror's URL. It contains no credentials, so it may appear in messages. */
   readonly url: string;
-  /** Throws MirrorFileMissingError and MirrorFileUnreadableError. Each chunk has a buffer of its own. */
+  /**
+   * Streams a file. Buffers are not reused, so the caller may keep the chunks. Throws MirrorFileMissingError or
+   * MirrorFileUnreadableError.
+   */
   get(key: string, signal?: AbortSignal, versionId?: string): AsyncIterable<Uint8Array>;
-  /** The files at any depth below `directory`, in any order. With `afterKey`, only those that sort behind it. */
+  /** The files at any depth below `directory`, in any order. With `afterKey`, only those that sort after it. */
   list(directory: string, signal?: AbortSignal, afterKey?: string): AsyncIterable<StoredFile>;
-  /** Makes `get` read another version of the file. False if none is left; it then reads the first one again. */
+  /**
+   * Makes `get` read the next stored version of the file. After the last version it returns false, and resets `get` to
+   * the first version.
+   */
   passOver?(key: string): boolean;
 }
 
 /** The storage backend of a mirror. It needs only atomic puts, and list-after-write consistency. */
 export interface MirrorStore extends MirrorSource {
   /**
-   * The file appears whole and durable, or not at all. An error of `chunks` is thrown as it is, and nothing appears.
+   * Stores a file atomically and durably. If `chunks` throws, that error is rethrown unchanged and nothing is stored.
    */
   put(key: string, chunks: AsyncIterable<Uint8Array>, signal?: AbortSignal): Promise<void>;
-  /** Undefined for a file that is missing. Throws MirrorFileDeniedError. */
+  /**
+   * Returns a file's metadata, or undefined if it is missing. Throws MirrorFileDeniedError if access to it is denied.
+   */
   stat(key: string, signal?: AbortSignal): Promise<StoredFile | undefined>;
   /** All versions below `directory`, those of one key newest first. Throws VersionsRefusedError. */
   versions?(directory: string, signal?: AbortSignal): AsyncIterable<StoredVersion>;
-  /** It is no error if the file is gone already. */
+  /** Deletes a file. Succeeds if the file is already gone. */
   remove(key: string, signal?: AbortSignal): Promise<void>;
-  /** Removes what is left of unfinished puts that began before that time. */
+  /** Removes what is left of unfinished puts that began before `beforeMs`. */
   removeDrafts(beforeMs: number, signal?: AbortSignal): Promise<void>;
-  /** Reserves at least `sizeBytes` of free space, in stores that share it with other files. 0 releases it. */
+  /**
+   * Reserves at least `sizeBytes` of free space; 0 releases the reserve. Only for stores whose disk others can fill.
+   */
   keepSpare?(sizeBytes: number, signal?: AbortSignal): Promise<void>;
   /** Whether the mirror's location has never been created, as opposed to being unmounted. */
   isNotMadeYet?(): Promise<boolean>;
@@ -53,7 +66,8 @@ export interface MirrorStore extends MirrorSource {
 export type Doing = "read" | "written" | "listed" | "cleaned";
 
 /**
- * The mirror does not answer, or refuses a call. It has no `code`, so that it never passes for an error of the volume.
+ * The mirror does not answer, or refuses a call. This error has no `code` property, so that callers cannot mistake it
+ * for a file system error of the volume, such as ENOSPC.
  */
 export class MirrorStoreError extends Error {
   constructor(
@@ -79,7 +93,7 @@ export class MirrorFileUnreadableError extends MirrorStoreError {
   }
 }
 
-/** The bucket answers, and refuses this object: it has a foreign encryption key, or a foreign owner. */
+/** The bucket is reachable, but denies access to this object, which has another owner or encryption key. */
 export class MirrorFileDeniedError extends MirrorFileUnreadableError {
   constructor(url: string, key: string, why: string) {
     super(url, key, false, `is refused (${why.replace(/\.$/, "")})`);

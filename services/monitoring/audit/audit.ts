@@ -8,11 +8,11 @@ import type { RetentionLimits } from "./chain-writer.js";
 import { Completion } from "./completion.js";
 import { Trail, type TrailReport } from "./trail.js";
 
-/** The audit trail of a volume, as one replica sees it. Every replica can read it. */
+/** One replica's access to the volume's audit trail. A replica can read the trail even if it records nothing. */
 export interface Audit {
   readonly catalog: Catalog;
   readonly completion: Completion;
-  /** Undefined when this replica records nothing. */
+  /** The writer of this replica's entries. Undefined if recording is turned off. */
   readonly trail: Trail | undefined;
 }
 

@@ -1,21 +1,27 @@
+/**
+ * The audit trail has one hash chain of entries for each run of a replica. A chain is stored in files called segments.
+ * If a replica dies, its missing entries are reconstructed from its journal, and form a separate "recovered" chain.
+ */
 import type { Volume } from "../../volume/volume.js";
 import { decodeEntry, recoveredChainOf, toAnchor } from "./entry.js";
 import { chainsOn, readSegment, type Segment, type SegmentContents, segmentsOf } from "./segment.js";
 
-/** What is read of a segment at first, to find its last entries. */
+/** How many bytes are read from the end of a segment to find its last entries. If that fails, all of it is read. */
 const TAIL_BYTES = 64 * 1024;
-/** How long a replica that was declared dead may still write to its chain, and how far clocks may differ. */
+/**
+ * The grace period for late entries. It allows for clock skew, and for a replica that writes after being declared dead.
+ */
 export const LATE_MS = 600_000;
 
 /** A segment file, with its size and its last entry. */
 export interface SegmentExtent extends Segment {
   readonly sizeBytes: number;
-  /** `firstSequence - 1` when it has no entry. */
+  /** The sequence number of the last entry, or `firstSequence - 1` if the segment is empty. */
   readonly lastSequence: number;
   readonly lastMs: number;
   /**
-   * The anchor (position and hash) of the newest entry known to be durable. A later entry could be lost in a power cut,
-   * which would look like tampering.
+   * The anchor (position and hash) of the newest entry known to be durable. Later entries are not used: a power cut
+   * could lose them, and an anchor of a lost entry would look like tampering.
    */
   readonly anchor: string | undefined;
   readonly hasEnd: boolean;
@@ -26,25 +32,29 @@ export interface Chain {
   /** Oldest first; never empty. */
   readonly segments: readonly SegmentExtent[];
   readonly last: SegmentExtent;
-  /** Whether no change is missing: its replica has ended it, or it was completed from the journal. */
+  /**
+   * Whether every committed change has an entry: the replica has ended the chain cleanly, or a recovered chain exists.
+   */
   readonly isComplete: boolean;
-  /** Whether it no longer grows. */
+  /** Whether the chain can no longer grow. */
   readonly isSettled: boolean;
 }
 
 /**
- * Lists the audit hash chains on the volume (one per run of a replica) and their segments. It rereads only segments
- * that can have grown.
+ * Lists the chains on the volume, and their segments. It caches the result, and rereads only segments that can grow.
  */
 export class Catalog {
   private known = new Map<string, Chain>();
 
   constructor(readonly volume: Volume) {}
 
-  /** Without `isExact`, settled chains may still show segments that retention has removed. */
+  /**
+   * Lists all chains. Without `isExact`, settled chains come from the cache, and may show segments that were removed.
+   */
   async chains({ isExact = false } = {}): Promise<Chain[]> {
     const found = new Map<string, Chain>();
-    // Backwards, so that a recovered chain is known before the one that it completes.
+    // Go in reverse order of names, so that each recovered chain is read before the original chain, which depends on
+    // it.
     for (const name of (await chainsOn(this.volume)).reverse()) {
       const known = this.known.get(name);
       const chain = known?.isSettled && !isExact ? known : await this.read(name, found.get(recoveredChainOf(name)));

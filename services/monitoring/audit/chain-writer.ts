@@ -11,7 +11,7 @@ export interface RetentionLimits {
   readonly auditBytesMax: number;
 }
 
-/** Readers hold whole segments in memory. */
+/** The size at which a new segment (a file of audit entries) is started. Readers hold a whole segment in memory. */
 const SEGMENT_BYTES_MAX = 4 * 1024 * 1024;
 const SEGMENT_MS_MAX = 24 * 3_600_000;
 /** Retention removes whole segments, so each covers at most this fraction of the size and age limits. */
@@ -23,7 +23,10 @@ interface Batch {
   readonly offset: number;
   readonly payloads: Buffer[];
   readonly timesMs: number[];
-  /** Set once a write has begun. A failed write is repeated with the same bytes, which readers may have seen. */
+  /**
+   * Set once a write has begun; no entry is added afterwards. A retry must write the same bytes, because readers may
+   * have seen those of the failed write.
+   */
   isClosed: boolean;
 }
 
@@ -50,7 +53,7 @@ export class ChainWriter implements AsyncDisposable {
     this.sha256 = chain;
   }
 
-  /** The anchor of the last entry. */
+  /** The anchor of the last entry: a string with the chain's name, and the entry's sequence number and hash. */
   get anchor(): string {
     return toAnchor(this.chain, this.sequence, this.sha256);
   }
@@ -83,9 +86,11 @@ export class ChainWriter implements AsyncDisposable {
   }
 
   /**
-   * Resolves when all entries so far are durable. After a failure they stay buffered for the next call. On a full
-   * volume, the reserved space is used for calls that free space (`isFreeing`), and for the chain's first entry,
-   * without which all changes are refused, even deletes.
+   * Resolves when all entries so far are durable. After a failure they stay buffered for the next call.
+   *
+   * On a full volume, the volume's reserved space is used in two cases. One is the entry of an RPC that frees space
+   * (`isFreeing`). The other is the chain's first entry, because the replica refuses all changes, even deletes, until
+   * that entry is durable.
    */
   async flush(isFreeing = false): Promise<void> {
     for (const { sequence } = this; this.durableSequence < sequence; ) {
@@ -100,7 +105,10 @@ export class ChainWriter implements AsyncDisposable {
     return this.write(this.batches[0] as Batch);
   }
 
-  /** Only new files can use the reserved space, so entries that do not fit into the open segment move to a new one. */
+  /**
+   * Writes the next batch, even on a full volume. Only new files can use the reserved space, so entries that do not fit
+   * into the open segment move to a new one.
+   */
   private async writeAnywhere(): Promise<void> {
     const batch = this.batches[0] as Batch;
     if (mayUseReserve() && this.file?.leaf === batch.leaf) await this.endSegment(batch, this.file.handle);
@@ -140,7 +148,10 @@ export class ChainWriter implements AsyncDisposable {
     await this[Symbol.asyncDispose]();
   }
 
-  /** Appends the last entry. It has a write of its own, so that its frame says that all others were durable. */
+  /**
+   * Appends the end marker. The earlier entries are flushed first, so that the marker's frame header records them as
+   * durable. Readers can then tell damage to those entries from a torn write.
+   */
   async end(): Promise<void> {
     await this.flush();
     this.append({ kind: "end" });
@@ -169,7 +180,7 @@ export class ChainWriter implements AsyncDisposable {
     for (const each of [AUDIT_DIRECTORY, directory])
       await succeeded(volume.makeDirectory(volume.control(each)), ["EEXIST"]);
     const name = volume.control(`${directory}/${leaf}`);
-    // The file exists when an earlier attempt failed further down.
+    // Ignore EEXIST: an earlier attempt may have created the file, and then failed in one of the steps below.
     await succeeded(volume.createWith(name, "", false), ["EEXIST"]);
     for (const each of [directory, AUDIT_DIRECTORY, "."]) await volume.syncDirectory(volume.control(each));
     this.file = { leaf, handle: await volume.openWrite(name) };

@@ -1,3 +1,7 @@
+/**
+ * Writes one entry to the audit trail for each committed change. The entry lists the affected paths. For a very large
+ * transaction, it lists only the enclosing subtrees.
+ */
 import { SafeOperationError } from "../../errors/index.js";
 import { NAMED_CHANGES_MAX, PART_CHANGES_MAX } from "../../model/large-change.js";
 import { isWithin } from "../../model/path.js";
@@ -6,11 +10,14 @@ import type { Submission, Submit } from "../../write/pipeline/submit.js";
 import type { CallEntry } from "./entry.js";
 import type { Trail } from "./trail.js";
 
-/** If a request named more paths than this, those within the transaction's subtrees are not listed separately. */
+/**
+ * The most paths from the request that an entry lists in addition to such subtrees. If the request has more, only those
+ * outside the subtrees are listed.
+ */
 const NAMED_MAX = 100;
 /**
- * The limit on the total length of an entry's paths: sources and targets of `PART_CHANGES_MAX` changes, at 4,096
- * characters each.
+ * The limit on the total length of an entry's paths. It allows a source and a target path of 4,096 characters for each
+ * of `PART_CHANGES_MAX` changes.
  */
 const CHARACTERS_MAX = 2 * PART_CHANGES_MAX * 4096;
 
@@ -33,7 +40,10 @@ export function pathsOf(
   return { paths: [...new Set([...reported, ...trees])], pathCount: changeCount };
 }
 
-/** Up to `countMax` source paths of copies and moves. The journal record does not have the source of a copy. */
+/**
+ * Returns up to `countMax` source paths of copies and moves. They are taken from the request, because the journal
+ * record does not store the source of a copy.
+ */
 function sourcesOf({ intents, large }: Submission, countMax: number): string[] {
   const sources = new Set<string>();
   for (const whole of large?.wholes ?? [])
@@ -44,8 +54,8 @@ function sourcesOf({ intents, large }: Submission, countMax: number): string[] {
 }
 
 /**
- * Wraps `submit`, so that each change that commits gets one entry, whatever becomes of its call. `onCommit` supplies
- * what the journal does not know.
+ * Wraps `submit`, so that each committed change gets one audit entry, even if its RPC is cancelled or fails afterwards.
+ * `onCommit` supplies the fields that the journal record lacks, such as the RPC's name.
  */
 export const recording =
   (trail: Trail, submit: Submit, onCommit: (wanted: Submission) => Omit<CallEntry, "kind" | "identity">): Submit =>

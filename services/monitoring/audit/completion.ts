@@ -16,7 +16,10 @@ import { pathsOf } from "./changes.js";
 import { type AuditCoverage, type CallEntry, decodeEntry, entryHashOf, recoveredChainOf, toAnchor } from "./entry.js";
 import { AUDIT_DIRECTORY, chainDirectory, incarnationOfChain, readSegment } from "./segment.js";
 
-/** The journal does not name the RPC. These are the usual ones for each kind of change. */
+/**
+ * The RPC to name in an audit entry that is reconstructed from the journal. The journal does not store the RPC, so this
+ * is the usual RPC for each kind of change.
+ */
 const METHODS: Readonly<Record<ChangeKind, string>> = {
   WRITE: "FileOpsService/WriteFile",
   DELETE: "FileOpsService/DeleteFile",
@@ -38,9 +41,10 @@ interface Missing extends Pick<PathChange, "path" | "revision"> {
 }
 
 /**
- * Recovers the audit entries of changes that a dead replica committed but did not record. The last seal in its hash
- * chain says how far the journal is covered (see `Trail`). Each later or in-doubt operation that committed and has no
- * entry gets one.
+ * Recovers the audit entries of changes that a dead replica committed but did not record. A replica periodically
+ * appends a "seal" entry to its audit hash chain (see `Trail`). The seal's "coverage" is the journal position up to
+ * which all changes have entries, apart from a list of in-doubt operations. So only the later and the in-doubt
+ * operations are checked. Each that has committed without an entry gets one.
  *
  * The entries form a separate chain, because a replica that was wrongly declared dead may still append to its own. One
  * rename publishes that chain, so recovery is idempotent: several replicas may run it at once, crash, and retry.
@@ -58,7 +62,7 @@ export class Completion {
     const failures: unknown[] = [];
     let added = 0;
     for (const chain of await this.catalog.chains()) {
-      // Only the operations of a closed incarnation are all resolved.
+      // Skip an incarnation that is not closed yet, because some of its operations may still commit or abort.
       if (chain.isComplete || !(await volume.stat(volume.control(closedName(incarnationOfChain(chain.name))))))
         continue;
       try {
@@ -121,7 +125,7 @@ export class Completion {
     return [...missing.values()];
   }
 
-  /** All changes of a large transaction, like `Receipt.named`. Undefined if they are too many, or damaged. */
+  /** Reads all changes of a large transaction from the packs. Undefined if they are too many to list, or damaged. */
   private async namedBy({ operation, large }: OperationRecord): Promise<PathChange[] | undefined> {
     if ((large?.changeCount ?? 0) > NAMED_CHANGES_MAX) return undefined;
     const named: PathChange[] = [];
@@ -134,8 +138,8 @@ export class Completion {
   }
 
   /**
-   * Reads a chain backwards to the coverage of its last seal. Returns the last anchor, that coverage, and the
-   * operations audited after it.
+   * Reads a chain backwards, as far as the coverage of its last seal. Returns that coverage, the operations that have
+   * entries after it, and the anchor (position and hash) of the chain's last entry.
    */
   private async endOf({ name, segments }: Chain) {
     const recorded = new Set<string | undefined>();
@@ -178,7 +182,7 @@ export class Completion {
     return committed;
   }
 
-  /** Returns false when another survivor was first. */
+  /** Writes the recovered chain, and renames it into place. Returns false if another replica has already done so. */
   private async publish(chain: string, changes: readonly Missing[], anchor: string | undefined): Promise<boolean> {
     const { volume } = this.catalog;
     // After a crash, the cleanup of this incarnation removes the temporary directory.

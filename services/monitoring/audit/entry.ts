@@ -1,4 +1,7 @@
-/** The entries of the audit trail. Each is JSON in a frame of the journal, with the SHA-256 of the entry before it. */
+/**
+ * The entries of the audit trail. Each entry is JSON, framed like a journal record. It includes the SHA-256 of the
+ * previous entry, so the entries form a hash chain.
+ */
 import { hash } from "node:crypto";
 import { z } from "zod";
 
@@ -12,7 +15,8 @@ export const recoveredChainOf = (chain: string): string => `${chain}r`;
 const ANCHOR = new RegExp(`^(${CHAIN})\\.([1-9]\\d{0,14}):([0-9a-f]{64})$`);
 
 /**
- * An anchor names one entry and its hash. So it covers all entries before it in its chain, and the anchors in those.
+ * An anchor identifies one entry by its position and hash. The hash protects all earlier entries of the chain against
+ * tampering. Those entries may hold anchors of other chains, which extends the protection to them.
  */
 export const toAnchor = (chain: string, sequence: number, sha256: string): string => `${chain}.${sequence}:${sha256}`;
 
@@ -25,15 +29,15 @@ const text = z.string().optional();
 const flag = z.literal(true).optional();
 const whole = z.number().int().nonnegative();
 
-/** What a caller did or was refused. AuditEvent in the protos explains the fields. */
+/** The entry for an API call, whether it succeeded or was refused. `AuditEvent` in the protos explains the fields. */
 const CallEntry = z.object({
   kind: z.literal("call"),
   identity: z.string(),
   method: z.string(),
   paths: z.array(z.string()),
   /**
-   * Set only if `paths` is incomplete. For a committed change, that means a large transaction, and `paths` lists its
-   * subtrees.
+   * The total number of paths, set only if `paths` is incomplete. For a committed change this happens only in a large
+   * transaction, and `paths` then lists the enclosing subtrees.
    */
   pathCount: whole.optional(),
   peer: text,
@@ -43,7 +47,7 @@ const CallEntry = z.object({
   traceId: text,
   lockId: text,
   note: text,
-  /** Missing for OK. */
+  /** The gRPC status of the call. Omitted for OK. */
   status: text,
   reason: text,
   outcome: z.enum(["COMMITTED", "NOT_COMMITTED", "UNKNOWN"]).optional(),
@@ -57,9 +61,9 @@ export type CallEntry = z.infer<typeof CallEntry>;
 
 /** How far a chain covers the journal of its incarnation. */
 const AuditCoverage = z.object({
-  /** Each committed operation up to this record of the journal has its entry, unless it is in `doubts`. */
+  /** A journal sequence number. Each committed operation up to it has an audit entry, or is listed in `doubts`. */
   record: whole,
-  /** The audit entries of all later journal records have a sequence number above this one. */
+  /** An audit sequence number. The entries for all journal records after `record` have higher numbers. */
   entry: whole,
   /** Operations whose outcome their replica did not learn. */
   doubts: z.array(z.string()),
@@ -72,9 +76,13 @@ export type AuditRemoval = z.infer<typeof AuditRemoval>;
 
 const Body = z.discriminatedUnion("kind", [
   CallEntry,
-  /** The anchors of other chains that have grown since the seal before. */
+  /**
+   * A seal is written periodically. It holds the anchors of the other chains that have grown since the previous seal.
+   */
   z.object({ kind: z.literal("seal"), anchors: z.array(z.string()), coverage: AuditCoverage.optional() }),
-  /** The anchor of a seal that has become durable, for watchers. */
+  /**
+   * Announces the anchor of a seal that has become durable, so that clients watching the trail can store it elsewhere.
+   */
   z.object({ kind: z.literal("anchor"), anchor: z.string() }),
   z.object({ kind: z.literal("retention"), removals: z.array(AuditRemoval) }),
   /** Ends a chain that has an entry for every committed change. */
@@ -86,11 +94,11 @@ export type Body = z.infer<typeof Body>;
 const Link = z.object({ timeMs: whole, previous: z.string() });
 export type AuditEntry = Body & z.infer<typeof Link>;
 
-/** `kind` comes first, for `isCall`. */
+/** Encodes an entry. `kind` must be the first field, because `isCall` checks only a prefix of the bytes. */
 export const encodeEntry = ({ kind, ...fields }: Body, timeMs: number, previous: string): Buffer =>
   Buffer.from(JSON.stringify({ kind, timeMs, ...fields, previous }));
 
-/** Undefined for bytes that no replica has written. */
+/** Decodes an entry. Returns undefined if the bytes are not a valid entry. */
 export function decodeEntry(payload: Uint8Array): AuditEntry | undefined {
   try {
     const fields: unknown = JSON.parse(Buffer.from(payload.buffer, payload.byteOffset, payload.length).toString());
@@ -102,7 +110,7 @@ export function decodeEntry(payload: Uint8Array): AuditEntry | undefined {
 
 const CALL = Buffer.from('{"kind":"call"');
 
-/** Tells calls, which are nearly all entries, from the others without decoding them. */
+/** Whether an encoded entry is a call. Nearly all entries are calls, so this lets readers skip them without parsing. */
 export const isCall = (payload: Uint8Array): boolean => CALL.equals(payload.subarray(0, CALL.length));
 
 export const entryHashOf = (payload: Uint8Array): string => hash("sha256", payload);

@@ -1,11 +1,11 @@
 import type { CallEntry } from "./entry.js";
 
 const WINDOW_MS = 10_000;
-/** How many failures of one caller, address and reason get entries of their own in a window. */
+/** How many failed calls with the same caller, address and reason get individual audit entries within WINDOW_MS. */
 const SINGLES_MAX = 100;
-/** The lower limit for anonymous callers, since anyone can make such calls. */
+/** Replaces SINGLES_MAX for anonymous callers. It is smaller because anyone can make such calls. */
 const UNNAMED_SINGLES_MAX = 10;
-/** Failures of further callers in a window are counted together. */
+/** How many combinations of caller, address and reason are tracked per window. Further ones share a summary entry. */
 const CALLERS_MAX = 1_000;
 
 type Kind = Pick<CallEntry, "identity" | "reason">;
@@ -20,7 +20,7 @@ export class Failures {
 
   constructor(private readonly record: (entry: CallEntry) => void) {}
 
-  /** `host` is the caller's address without its port, which changes with each connection. */
+  /** Records or counts a failed call. `host` is the caller's address without the port, which changes per connection. */
   add(entry: CallEntry, host: string): void {
     this.timer ??= setTimeout(() => this.endWindow(), WINDOW_MS).unref();
     const { identity, method, status, reason, outcome } = entry;
@@ -43,7 +43,7 @@ export class Failures {
     return (this.counts.get(keyOf(kind, host)) ?? 0) >= singlesMaxOf(kind);
   }
 
-  /** Records what has been counted. */
+  /** Writes summary entries for the failures that were only counted, and resets the counts. */
   endWindow(): void {
     clearTimeout(this.timer);
     this.timer = undefined;

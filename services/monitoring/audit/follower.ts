@@ -1,3 +1,7 @@
+/**
+ * Streams new entries of the audit trail to a watcher. The trail has one hash chain for each run of a replica, stored
+ * in files called segments. A "position" is the token with which a watcher resumes.
+ */
 import { inSlices } from "../../model/event-loop.js";
 import { pause } from "../../model/waiting.js";
 import { type Catalog, type Chain, LATE_MS } from "./catalog.js";
@@ -13,15 +17,18 @@ export type FollowedEvent = RecordedCall | { readonly anchor: string; readonly t
 interface Reached {
   readonly sequence: number;
   readonly timeMs: number;
-  /** The file and offset to continue from. Resume tokens omit it, so a resumed watch rereads the segment. */
+  /** The segment and offset to continue from. A position omits them, so a resumed watch rereads the segment. */
   readonly next?: { readonly name: string; readonly offset: number };
 }
 
-/** Follows all chains as they grow. The volume is the buffer, so a slow watcher takes no memory. */
+/** Follows all chains as they grow. Entries are read from the volume on demand, so a slow watcher needs no buffer. */
 export class Follower {
   private constructor(
     private readonly catalog: Catalog,
-    /** Chains that ended before this time and are not in `reached` have been read. This keeps positions short. */
+    /**
+     * A chain that ended before this time counts as fully read, unless it is in `reached`. So positions need not list
+     * old chains, and stay short.
+     */
     private horizonMs: number,
     private readonly reached: Map<string, Reached>,
   ) {}
@@ -34,7 +41,7 @@ export class Follower {
     return follower;
   }
 
-  /** Undefined when the text is no `position`. */
+  /** Resumes from a position. Returns undefined if `position` is malformed. */
   static from(catalog: Catalog, position: string): Follower | undefined {
     if (!POSITION.test(position)) return undefined;
     const [horizonMs, ...chains] = position.split(" ");
@@ -50,7 +57,9 @@ export class Follower {
     return [this.horizonMs, ...chains].join(" ");
   }
 
-  /** Yields what is recorded, each with the position behind it, until `signal` is aborted. */
+  /**
+   * Yields new events until `signal` is aborted. Each comes with the position from which to resume after that event.
+   */
   async *follow(pollMs: number, signal: AbortSignal): AsyncGenerator<{ position: string; followed: FollowedEvent }> {
     for (;;) {
       const startMs = Date.now();
@@ -90,7 +99,8 @@ export class Follower {
   }
 
   /**
-   * Advances the horizon, and drops finished chains before it. Everything that existed at `readMs` must have been read.
+   * Advances `horizonMs`, and drops from `reached` the chains that ended before it. The caller must have read all
+   * entries that existed at `readMs`.
    */
   private forget(chains: readonly Chain[], readMs: number): void {
     this.horizonMs = Math.max(this.horizonMs, readMs - LATE_MS);

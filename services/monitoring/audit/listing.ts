@@ -1,3 +1,7 @@
+/**
+ * Lists the calls in the audit trail in time order. The trail has one hash chain for each run of a replica, stored in
+ * files called segments, so a listing merges the segments of all chains.
+ */
 import { inSlices } from "../../model/event-loop.js";
 import type { Catalog, SegmentExtent } from "./catalog.js";
 import { type CallEntry, decodeEntry } from "./entry.js";
@@ -18,7 +22,7 @@ const compare = (left: EntryKey, right: EntryKey): number =>
   left.timeMs - right.timeMs ||
   (left.chain === right.chain ? left.sequence - right.sequence : left.chain < right.chain ? -1 : 1);
 
-/** Yields the calls of all chains from `startMs` on and before `before`, newest first. Notes damaged segments. */
+/** Yields the calls from `startMs` up to, but excluding, `before`, newest first. Adds damaged segments to `damaged`. */
 export async function* callsBefore(
   catalog: Catalog,
   before: EntryKey,
@@ -35,7 +39,8 @@ export async function* callsBefore(
     if (isDamaged || (endOffset < sizeBytes && !growing.has(segment))) damaged.add(segment.name);
     const { chain, lastSequence } = segment;
     const hasKey = chain === before.chain && segment.firstSequence <= before.sequence;
-    // Entries that came after the catalog was read would be out of order.
+    // Skip entries appended after the catalog was read. The merge below relies on the catalog's `lastMs` of each
+    // segment, and would yield newer entries out of order.
     const sequenceMax = hasKey ? Math.min(before.sequence, lastSequence) : lastSequence;
     for await (const { sequence, payload } of inSlices(
       frames.filter((each) => each.sequence <= sequenceMax).reverse(),
@@ -53,7 +58,10 @@ export async function* callsBefore(
     .flatMap(({ segments }) => segments)
     .filter(({ firstMs, lastMs }) => firstMs <= before.timeMs && lastMs >= startMs)
     .sort((left, right) => left.lastMs - right.lastMs);
-  /** Open segments with their next call, the newest last. There is about one for each replica that ran at the time. */
+  /**
+   * The segments being merged, sorted by their next call, the newest last. The list stays short: it has about one
+   * segment for each replica that was running at the time of those calls.
+   */
   const open: { next: RecordedCall; rest: ReturnType<typeof callsIn> }[] = [];
   const advance = async (rest: ReturnType<typeof callsIn>): Promise<void> => {
     const { value: next } = await rest.next();

@@ -1,22 +1,26 @@
+/**
+ * Enforces the age and size limits of the audit trail. The trail has one hash chain for each run of a replica, stored
+ * in files called segments. Retention removes whole segments from the start of a chain.
+ */
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { type Catalog, type Chain, LATE_MS, type SegmentExtent } from "./catalog.js";
 import type { ChainWriter, RetentionLimits } from "./chain-writer.js";
 import { type AuditRemoval, recoveredChainOf } from "./entry.js";
 import { bookkeepingIn, chainDirectory } from "./segment.js";
 
-/** How many segments one round removes. Each is read first, and a replica that drains waits for the round. */
+/** The maximum number of segments removed per run. Each must be read first, and a shutdown waits for the run to end. */
 const SEGMENTS_MAX = 64;
 
 export interface AuditRetention {
   readonly segments: number;
-  /** Whether `auditBytesMax` took entries that `auditKeepMs` would have kept. */
+  /** Whether the size limit `auditBytesMax` forced the removal of entries younger than `auditKeepMs`. */
   readonly isEarly: boolean;
 }
 
 /**
- * Removes the oldest audit segments: from complete chains, and from the chain of `writer` up to `ownSequence`. Other
- * running replicas remove their own. Each removal is recorded durably first, so that verification can distinguish it
- * from tampering.
+ * Removes the oldest audit segments: from the completed chains of ended replicas, and from the chain of `writer` up to
+ * `ownSequence`. Other running replicas remove their own. Each removal is recorded durably first, so that verification
+ * can distinguish it from tampering.
  */
 export async function applyRetention(
   catalog: Catalog,
@@ -29,7 +33,8 @@ export async function applyRetention(
   const chains = await catalog.chains({ isExact: true });
   const removedMs = Date.now();
   const removable = new Set(chains.filter(({ isComplete }) => isComplete).map(({ name }) => name));
-  // Keep a recovered chain as long as its original chain exists, or recovery would run again.
+  // A recovered chain holds the entries that a dead replica failed to write. Keep it as long as the replica's own chain
+  // exists, or those entries would be recovered again.
   for (const { name } of chains) removable.delete(recoveredChainOf(name));
   const old = beyondLimits(chains, nowMs, limits)
     .filter(({ chain, lastSequence }) => (chain === writer.chain ? lastSequence <= ownSequence : removable.has(chain)))
@@ -47,11 +52,11 @@ export async function applyRetention(
   return { segments: old.length, isEarly: old.some(({ lastMs }) => lastMs >= nowMs - limits.auditKeepMs) };
 }
 
-/** The furthest removal of each chain. */
+/** For each chain, returns the removal record with the highest sequence number. */
 export const furthest = (removals: readonly AuditRemoval[]): Map<string, AuditRemoval> =>
   new Map(removals.toSorted((left, right) => left.sequence - right.sequence).map((each) => [each.chain, each]));
 
-/** The segments that are too old or too many, oldest first. */
+/** The segments that must be removed to meet the age and size limits, oldest first. */
 function beyondLimits(chains: readonly Chain[], nowMs: number, limits: RetentionLimits): SegmentExtent[] {
   const dated = chains.flatMap(({ segments }) => {
     // Make the times monotonic, so that only a prefix of a chain is removed even if the clock went backwards.
@@ -72,8 +77,9 @@ function beyondLimits(chains: readonly Chain[], nowMs: number, limits: Retention
 }
 
 /**
- * The removal records in the `old` segments that must be carried forward: their chain still exists, or a seal may still
- * refer to it.
+ * Returns the records of earlier removals that must be written again before the `old` segments are deleted. A record is
+ * still needed if its chain still exists, or if an entry of another chain may still refer to the removed entries.
+ * Without the record, verification would report those entries as missing.
  */
 async function stillNeeded(
   volume: Volume,

@@ -1,4 +1,7 @@
-/** One file of a chain: `audit/<chain>/<first sequence>.<first time>.log`. Within it, time never goes back. */
+/**
+ * A segment is one file of an audit hash chain: `audit/<chain>/<first sequence>.<first time>.log`. Each incarnation
+ * (run of a replica) writes one chain. Within a segment, the times of the entries never decrease.
+ */
 import { inSlices } from "../../model/event-loop.js";
 import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
 import { decodeFrame, FRAME_HEADER_BYTES, type Frame } from "../../storage/journal/frame.js";
@@ -8,14 +11,14 @@ import { type AuditEntry, CHAIN, decodeEntry, isCall } from "./entry.js";
 export const AUDIT_DIRECTORY = "audit";
 const CHAIN_NAME = new RegExp(`^${CHAIN}$`);
 const LEAF = /^(\d{12,15})\.(\d{1,15})\.log$/;
-/** No replica writes a larger file. What lies beyond is not read, and counts as damage. */
+/** The most bytes read from one segment. No replica writes a larger segment, so any excess counts as damage. */
 const READ_BYTES_MAX = 256 * 1024 * 1024;
 /** The offset of the writer's incarnation id in a frame header. */
 const ID_OFFSET = 24;
 
 export interface Segment {
   readonly chain: string;
-  /** Below `.safefile/`. */
+  /** The file name, relative to `.safefile/`. */
   readonly name: string;
   readonly firstSequence: number;
   readonly firstMs: number;
@@ -46,10 +49,10 @@ export interface SegmentContents {
   readonly frames: readonly Frame[];
   readonly sizeBytes: number;
   /**
-   * The offset behind the last frame. What follows is a write that is under way, was torn by a crash, or is damaged.
+   * The offset at which the last valid frame ends. Any later bytes are still being written, are torn, or are damaged.
    */
   readonly endOffset: number;
-  /** Whether bytes between the frames are no valid frame. */
+  /** Whether there are invalid bytes before or between the valid frames. */
   readonly isDamaged: boolean;
 }
 
@@ -67,7 +70,8 @@ export async function readSegment(volume: Volume, segment: Segment, offset = 0):
   let end = offset < 0 && from > 0 ? (found[0]?.at ?? 0) : 0;
   let isDamaged = false;
   for (const { frame, at } of found) {
-    // The pages of an unsynced write can reach the disk in any order. A hole there is a torn tail, not corruption.
+    // Stop at a gap unless a later frame says that the missing entries were durable. The pages of an unsynced write can
+    // reach the disk in any order, so such a gap is a torn tail, not corruption.
     if (at !== end && durableSequence <= (frames.at(-1)?.sequence ?? segment.firstSequence - 1)) break;
     isDamaged ||= at !== end;
     frames.push(frame);
@@ -85,8 +89,8 @@ async function readFrom(volume: Volume, { name }: Segment, offset: number) {
 }
 
 /**
- * Yields all valid frames, resynchronizing after damage. A caller's text cannot imitate a frame header, since JSON has
- * no zero bytes.
+ * Yields all valid frames. After damage it searches for the next frame header. Text that an API caller has put into an
+ * entry cannot pass for a header, because a header contains zero bytes and JSON does not.
  */
 function* framesIn(bytes: Buffer, { chain }: Segment): Generator<{ frame: Frame; at: number }> {
   const id = incarnationBytes(incarnationOfChain(chain));

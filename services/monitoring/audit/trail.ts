@@ -5,20 +5,22 @@ import type { AuditCoverage, CallEntry } from "./entry.js";
 import { Failures } from "./failures.js";
 import { type AuditRetention, applyRetention } from "./retention.js";
 
-/** How long entries wait for others, to share a flush. */
+/** How long audit entries are buffered, so that several share one fsync. */
 const FLUSH_MS = 100;
 /** The most bytes to buffer while writes fail. Beyond it, changes are refused, and other calls are only counted. */
 const PENDING_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * The most operations with an unknown outcome that a seal lists. Further ones stay open, so the coverage stops
- * advancing.
+ * The maximum number of operations with an unknown outcome that are listed for crash recovery. Further ones are treated
+ * as still running, so recovery finds them by scanning more of the journal (see `Trail`).
  */
 const DOUBTS_MAX = 1_000;
 
 export interface TrailReport {
-  /** Receives each durable anchor, to keep it off the volume. */
+  /** Receives each anchor (position and hash of a durable entry), to store it outside the volume as tamper evidence. */
   anchored(anchor: string): void;
-  /** Entries cannot be written; they are tried again. Called once until `written`. */
+  /**
+   * Called when entries cannot be written. The write is retried, and this is not called again until after `written`.
+   */
   failed(error: unknown): void;
   written(): void;
 }
@@ -44,7 +46,7 @@ export class Trail {
   /** Changes that may have a record in the journal and have no entry yet, oldest first. */
   private readonly open = new Set<OpenChange>();
   private readonly doubts: string[] = [];
-  /** The anchors of other chains that a seal has already. */
+  /** The anchors of other chains that an earlier seal already contains. The next seal omits them. */
   private sealed = new Set<string>();
   /** Crash recovery reads the entries after this sequence number, so retention must keep them. */
   private coveredEntry = 0;
@@ -72,8 +74,8 @@ export class Trail {
   }
 
   /**
-   * The error for new changes while the buffer is full or no entry is durable yet. Recovery only completes chains that
-   * exist on the volume.
+   * The error with which new changes must be refused, if any. They are refused while the buffer is full. They are also
+   * refused until the chain's first entry is durable, because crash recovery only completes chains that exist on disk.
    */
   get refusal(): SafeOperationError | undefined {
     const { durableSequence, pendingBytes } = this.writer;
@@ -122,7 +124,7 @@ export class Trail {
     if (count > 0) this.record({ kind: "call", identity: "", method: "", paths: [], status: "UNKNOWN", note, count });
   }
 
-  /** Records how far the other chains have come, so that none can be cut or removed unnoticed. Returns the anchor. */
+  /** Writes a seal with the latest anchors of the other chains. Returns the seal's own anchor. */
   async seal(): Promise<string> {
     // Flush first, so that seals do not pile up in memory while writes fail.
     await this.flush();

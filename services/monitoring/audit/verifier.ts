@@ -1,3 +1,7 @@
+/**
+ * Detects tampering with the audit trail. The trail has one hash chain for each run of a replica. An "anchor" is the
+ * position and hash of one entry. Each chain periodically records anchors of the other chains, in "seal" entries.
+ */
 import { inSlices } from "../../model/event-loop.js";
 import { shownName } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
@@ -7,8 +11,8 @@ import { bookkeepingIn, chainsOn, readSegment, segmentsOf } from "./segment.js";
 
 const PROBLEMS_MAX = 100;
 /**
- * How many anchors (recorded hashes) are checked per pair of chains. The newest suffice, since a hash covers all
- * earlier entries.
+ * How many of the anchors that one chain holds of another chain are checked. The newest suffice, since an entry's hash
+ * covers all earlier entries.
  */
 const ANCHORS_MAX = 16;
 const GIVEN = "its anchor";
@@ -24,7 +28,7 @@ export interface AuditVerdict {
   removedMs: number | undefined;
 }
 
-/** Entries that are not there. That is a problem unless retention has removed them. */
+/** A range of entries that is missing from a chain. It is a problem unless retention has removed those entries. */
 interface Absence {
   readonly chain: string;
   readonly from: number;
@@ -44,7 +48,7 @@ class Verifier {
     startMs: undefined,
     removedMs: undefined,
   };
-  /** The hashes that entries must have, by chain and sequence, each with its source. Compared ones are taken out. */
+  /** The anchors still to be checked: chain → sequence number → expected hash → where the anchor came from. */
   private readonly expected = new Map<string, Map<number, Map<string, string>>>();
   private removals = new Map<string, AuditRemoval>();
   private readonly absences: Absence[] = [];
@@ -55,14 +59,14 @@ class Verifier {
   ) {}
 
   async run(anchors: readonly string[]): Promise<AuditVerdict> {
-    // Read the seals (entries with the hashes of other chains) first, so that every entry they refer to exists when its
-    // chain is read.
+    // Read the seals before the chains. Otherwise a new seal could refer to an entry that was appended after its chain
+    // was read, and that entry would seem to be missing.
     await this.readBookkeeping((anchor, chain) => this.expect(anchor, `a seal in chain ${chain}`));
     for (const anchor of anchors) this.expect(anchor, GIVEN);
     for (const chain of new Set([...(await chainsOn(this.volume)), ...this.expected.keys()])) await this.check(chain);
     const removedOf = (chain: string): number => this.removals.get(chain)?.sequence ?? 0;
     const unexplained = (): Absence[] => this.absences.filter(({ chain, to }) => to > removedOf(chain));
-    // Retention may have run meanwhile.
+    // Retention may have removed the missing entries during the check, so read its removal records again.
     if (unexplained().length > 0) await this.readBookkeeping(() => undefined);
     for (const { chain, from, to } of unexplained())
       this.problem(`Entries ${Math.max(from, removedOf(chain) + 1)} to ${to} of chain ${chain} are missing.`);

@@ -33,15 +33,18 @@ const DescribedEvidence = z.object({
  * the same volume as the files. It never holds their content (I15).
  */
 export const Incident = z.object({
-  /** A ULID. The incident of a dead replica has the id of its incarnation, so that several survivors record it once. */
+  /**
+   * A ULID. The incident for a dead replica uses the id of the incarnation (the replica's run) that died. So it is
+   * stored only once, even if several replicas report the death.
+   */
   id: z.string().regex(/^[0-9A-HJKMNP-TV-Z]{26}$/),
   kind: z.enum(INCIDENT_KINDS),
   createTimeMs: z.number(),
-  /** Missing while the condition lasts. */
+  /** When the incident ended. Undefined while it is still open. */
   resolveTimeMs: z.number().optional(),
-  /** The incarnation that noticed it. */
+  /** The incarnation that noticed the incident. */
   incarnation: z.string(),
-  /** The incarnation that it is about, for the kinds that concern a single one; otherwise empty. */
+  /** The incarnation that the incident is about, such as the one that died. Empty if there is none. */
   subject: z.string().default(""),
   operation: z.string().default(""),
   outcome: z.enum(["COMMITTED", "NOT_COMMITTED", "UNKNOWN"]).optional(),
@@ -49,9 +52,12 @@ export const Incident = z.object({
   revision: z.number().default(0),
   message: z.string(),
   traceId: z.string().default(""),
-  /** The key of `Incidents.open`, by which another replica can resolve it. Missing up to version 0.4.0. */
+  /**
+   * The key that was passed to `Incidents.open`. It tells another replica what to recheck in order to resolve the
+   * incident. Versions up to 0.4.0 did not store it.
+   */
   condition: z.string().optional(),
-  /** For the kind ALARM, which belongs to no replica and lasts until a person closes it. */
+  /** The details for the kind ALARM (mass deletion or damage). An alarm stays open until a person closes it. */
   alarm: z
     .object({
       ...{ files: z.number(), deleted: z.number(), rewritten: z.number(), isGone: z.boolean() },
@@ -63,13 +69,16 @@ export const Incident = z.object({
 });
 export type Incident = z.infer<typeof Incident>;
 
-/** What the part that noticed an incident reports. `Incidents` adds id, time and incarnation. */
+/** The fields that a component supplies when it reports an incident. `Incidents` adds id, time and incarnation. */
 export type Noticed = Partial<Omit<Incident, "id" | "incarnation">> & Pick<Incident, "kind" | "message">;
 
-/** Whether a reader of the incident's path may see it. A replay is about the volume, although it may name a path. */
+/**
+ * Whether the incident concerns only its `path`, so that anyone who may read that path may see it. A REPLAY (recovery
+ * after a power cut) concerns the whole volume, even if it names a path.
+ */
 export const isOfOnePath = ({ path, kind }: Incident): boolean => path !== "" && kind !== "REPLAY";
 
-/** Follows the path in a message about `count` paths. */
+/** The suffix for a message that names only the first of `count` paths, as in "a.txt and 2 more". */
 export const andMore = (count: number): string => (count > 1 ? ` and ${count - 1} more` : "");
 
 /** Removes "and N more" from the message, since a reader of the first path may have no access to the others. */

@@ -9,21 +9,21 @@ export interface IncidentLimits {
 }
 
 const MINUTE_MS = 60_000;
-/** How many records may wait for a slow volume. Further ones are only logged. */
+/** How many incident writes may be queued while the volume is slow. Further incidents are only logged. */
 const QUEUE_MAX = 64;
 
-/** The incidents of one kind within a minute. */
+/** The rate-limit state for one kind of incident during one minute. */
 interface Window {
   readonly startMs: number;
-  /** Keys of what was recorded, so that the same thing is recorded once. */
+  /** The deduplication keys of the incidents recorded in this minute. */
   readonly seen: Set<string>;
-  /** How many may still be recorded. */
+  /** How many more incidents may be recorded in this minute. */
   left: number;
-  /** How many were only counted. */
+  /** How many incidents exceeded the limit, and were only counted. */
   more: number;
 }
 
-/** An incident that lasts until `close`, such as a silent Redis. */
+/** An incident that stays open until `Incidents.close` is called, such as an unreachable Redis server. */
 interface Condition {
   readonly incident: Incident;
   recorded: boolean;
@@ -33,19 +33,19 @@ const outlastsReplica = ({ alarm, condition, kind }: Incident): boolean =>
   alarm !== undefined || condition !== undefined || kind === "CORRUPTION";
 
 /**
- * Records incidents on the volume. No operation waits for a record, and none fails because of one. What cannot be
- * recorded, because the volume is full, read-only or silent, is only logged.
+ * Records incidents on the volume. File operations never wait for these writes, and never fail because of them. If the
+ * volume is full, read-only or unresponsive, an incident is only logged.
  */
 export class Incidents {
-  /** This replica's incarnation. Until it is known, incidents wait in the queue. */
+  /** The id of this run of the replica (its incarnation). Until the id is set, incidents wait in the queue. */
   private recorder = "";
-  /** Called after each record of this replica. Records of other replicas are found by reading the volume. */
+  /** Callbacks that run after this replica has written an incident. They do not run for incidents of other replicas. */
   private readonly listeners = new Set<() => void>();
   private readonly windows = new Map<IncidentKind, Window>();
   private readonly conditions = new Map<string, Condition>();
   private readonly queue: (() => Promise<unknown>)[] = [];
   private working: Promise<void> | undefined;
-  /** A condition has begun, or has ended. */
+  /** Emitted when a condition is opened or closed. */
   readonly conditionChanged = new Emitter<[incident: Incident]>();
   /** Emitted by every `close`, even if the condition was not open in this replica. */
   readonly closed = new Emitter<[key: string]>();
@@ -65,7 +65,7 @@ export class Incidents {
     if (this.queue.length > 0) this.working ??= this.work();
   }
 
-  /** Records an event that is over already. The same `key` is recorded once within a minute. */
+  /** Records a one-off event, subject to the rate limit. Events with the same `key` are recorded once per minute. */
   report(noticed: Noticed, key?: string): void {
     const window = this.windowOf(noticed.kind);
     if (key !== undefined && window.seen.has(key)) return;
@@ -78,7 +78,9 @@ export class Incidents {
     this.enqueue(this.complete({ resolveTimeMs: Date.now(), ...noticed }));
   }
 
-  /** Records an event that must not be left out however many there are. Returns when it is on the volume, or logged. */
+  /**
+   * Like `report`, but without the rate limit. Resolves once the incident is on the volume, or the failure is logged.
+   */
   async record(noticed: Noticed): Promise<void> {
     const incident = this.complete({ resolveTimeMs: Date.now(), ...noticed });
     await this.attempt(incident.message, () => this.ledger.add(incident));
@@ -111,7 +113,7 @@ export class Incidents {
     });
   }
 
-  /** Records that the condition of `open` is over. */
+  /** Resolves the condition that `open` has recorded under `key`. */
   close(key: string): void {
     this.closed.emit(key);
     const condition = this.conditions.get(key);
@@ -129,15 +131,18 @@ export class Incidents {
     return this.conditions.has(key);
   }
 
-  /** For a replica that stops: tries again to record its open conditions, so that another one can resolve them. */
+  /**
+   * Retries writing the open conditions that are not on the volume yet. Call this at shutdown, so that another replica
+   * can find and resolve them.
+   */
   recordOpen(): void {
     for (const { incident, recorded } of this.conditions.values()) if (!recorded) this.enqueue(incident);
   }
 
   /**
-   * Records the death of an incarnation (one run of a replica), and resolves those of its incidents that no other
-   * replica can recheck. It is idempotent, and runs before the incarnation is closed, so another replica repeats it
-   * after a crash. Never throws.
+   * Records the death of the incarnation `subject`. It also resolves the open incidents of `subject` that no other
+   * replica can recheck, since those would stay open for ever. If this replica crashes midway, another replica repeats
+   * the call, which is idempotent. Never throws.
    */
   async died(subject: string): Promise<void> {
     const message = `Replica ${subject} died. Each of its unfinished changes was stopped or completed. Look in its log for the reason.`;
@@ -156,7 +161,7 @@ export class Incidents {
     await this.working;
   }
 
-  /** Calls `listener` after each record of this replica; returns a function that ends this. */
+  /** Calls `listener` whenever this replica has written an incident. Returns a function that unsubscribes. */
   listen(listener: () => void): () => void {
     this.listeners.add(listener);
     return () => this.listeners.delete(listener);

@@ -6,11 +6,13 @@ import { succeeded, type Volume } from "../../volume/volume.js";
 import { Incident } from "./incident.js";
 import { encodeSuspects, SUSPECTS_NAME, type Suspects } from "./suspects.js";
 
-/** An incident with the times of its files, which come from the volume's clock and so compare between replicas. */
+/** An incident with the timestamps of its files. The file system sets those, so they are comparable across replicas. */
 export interface LedgerEntry {
   readonly incident: Incident;
   readonly recordedMs: number;
-  /** When its end was recorded; undefined when the incident was over from the start, or still lasts. */
+  /**
+   * When the incident was marked as resolved. Undefined if it is still open, or was already over when it was recorded.
+   */
   readonly resolvedMs: number | undefined;
 }
 
@@ -20,7 +22,7 @@ const RESOLVED = ".resolved";
 const DRAFT = "draft.";
 /** A temporary file older than this was left behind by a crashed replica. */
 const DRAFT_MS_MAX = 3_600_000;
-/** The share of `incidentsMax` that stays when old incidents are removed, so that not every new one removes another. */
+/** The fraction of `incidentsMax` that pruning keeps. The headroom avoids pruning again for each new incident. */
 export const KEPT_PART = 0.9;
 
 interface Leaf {
@@ -33,7 +35,7 @@ interface Leaf {
  * before it gets its name and never changes. A second file, `.resolved`, says that the incident is over.
  */
 export class Ledger {
-  /** What was read from each file. As files never change, one read is enough. */
+  /** A cache of the files' contents, by name. The files never change, so each is read once. */
   private readonly read = new Map<string, Leaf | undefined>();
   private readonly reading = new SingleFlight<readonly LedgerEntry[]>();
   private made = false;
@@ -59,8 +61,8 @@ export class Ledger {
   }
 
   /**
-   * Durably stores which snapshots an alarm has marked as suspect. This is not in the manifest, because version 0.4.0
-   * rejects unknown fields there.
+   * Durably stores which snapshots may contain the damage that an alarm has reported. This is not in the manifest,
+   * because version 0.4.0 rejects unknown fields there.
    */
   async addSuspects(suspects: Suspects): Promise<void> {
     const { name, text } = encodeSuspects(suspects);
@@ -86,7 +88,7 @@ export class Ledger {
   }
 
   private async create(leaf: string, text: string): Promise<boolean> {
-    // Another program may have removed the directory.
+    // Check for the directory even if it was created before, because another program may have removed it.
     if (!this.made || !(await this.volume.stat(this.volume.control(DIRECTORY)))) {
       await succeeded(this.volume.makeDirectory(this.volume.control(DIRECTORY)), ["EEXIST"]);
       await this.volume.syncDirectory(this.volume.control("."));
@@ -116,7 +118,9 @@ export class Ledger {
     return entries.sort((left, right) => order(right).localeCompare(order(left)));
   }
 
-  /** Undefined when the incident was removed meanwhile, or its file is damaged: the others must still be listed. */
+  /**
+   * Reads one incident. Returns undefined if its file is gone or damaged, so that one bad file does not fail a listing.
+   */
   private async entryOf(id: string, isResolved: boolean): Promise<LedgerEntry | undefined> {
     const leaf = await this.leaf(id);
     const resolved = isResolved ? await this.leaf(`${id}${RESOLVED}`) : undefined;

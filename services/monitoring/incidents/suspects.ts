@@ -1,6 +1,9 @@
 /**
- * The name of the file that lists the suspect snapshots of a closed alarm. It contains a digest, to detect corruption,
- * and the range of snapshot ids, to fall back on.
+ * An alarm reports mass deletion or damage in a tree. The snapshots that may contain this damage are its "suspects".
+ * When the alarm is closed, their ids are stored in a file.
+ *
+ * The file's name is `suspects.<incident>.<first id>-<last id>.<digest>`. The digest detects corrupt contents, and
+ * the range of snapshot ids is used in their place.
  */
 import { hash } from "node:crypto";
 import { z } from "zod";
@@ -19,7 +22,9 @@ export function encodeSuspects(suspects: Suspects): { name: string; text: string
   return { name: `suspects.${suspects.incident}.${range}.${digestOf(text)}`, text };
 }
 
-/** A damaged file marks all `snapshots` in its range, whatever their tree. */
+/**
+ * Decodes the file. If it is damaged, all `snapshots` in the id range of its name are suspects, whatever their tree.
+ */
 export function decodeSuspects(name: string, text: string, snapshots: readonly { id: number }[]): Suspects {
   const [, incident = "", first, last, digest] = SUSPECTS_NAME.exec(name) ?? [];
   if (digestOf(text) === digest) return Suspects.parse(JSON.parse(text));

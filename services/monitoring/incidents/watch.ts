@@ -17,15 +17,19 @@ export interface IncidentWatchLimits {
 
 /** The beginning or the end of an incident. */
 interface Happened {
-  /** Names the incident's file: the end of its id, then `i` for the incident or `e` for its end. */
+  /**
+   * A short id for the event: the last characters of the incident's id, then `i` for its beginning or `e` for its end.
+   */
   readonly name: string;
   readonly atMs: number;
   readonly incident: Incident;
 }
 
-/** How late a file may appear after its own time, since caches of network file systems are slow. */
+/** The longest expected delay between a file's timestamp and its appearance in a cached network file system listing. */
 const LATE_MS = 10_000;
-/** How many names from within that time a position holds. With more events than that, some may be sent twice. */
+/**
+ * How many names of events from the last LATE_MS a position holds. If there are more, a resumed watch may repeat some.
+ */
 const NAMES_MAX = 64;
 const NAME_LETTERS = 10;
 const POSITION = /^v1 \d{1,15}( [0-9A-Z]{9}[ie])*$/;
@@ -64,8 +68,9 @@ class Position {
 export const isPosition = (text: string): boolean => Position.parse(text) !== undefined;
 
 /**
- * Yields incidents and their ends as they are recorded, after a position or from now on. The volume itself is the
- * buffer, so a slow caller takes no memory. It gets a gap when incidents that it has not seen were removed (I14).
+ * Yields the beginnings and ends of incidents, starting after the position `from`, or else from now. Events are read
+ * from the volume on demand, so a slow caller needs no buffer (I14). The caller gets a "gap" event if incidents were
+ * pruned before it saw them.
  */
 export async function* watchIncidents(
   incidents: Incidents,
@@ -83,13 +88,13 @@ export async function* watchIncidents(
   if (!resumed) yield { position: position.toString(), event: "heartbeat" };
   let quietSinceMs = performance.now();
   for (;;) {
-    // It listens before the volume is read, so that no record between the read and the wait is missed.
+    // Subscribe before reading the volume, so that an incident recorded between the read and the wait is not missed.
     const woken = Promise.withResolvers<void>();
     using _listening = { [Symbol.dispose]: incidents.listen(() => woken.resolve()) };
     const dueMs = performance.now() + limits.watchPollMs;
     const entries = await abandoning(ledger.all(), signal);
     const oldestMs = Math.min(...entries.map(({ recordedMs }) => recordedMs));
-    // Removing old incidents leaves at least this many. With fewer, none was ever removed.
+    // Pruning keeps KEPT_PART of the limit. So a ledger with fewer incidents than that has never been pruned.
     const wasPruned = entries.length >= Math.floor(ledger.incidentsMax * KEPT_PART);
     if (wasPruned && position.atMs > 0 && position.atMs < oldestMs) {
       position = new Position(oldestMs, []);

@@ -3,12 +3,12 @@ import type { ReplicaStatus } from "./page.js";
 /** One run of a replica, as assessed by the replica that builds the report. */
 export interface JudgedReplica {
   readonly incarnation: string;
-  /** The last status that it wrote. */
+  /** The last status that the replica has written to the volume. */
   readonly status: ReplicaStatus;
   readonly state: ReplicaStatus["state"];
-  /** It has not ended, but its report is overdue. */
+  /** Whether the replica's periodic status is overdue, although the replica has not ended. */
   readonly isSilent: boolean;
-  /** The last time at which it is known to have worked. */
+  /** The last time at which the replica is known to have worked. */
   readonly seenMs: number;
 }
 
@@ -18,7 +18,7 @@ export interface Outage {
   readonly message: string;
   readonly incarnation?: string;
   readonly seenMs?: number;
-  /** The replicas that a Redis server does not answer. */
+  /** For REDIS_UNREACHABLE: the addresses of the replicas that cannot reach the server. */
   readonly replicas?: string[];
 }
 
@@ -27,7 +27,10 @@ export interface AvailabilityReport {
   readonly outages: readonly Outage[];
 }
 
-/** A replica before 0.5.0, or one that does not listen yet, reports no address. */
+/**
+ * The address to show for a replica. A replica reports none before it listens, or if it is older than version 0.5.0.
+ * Its host name and a short id are then shown instead.
+ */
 export const reportedAddressOf = ({ incarnation, status }: Pick<JudgedReplica, "incarnation" | "status">): string =>
   status.address ?? `${status.host}/${incarnation.slice(-4)}`;
 
@@ -45,10 +48,13 @@ export function availabilityOf(replicas: readonly JudgedReplica[]): Availability
 }
 
 /**
- * The replicas that no longer serve and have no successor. No setting says how many replicas there should be, so each
- * start replaces one earlier replica: the one at the same address, or else the last one that left before the start,
- * since containers come back at new addresses. Stopped replicas take part, so that the restart of a healthy replica
- * does not hide a dead one. A replica that has never served neither replaces one nor is missed.
+ * The replicas that no longer serve and have not been replaced. No setting says how many replicas there should be, so
+ * each new replica is assumed to replace one earlier replica. That is the earlier replica with the same address, if
+ * any. Otherwise it is the last replica that ended before the new one started, since containers restart at new
+ * addresses.
+ *
+ * Cleanly stopped replicas can be replaced too. Otherwise restarting a healthy replica would count as replacing a dead
+ * one. Replicas that have never served are ignored.
  */
 function unreplaced(oldestFirst: readonly JudgedReplica[]): JudgedReplica[] {
   let gone: JudgedReplica[] = [];
@@ -65,7 +71,9 @@ function unreplaced(oldestFirst: readonly JudgedReplica[]): JudgedReplica[] {
   return gone;
 }
 
-/** A loopback address or a socket does not say on which host it is. */
+/**
+ * Names a replica in a message. The host is added if the address does not show it, as with loopback or a Unix socket.
+ */
 function nameOf(replica: JudgedReplica): string {
   const address = reportedAddressOf(replica);
   const { host } = replica.status;

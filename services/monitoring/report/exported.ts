@@ -2,7 +2,10 @@ import { INCIDENT_KINDS } from "../incidents/incident.js";
 import { onExport } from "../telemetry/gauges.js";
 import type { ReportSources } from "./reports.js";
 
-/** Exports the present state as metrics. Each source is read by itself, so that a hung one hides no other. */
+/**
+ * Exports the replica's current state as metrics. Each source has its own callback, so that a hung source does not hold
+ * back the metrics of the others.
+ */
 export function exportState(sources: ReportSources): void {
   const { recorder } = sources;
   onExport((observe) => {

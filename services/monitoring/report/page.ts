@@ -1,30 +1,35 @@
+/** The format of a report "page": a file in `.safefile/reports/` with ten minutes of one replica's metrics. */
 import { z } from "zod";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 
 export const MINUTE_MS = 60_000;
-/** The time that one file covers. It is rewritten until that is over, so it must stay small. */
+/**
+ * The period that one page covers. The whole page is rewritten repeatedly during that period, so it must stay small.
+ */
 export const PAGE_MS = 10 * MINUTE_MS;
 export const HOUR_MS = 60 * MINUTE_MS;
 export const WINDOW_MS_MAX = 7 * 24 * HOUR_MS;
 
 const amount = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
 const count = z.int().min(0);
-/** Validated without `z.record`, which would take seconds for the millions of histogram buckets in a week. */
+/**
+ * The counts of a histogram, by bucket. `z.record` is avoided: it would take seconds for a week's millions of buckets.
+ */
 const buckets = z.custom<Record<string, number>>(
   (value) => typeof value === "object" && value !== null && Object.values(value).every(Number.isSafeInteger),
 );
 
-/** A replica at one moment. */
+/** The status of a replica at one moment. */
 const ReplicaStatus = z.object({
   host: z.string(),
-  /** Missing until the replica listens, and for one before 0.5.0. */
+  /** The replica's listening address. Missing until the replica listens, and for versions before 0.5.0. */
   address: z.string().optional(),
   version: z.string(),
   state: z.enum(["RECOVERING", "SERVING", "DRAINING", "STOPPED", "DEAD"]),
   startMs: count,
   timeMs: count,
   journalBytes: count,
-  /** Missing for a replica that has ended. */
+  /** The replica's current workload. Missing for a replica that has ended. */
   load: z
     .object({
       operations: count,
@@ -36,9 +41,9 @@ const ReplicaStatus = z.object({
       callsPerSecond: amount,
       operationsPerSecond: amount,
       processorCores: amount,
-      /** The Redis servers that did not answer its last ping. Missing for a replica before 0.5.0. */
+      /** The Redis servers that did not answer the replica's last ping. Missing for a replica before 0.5.0. */
       redisUnreachable: z.array(z.string()).optional(),
-      /** Missing for a replica before 0.4.0. */
+      /** The running background tasks. Missing for versions before 0.4.0. */
       tasks: z
         .array(
           z.object({ name: z.string(), ageMs: count, awaited: z.object({ what: z.string(), ms: count }).optional() }),
@@ -49,7 +54,7 @@ const ReplicaStatus = z.object({
 });
 export type ReplicaStatus = z.infer<typeof ReplicaStatus>;
 
-/** A file of `.safefile/reports/`: what one replica did in each of ten minutes, and how it was at their end. */
+/** One page: the replica's metrics for each minute, and its status when the page was last written. */
 export const ReportPage = z.object({
   status: ReplicaStatus,
   minutes: z.array(
@@ -74,7 +79,7 @@ export async function readPage(files: ExpendableFiles, name: string): Promise<Re
   }
 }
 
-/** The beginning of the step of `stepMs` that `timeMs` lies in. */
+/** Rounds `timeMs` down to a multiple of `stepMs`. */
 export const startOf = (timeMs: number, stepMs: number): number => timeMs - (timeMs % stepMs);
 
 export const pageName = (timeMs: number, incarnation: string): string => `${startOf(timeMs, PAGE_MS)}.${incarnation}`;

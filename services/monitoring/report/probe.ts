@@ -1,6 +1,6 @@
 import { waitFor } from "../../model/waiting.js";
 
-/** How long a report or an export waits for one answer. */
+/** How long a report or a metrics export waits for the result of one query. */
 const WAIT_MS_MAX = 2_000;
 const PAUSE_MS_MAX = 3_600_000;
 

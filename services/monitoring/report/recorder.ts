@@ -9,7 +9,7 @@ import { HOUR_MS, MINUTE_MS, pageName, type ReplicaStatus, type ReportPage, star
 const UNWRITTEN_MAX = 144;
 /** How many pages the volume keeps: a week of 50 replicas. */
 export const PAGES_MAX = 50_000;
-/** The interval of the timer whose lateness is the delay of the event loop. */
+/** The sampling interval of the event loop delay monitor. */
 const RESOLUTION_MS = 20;
 
 /** The current state of the replica's components. */
@@ -28,9 +28,9 @@ export interface Gauges {
 
 /** Aggregates this replica's metrics per minute, and stores them on the volume, where all replicas read them. */
 export class ReportRecorder {
-  /** The present page, and earlier ones that are not written yet; by name. */
+  /** The current page, and earlier pages that are not written yet, by file name. */
   readonly pages = new Map<string, ReportPage>();
-  /** The delays of the event loop between the last two ticks. */
+  /** The event loop delay, measured between the last two calls of `tick`. */
   delay = { p99Ms: 0, maxMs: 0 };
   private wroteInMs = 0;
   private writing: { readonly sinceMs: number; readonly done: Promise<void> } | undefined;
@@ -53,12 +53,14 @@ export class ReportRecorder {
     this.loop.enable();
   }
 
-  /** How long the volume took for the last page, or has taken for the one under way. */
+  /** The volume's write latency: the duration of the last page write, or of the running write if that is longer. */
   get latencyMs(): number {
     return Math.max(this.wroteInMs, this.writing ? performance.now() - this.writing.sinceMs : 0);
   }
 
-  /** Adds what happened since the last sample to the minute of that sample. */
+  /**
+   * Collects the metrics since the previous sample, and adds them to the minute in which the previous sample was taken.
+   */
   sample(): void {
     const memoryBytes = process.memoryUsage.rss();
     const { user, system } = process.cpuUsage();
@@ -85,7 +87,7 @@ export class ReportRecorder {
     this.minuteMs = Math.max(this.minuteMs, startOf(status.timeMs, MINUTE_MS));
   }
 
-  /** Ends the interval that rates and delays are measured over, and writes unless the last write still lasts. */
+  /** Computes the rates and delays since the previous tick. Then writes the pages, unless a write is still running. */
   async tick(): Promise<void> {
     this.sample();
     const { sinceTick } = this;
@@ -102,7 +104,7 @@ export class ReportRecorder {
     await this.prune();
   }
 
-  /** Writes the present state, after the write that is under way. */
+  /** Waits for any running write, then takes a sample and writes the pages. */
   async publish(): Promise<void> {
     while (this.writing) await this.writing.done.catch(() => undefined);
     this.sample();
@@ -123,7 +125,7 @@ export class ReportRecorder {
     }
   }
 
-  /** Removes the pages of all replicas that no window reaches any more, once an hour. */
+  /** Once an hour, removes the pages of all replicas that are older than the longest period that a report can cover. */
   private async prune(): Promise<void> {
     if (performance.now() < this.pruneDueMs) return;
     this.pruneDueMs = performance.now() + HOUR_MS;
@@ -134,5 +136,5 @@ export class ReportRecorder {
   }
 }
 
-/** Node measures the whole interval of its timer, in nanoseconds. */
+/** Converts a sample of Node's monitor to a delay in ms. The sample includes the timer's interval, so subtract that. */
 const lateMs = (ns: number): number => Math.max(0, ns / 1e6 - RESOLUTION_MS);

@@ -1,3 +1,7 @@
+/**
+ * Builds the health report of the cluster. Each incarnation (one run of a replica) periodically writes its status and
+ * metrics to files on the volume, called pages. An incarnation is "closed" once it has stopped or was declared dead.
+ */
 import type { FileSystem } from "../../volume/file-system.js";
 import type { Incident } from "../incidents/incident.js";
 import type { Figures } from "../telemetry/figures.js";
@@ -9,7 +13,10 @@ import type { Roster } from "./roster.js";
 import type { Window, Windows } from "./windows.js";
 
 const REPLICAS_MAX = 200;
-/** The last status of an ended replica is final at this age. Until then, a network volume may show an earlier one. */
+/**
+ * The age at which the last status of an ended replica may be cached. Until then, a network volume may still return an
+ * earlier status.
+ */
 const FINAL_MS = 600_000;
 
 export interface RedisState {
@@ -36,7 +43,7 @@ export interface ReportSources {
   readonly backupBytes: Probe<Pick<BackupSize, "logicalBytes" | "storedBytes">>;
   readonly locks: Probe<{ readonly held: number; readonly waiting: number }>;
   readonly incidents: Probe<readonly Incident[]>;
-  /** Pings the servers. The next sample of the recorder has those that did not answer. */
+  /** Pings the Redis servers. Those that do not answer are also listed in the next status that `recorder` samples. */
   redis(): Promise<readonly RedisState[]>;
   format(): Promise<{ readonly volumeId: string; readonly version: number }>;
   /** The incarnations that are not closed. */
@@ -52,7 +59,7 @@ export interface ReportedReplica {
 
 type ReplicaJudge = (incarnation: string, status: ReplicaStatus) => JudgedReplica;
 
-/** Makes the report of the cluster. A part that does not answer is left out, with a warning. */
+/** Builds reports. If a source does not answer in time, the report omits its data and has a warning instead. */
 export class Reports {
   constructor(
     private readonly sources: ReportSources,
@@ -62,7 +69,9 @@ export class Reports {
     private readonly overdueMs: number,
   ) {}
 
-  /** The part of the report that `status` and the console's first page ask for. */
+  /**
+   * Returns only the serving count and the outages, as needed by `safefile status` and the web console's start page.
+   */
   async availability(signal: AbortSignal): Promise<AvailabilityReport> {
     const [recorded] = await Promise.all([this.sources.incidents.read(), this.sources.redis()]);
     return (await this.survey(recorded?.value ?? [], signal)).availability;
@@ -110,23 +119,28 @@ export class Reports {
     };
   }
 
-  /** Judges all replicas. `timeMs` is from before the pages are read, so that a slow read makes no replica overdue. */
+  /**
+   * Determines the state of each replica. `timeMs` is from before the pages are read, so that a slow read makes no
+   * replica overdue.
+   */
   private async survey(incidents: readonly Incident[], signal: AbortSignal, timeMs = Date.now()) {
     const { recorder } = this.sources;
     recorder.sample();
     const statuses = await this.roster.read(new Map(recorder.pages), signal);
-    // Listed after the pages, so that a replica which has just begun does not pass for one that has ended.
+    // List the open incarnations after reading the pages. In the other order, a replica that starts in between would
+    // have a page without being listed, and would seem to have ended.
     const open = new Set([recorder.incarnation, ...(await this.sources.incarnations())]);
     const deaths = incidents.filter(({ kind }) => kind === "REPLICA_DEAD");
     const diedMs = new Map(deaths.map(({ subject, createTimeMs }) => [subject, createTimeMs]));
     const judge: ReplicaJudge = (incarnation, status) => {
       const isOverdue = timeMs - status.timeMs > this.overdueMs;
-      // A frozen replica that was declared dead may report once more when it continues.
+      // Cap the time at the recorded death: a paused replica that was declared dead may write one more status.
       const seenMs = Math.min(status.timeMs, diedMs.get(incarnation) ?? status.timeMs);
       const reported = { incarnation, status, seenMs, state: status.state, isSilent: false };
       if (status.state === "STOPPED") return reported;
       if (open.has(incarnation)) return { ...reported, isSilent: isOverdue };
-      // A replica closes its incarnation a little before it ends.
+      // The incarnation is closed, but its status is not STOPPED. That also happens briefly in a clean shutdown, so
+      // report DEAD only if a death was recorded or the status is overdue.
       return { ...reported, state: diedMs.has(incarnation) || isOverdue ? "DEAD" : "DRAINING" };
     };
     const judged = [...statuses].map(([incarnation, status]) => judge(incarnation, status));
@@ -134,7 +148,10 @@ export class Reports {
     return { availability: availabilityOf(judged), open, judge };
   }
 
-  /** This replica, the others that run, then those that ended within the window; newest first. */
+  /**
+   * The replicas to list: this replica, then the other running replicas, then those that ended within the report's time
+   * window. Within each group, the most recently started comes first.
+   */
   private replicasOf(window: Window, judge: ReplicaJudge) {
     const rank = ({ incarnation, status }: ReportedReplica): number =>
       incarnation === this.sources.recorder.incarnation ? 0 : status.load ? 1 : 2;

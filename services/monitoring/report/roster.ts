@@ -1,13 +1,16 @@
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import { parsePageName, type ReplicaStatus, type ReportPage, readPage } from "./page.js";
 
-/** How many incarnations are read, the most recently active first. Only a crash loop makes more within a week. */
+/**
+ * The maximum number of incarnations (runs of replicas) whose status is read; the most recently active are chosen.
+ * Report files are kept for a week, and only a crash loop produces more incarnations in that time.
+ */
 const INCARNATIONS_MAX = 1_000;
 const READS_PARALLEL = 8;
 
 /**
- * The last status of each incarnation (one run of a replica) that has a report file, regardless of the report's time
- * window.
+ * Reads the last status of each incarnation from its newest "page", a report file with ten minutes of metrics. All
+ * pages on the volume are considered, whatever period the requested report covers.
  */
 export class Roster {
   /** The statuses of incarnations that have ended, which need no second read. */

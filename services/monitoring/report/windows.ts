@@ -16,25 +16,30 @@ import { PAGES_MAX } from "./recorder.js";
 
 const READS_PARALLEL = 8;
 
-/** What all replicas did from `startMs` until now. */
+/** The metrics of all replicas from `startMs` until now. */
 export interface Window {
   readonly startMs: number;
   readonly stepMs: number;
   readonly total: Figures;
   readonly steps: readonly Figures[];
-  /** By incarnation, each with the last status that it wrote. */
+  /** The metrics and the last status of each incarnation (one run of a replica), by its id. */
   readonly replicas: ReadonlyMap<string, { readonly status: ReplicaStatus; readonly figures: Figures }>;
   readonly warnings: readonly string[];
 }
 
 /** Aggregates report pages (files with ten minutes of one replica's metrics) over a time window. */
 export class Windows {
-  /** Pages that will not change any more, as JSON, each with its minutes added up. */
+  /**
+   * A cache of finished pages, by file name. Each value is the page as JSON, with its minutes merged into one total.
+   */
   private readonly sums = new Cache<string, string>("reportPages", { unitsOf: (text) => text.length });
 
   constructor(private readonly files: ExpendableFiles) {}
 
-  /** `own` has this replica's in-memory pages, which override their files. */
+  /**
+   * Aggregates the last `lengthMs` before `nowMs`. `own` has this replica's in-memory pages, which override their
+   * files.
+   */
   async read(
     nowMs: number,
     lengthMs: number,
@@ -76,7 +81,7 @@ export class Windows {
         for (const [minuteMs, stored] of page.minutes) {
           if (minuteMs < startMs) continue;
           figures.merge(stored);
-          // The clock of another host may be ahead.
+          // Count a minute that lies in the future towards the last step, since another host's clock may be ahead.
           steps[Math.min(steps.length - 1, Math.floor((minuteMs - startMs) / stepMs))]!.merge(stored);
         }
       }

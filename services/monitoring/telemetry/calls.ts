@@ -21,7 +21,7 @@ meter
 
 /** Counts a call that has ended. `error` is undefined when it succeeded. */
 export function called(service: string, method: string, ms: number, error: unknown): void {
-  // A watch lasts until one side ends it, so neither its duration nor its status says anything.
+  // Skip watch streams. They run until one side cancels them, so their duration and status mean nothing.
   if (method.startsWith("Watch")) return;
   durations.record(ms / 1000, {
     "rpc.method": `${service}/${method}`,
@@ -29,7 +29,7 @@ export function called(service: string, method: string, ms: number, error: unkno
     "rpc.system.name": "grpc",
     ...(error !== undefined && { "error.type": reasonOf(error) }),
   });
-  // GetReport is excluded, so that reading the report does not change it.
+  // The counts below feed the report that GetReport returns. Exclude that RPC, so that reading does not change them.
   if (method === "GetReport") return;
   figures.durationsOf(`call ${method}`).record(ms);
   results[error === undefined ? "succeeded" : resultOf(error)] += 1;

@@ -4,7 +4,7 @@ const captures = metrics.getMeter("safefile").createCounter("safefile.captures",
   unit: "{capture}",
   description: "Capture jobs that ended in this replica, by their state and by whether a schedule started them.",
 });
-// Prometheus sees no increase in a series that begins above zero.
+// Start each series at zero. If a series first appeared with the value 1, Prometheus would miss that first increase.
 for (const state of ["SUCCEEDED", "PARTIALLY_FAILED", "FAILED", "CANCELLED"])
   for (const scheduled of [false, true]) captures.add(0, { state, scheduled });
 

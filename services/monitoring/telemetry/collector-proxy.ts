@@ -1,4 +1,7 @@
-/** Applies the proxy settings to the telemetry exporters. The SDK constructs them itself, and accepts no HTTP agent. */
+/**
+ * Applies the proxy settings to the telemetry exporters. The OpenTelemetry SDK constructs the exporters itself, and
+ * accepts no HTTP agent. So this file sets environment variables for gRPC, and wraps `request` for HTTP.
+ */
 import http from "node:http";
 import https, { type RequestOptions } from "node:https";
 import { syncBuiltinESMExports } from "node:module";
@@ -6,7 +9,7 @@ import { agentFor, proxyFor } from "../../config/proxy.js";
 
 const { env } = process;
 
-/** Must run before the SDK starts. */
+/** Routes the exports of `signal` through the configured proxy, if any. Call this before the SDK starts. */
 export function routeCollector(signal: "TRACES" | "METRICS"): void {
   const setting = (name: string): string =>
     env[`OTEL_EXPORTER_OTLP_${signal}_${name}`]?.trim() || env[`OTEL_EXPORTER_OTLP_${name}`]?.trim() || "";
@@ -29,8 +32,8 @@ function route(endpoint: string, isGrpc: boolean): void {
 const hasOwnGrpcProxy = Boolean(env.grpc_proxy);
 
 /**
- * Sets `grpc_proxy` or `no_grpc_proxy`. grpc-js prefers them to the standard variables, which it reads only in lower
- * case.
+ * Passes the proxy choice to grpc-js through `grpc_proxy` or `no_grpc_proxy`, which take precedence there. On its own,
+ * grpc-js would ignore upper-case variables such as HTTPS_PROXY.
  */
 function routeGrpc({ hostname }: URL, proxy: URL | undefined): void {
   if (hasOwnGrpcProxy) return;
@@ -38,14 +41,17 @@ function routeGrpc({ hostname }: URL, proxy: URL | undefined): void {
   else env.no_grpc_proxy = [env.no_grpc_proxy, hostname.replace(/[[\]]/g, "")].filter(Boolean).join(",");
 }
 
-/** Replaces the agent of the requests to the collector, and keeps its certificates. Other requests pass unchanged. */
+/**
+ * Gives requests to the collector a proxy agent with the TLS options of their original agent. Other requests are
+ * unchanged.
+ */
 function routeHttp(collector: URL): void {
   const module = collector.protocol === "https:" ? https : http;
   const agents = new WeakMap<object, http.Agent>();
   module.request = new Proxy(module.request, {
     apply(request, self, given: [unknown, RequestOptions | undefined]) {
       const [url, options] = given;
-      // The exporter of Zipkin names no agent.
+      // Fall back to the global agent, because the Zipkin exporter passes no agent.
       const own = (options?.agent ?? module.globalAgent) as https.Agent;
       if (
         url instanceof URL &&

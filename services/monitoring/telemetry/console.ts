@@ -2,13 +2,15 @@ import type { HrTime } from "@opentelemetry/api";
 import type { ReadableSpan, SpanProcessor } from "@opentelemetry/sdk-trace";
 import { renderTrace, type TraceSpan } from "./tree.js";
 
-/** How many unfinished calls are followed at once: more than a person can read. A new call replaces the oldest. */
+/**
+ * The maximum number of unfinished calls whose spans are buffered for printing. Beyond it, the oldest call is dropped.
+ */
 export const TRACES_MAX = 64;
 
-/** How many spans of one call are kept. An operation has 10 to 30. With more, the oldest are dropped. */
+/** The maximum number of spans kept per call; beyond it the oldest are dropped. A typical operation has 10 to 30. */
 export const SPANS_MAX = 500;
 
-/** How long to wait for spans that end after their call: a lease is released in the background. */
+/** How long printing waits for spans that end after their call, such as the background release of a lease. */
 const STRAGGLERS_MS = 50;
 
 export interface TraceConsoleOptions {
@@ -19,7 +21,9 @@ export interface TraceConsoleOptions {
 
 interface Trace {
   readonly root: string;
-  /** Ids of the spans that began, by which their children find the trace. */
+  /**
+   * The ids of this trace's started spans. They are its keys in `TraceConsole.traceOf`, where children look up parents.
+   */
   readonly begun: string[];
   readonly finished: TraceSpan[];
   /** How many spans began, dropped ones included. */
@@ -27,7 +31,7 @@ interface Trace {
   timer: NodeJS.Timeout | undefined;
 }
 
-/** Prints each finished call as a tree of its spans (SAFEFILE_TRACE_CONSOLE). All it keeps is bounded (I14). */
+/** Prints each finished call as a tree of its spans (SAFEFILE_TRACE_CONSOLE). Its memory use is bounded (I14). */
 export class TraceConsole implements SpanProcessor {
   /** Traces by the span id of their call, oldest first. */
   private readonly traces = new Map<string, Trace>();
@@ -49,7 +53,7 @@ export class TraceConsole implements SpanProcessor {
     const { spanId } = span.spanContext();
     const trace = this.traceFor(span);
     if (trace === undefined) return;
-    // Drops the second span. The first is the call's own, whose end prints the trace.
+    // Drop the oldest span except the root span at index 0. The root must stay, because its end triggers the printing.
     if (trace.begun.length >= SPANS_MAX) this.traceOf.delete(trace.begun.splice(1, 1)[0]!);
     trace.spans += 1;
     trace.begun.push(spanId);
@@ -74,7 +78,10 @@ export class TraceConsole implements SpanProcessor {
     for (const trace of [...this.traces.values()]) this.forget(trace);
   }
 
-  /** The trace that `span` belongs to, a new one for a call. Undefined when its parent span was dropped or printed. */
+  /**
+   * Returns the trace of `span`, or starts a trace if `span` is the root of a call. Returns undefined if the parent
+   * span was already dropped or printed.
+   */
   private traceFor(span: ReadableSpan): Trace | undefined {
     const parent = span.parentSpanContext;
     if (parent === undefined || parent.isRemote) return this.begin(span.spanContext().spanId);

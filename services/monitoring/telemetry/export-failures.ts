@@ -1,12 +1,15 @@
 import type { DependencyReport } from "../../model/dependency-report.js";
 
 /**
- * OpenTelemetry does not report successful exports, so a failure counts as resolved after three export intervals
- * without one.
+ * How long after the last failed export the collector counts as working again: three export intervals. A timeout is
+ * needed because OpenTelemetry does not report successful exports.
  */
 const QUIET_MS = 3 * Math.max(60_000, Number(process.env.OTEL_METRIC_EXPORT_INTERVAL) || 0);
 
-/** Remembers export failures. OpenTelemetry starts before the replica, so the replica polls this object. */
+/**
+ * Remembers export failures until the replica polls for them. They cannot be reported to the replica directly, because
+ * OpenTelemetry starts before the replica exists.
+ */
 class ExportFailures {
   private closedPort: string | undefined;
   private last: { readonly cause: string; readonly atMs: number } | undefined;

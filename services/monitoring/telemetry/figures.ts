@@ -1,14 +1,19 @@
-/** With eight buckets for each doubling, the middle of a bucket is within 4.5 % of every value in it. */
+/**
+ * The resolution of the logarithmic histograms. With eight buckets for each doubling, the middle of a bucket is within
+ * 4.5 % of every value in it.
+ */
 const BUCKETS_PER_DOUBLING = 8;
 
-/** Durations as JSON. `buckets` counts them by the number of their bucket; bucket 0 begins at a microsecond. */
+/**
+ * A histogram of durations as JSON. `buckets` maps a bucket's index to its count. Bucket 0 begins at one microsecond.
+ */
 export interface StoredDurations {
   readonly sumMs: number;
   readonly maxMs: number;
   readonly buckets: Readonly<Record<string, number>>;
 }
 
-/** A histogram of durations. Those of several replicas and minutes add up without losing precision. */
+/** A histogram of durations. The buckets are fixed, so histograms can be merged without losing precision. */
 export class Durations {
   count = 0;
   sumMs = 0;
@@ -53,7 +58,9 @@ export interface StoredFigures {
   readonly durations: Readonly<Record<string, StoredDurations>>;
 }
 
-/** Calls by their RPC, or operations by their kind. */
+/**
+ * The prefix of a metric's name. "call" metrics are kept per RPC, and "operation" metrics per kind of file operation.
+ */
 export type Family = "call" | "operation";
 type SumName =
   | `${Family} ${string} ${"rejected" | "failed"} ${string}`
@@ -107,7 +114,7 @@ export class Figures {
   }
 }
 
-/** What this process has done since `takeFigures`. It is counted also when no metric is exported. */
+/** This process's metrics since the last `takeFigures`. They are collected even if OpenTelemetry exports nothing. */
 export let figures = new Figures();
 
 export function takeFigures(): Figures {

@@ -6,7 +6,9 @@ const gauge = (name: string, unit: string, description: string): Observable =>
 const counter = (name: string, unit: string, description: string): Observable =>
   meter.createObservableCounter(name, { unit, description });
 
-/** The metrics that are read when they are exported. Their attributes never name paths or callers (I15). */
+/**
+ * The observable metrics, whose values are sampled at each export. Their attributes never name paths or callers (I15).
+ */
 const INSTRUMENTS = {
   processor: counter("process.cpu.time", "s", "Processor time of the replica, by mode."),
   memory: meter.createObservableUpDownCounter("process.memory.usage", { unit: "By", description: "Resident memory." }),
@@ -36,7 +38,9 @@ const INSTRUMENTS = {
 
 export type Observe = (instrument: keyof typeof INSTRUMENTS, value: number, attributes?: Attributes) => void;
 
-/** Calls `read` for each export. When it fails, only its own metrics are missing. */
+/**
+ * Registers `read` to be called at each export. If `read` throws, the metrics of other callbacks are still exported.
+ */
 export function onExport(read: (observe: Observe) => void | Promise<void>): void {
   meter.addBatchObservableCallback(async (result) => {
     await read((instrument, value, attributes) => result.observe(INSTRUMENTS[instrument], value, attributes));

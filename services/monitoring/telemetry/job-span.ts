@@ -16,22 +16,23 @@ interface TracedJob {
 export interface JobOutcome {
   readonly state: string;
   readonly takeovers: number;
-  /** Why the job is not complete; undefined if it is. */
+  /** Why the job has ended without doing all its work. Undefined if the job is complete. */
   readonly cause: string | undefined;
-  /** The reason of the error that stopped it. */
+  /** The reason code of the error that stopped the job, if any. */
   readonly reason: string | undefined;
 }
 
 const tracer = trace.getTracer("safefile");
 
-/** The span of the running call; empty when the call is not traced. */
+/** The span id of the running call; empty when the call is not traced. */
 export const activeSpanId = (): string => trace.getActiveSpan()?.spanContext().spanId ?? "";
 
 /**
- * Runs a job in its span. `run` resolves when the job has ended, and rejects when it is left to another runner.
+ * Runs a job in its span. `run` resolves when the job has ended, and rejects if another replica has to take it over.
  *
- * A killed replica exports no open span, so a span for each runner would leave stages without a parent. Instead each
- * runner opens the same span, whose id follows from the job's, and only the runner that ends the job exports it.
+ * A killed replica never exports its open spans. If each replica opened its own span for the job, the child spans of a
+ * killed replica would have no parent. So every replica uses the same span id, derived from the job id, and only the
+ * replica that finishes the job exports that span.
  */
 export async function tracedJob(name: string, job: TracedJob, run: () => Promise<JobOutcome>): Promise<void> {
   const span = job.spanId === "" ? undefined : startSpan(name, job);

@@ -4,7 +4,10 @@ import type { LeaseWait } from "../../model/lease-wait.js";
 import { BOUNDARIES_SECONDS } from "./boundaries.js";
 import { figures } from "./figures.js";
 
-/** Reasons that end a wait for a lease. Other failures of the stage happen after the wait. */
+/**
+ * The error reasons which mean that waiting for a lease has failed. Other errors of the write pipeline's `lock` stage
+ * occur after the wait, and are not recorded as wait times.
+ */
 const ENDS_OF_WAITS = new Set(["LOCK_TIMEOUT", "LOCK_DEADLOCK", "LOCK_UNAVAILABLE"]);
 const SPAN_ID = /^(?!0{16})[0-9a-f]{16}$/;
 const TRACE_ID = /^(?!0{32})[0-9a-f]{32}$/;
@@ -36,7 +39,7 @@ const leases = meter.createObservableGauge("safefile.lock.leases", {
 /** The part of the result of the stage `lock` that telemetry reads. */
 export interface LockResult {
   readonly wait: LeaseWait;
-  /** Missing for a follower in a group commit, which holds no lease of its own. */
+  /** Emitted when the lease is released. Missing for a follower in a group commit, which holds no lease of its own. */
   readonly released?: Emitter<[heldMs: number]>;
 }
 
@@ -46,7 +49,10 @@ export function watchLeases(count: () => { readonly waiting: number; readonly he
   leases.addCallback((result) => result.observe(count().held));
 }
 
-/** Records a granted lease, and links its span to the call that was in the way, which may be of another replica. */
+/**
+ * Records the metrics of a granted lease. If the request had to wait, `span` is linked to the span of the call that
+ * held the lease. That call may have run in another replica.
+ */
 export function granted(span: Span | undefined, lease: LockResult): void {
   const { waitedMs, hasWaited, isKept, holder } = lease.wait;
   waits.record(waitedMs / 1000, { reason: "OK" });

@@ -18,13 +18,19 @@ const durations = metrics.getMeter("safefile").createHistogram("safefile.stage.d
   advice: { explicitBucketBoundaries: [...BOUNDARIES_SECONDS] },
 });
 
-/** Used when nothing is exported. It watches only the stages that the report needs. */
+/**
+ * The observer of the write pipeline's stages when telemetry is off. It measures only `lock` and `recover`, which the
+ * built-in report (GetReport) needs.
+ */
 export const unobserved: Observer = {
   stage: (stage, operation, call) =>
     stage === "lock" || stage === "recover" ? measured(stage, operation, call, undefined) : call(),
 };
 
-/** Measures each stage, and makes a span of it when its call is traced. Spans of Redis commands are its children. */
+/**
+ * The observer when telemetry is on. It measures each stage, and gives the stage a span if the call is traced. The
+ * spans of the stage's Redis commands become children of that span.
+ */
 export const observer: Observer = {
   stage: (stage, operation, call) =>
     withStageSpan(stage, (span) => measured(stage, operation, call, span?.setAttributes(attributesOf(operation)))),
@@ -57,7 +63,9 @@ async function measured<T>(
   }
 }
 
-/** Ids, hashes and sizes only, since a path may reveal as much as the content of its file (I15). */
+/**
+ * The span attributes of an operation: only ids, hashes and sizes. A path may be as sensitive as file content (I15).
+ */
 function attributesOf({ id, requestId, underLock, fencingLocks, intents }: Operation): Attributes {
   const sizes = intents.flatMap(({ source }) => {
     if (source === undefined) return [];
@@ -102,7 +110,10 @@ function describe(span: Span, error: unknown, stage: StageName, operation: Opera
     span.setAttribute("safefile.outcome", error.outcome);
 }
 
-/** The record in a receipt or an EarlierOutcome; undefined for anything else. */
+/**
+ * Extracts the operation record from a stage's result, or from the `EarlierOutcome` that a stage throws for a repeated
+ * request. Returns undefined for any other value.
+ */
 function recordIn(value: unknown): OperationRecord | undefined {
   if (typeof value !== "object" || value === null || !("record" in value)) return undefined;
   return value.record as OperationRecord | undefined;

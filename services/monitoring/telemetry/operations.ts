@@ -23,7 +23,7 @@ const recoveries = meter.createCounter("safefile.recoveries", {
   unit: "{operation}",
   description: "Operations that met a fault after they had their lease, by what became of them.",
 });
-// Prometheus sees no increase in a series that begins above zero.
+// Start each series at zero. If a series first appeared with the value 1, Prometheus would miss that first increase.
 for (const outcome of ["COMMITTED", "NOT_COMMITTED", "UNKNOWN"]) recoveries.add(0, { outcome });
 carried.add(0);
 
@@ -59,13 +59,18 @@ export const measuring =
     }
   };
 
-/** The kind of the one change. An operation on several paths that is no move of a file is a transaction. */
+/**
+ * The `kind` label of an operation: the kind of its only change, MOVE for the two paths of a move, or else TRANSACTION.
+ */
 function kindOf({ intents }: Submission): string {
   if (intents.length === 1) return intents[0]!.kind;
   return intents.length === 2 && intents.some(({ kind }) => kind === "MOVE") ? "MOVE" : "TRANSACTION";
 }
 
-/** Counts a run of the stage `recover`, unless it only cleaned up after a rejected or repeated request. */
+/**
+ * Counts a run of the pipeline stage `recover`, which determines an operation's outcome after an error. Runs for a
+ * rejected or repeated request are not counted, because no fault has occurred.
+ */
 export function recovered(error?: unknown): void {
   if (error !== undefined && (reasonOf(error) === "OK" || resultOf(error) === "rejected")) return;
   const outcome = error === undefined ? "COMMITTED" : error instanceof SafeOperationError ? error.outcome : "UNKNOWN";

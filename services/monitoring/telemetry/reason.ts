@@ -1,15 +1,19 @@
 import { OverloadedError, SafeOperationError } from "../../errors/index.js";
 
-/** The reason of a stage whose change drops out of a group commit. The change is retried, so no call fails with it. */
+/**
+ * The reason code for a change that has dropped out of a group commit. The change is retried, so the code appears only
+ * for a pipeline stage, never as the result of a call.
+ */
 export const NOT_GROUPED = "NOT_GROUPED";
 
 /**
- * The reason by which spans and metrics name an error. Its message is never used: it may name paths (I15), and each one
- * would begin a new time series. "OK" means that an earlier call made the change, which a stage reports by throwing.
+ * Returns the reason code that spans and metrics use for an error. The error's message is never used: it may name paths
+ * (I15), and each distinct message would create a time series. The code is "OK" for `EarlierOutcome`, which is thrown
+ * when an earlier call with the same request id has already made the change.
  */
 export function reasonOf(error: unknown): string {
   if (error instanceof SafeOperationError) return error.reason;
-  // Compared by name, because telemetry may not import the protocol, which defines the class.
+  // Compare by name, because the layering rules forbid telemetry to import the modules that define these classes.
   if (error instanceof Error && error.name === "EarlierOutcome") return "OK";
   if (error instanceof Error && error.name === "NotGroupedError") return NOT_GROUPED;
   return error instanceof DOMException && error.name === "AbortError" ? "CANCELLED" : "INTERNAL";
@@ -18,7 +22,10 @@ export function reasonOf(error: unknown): string {
 const FAILED_STATUSES = new Set(["UNKNOWN", "INTERNAL", "UNAVAILABLE", "DATA_LOSS"]);
 const FAILED_REASONS = new Set(["VOLUME_FULL", "VOLUME_READ_ONLY", "LOCK_FENCED"]);
 
-/** Whether the service is at fault, or has rightly refused the request. Only the first lowers the success rate. */
+/**
+ * Returns "failed" if the service is at fault, and "rejected" if it has rightly refused the request. Only "failed"
+ * lowers the reported success rate.
+ */
 export function resultOf(error: unknown): "failed" | "rejected" {
   const isFault = FAILED_STATUSES.has(statusOf(error)) || FAILED_REASONS.has(reasonOf(error));
   return isFault || error instanceof OverloadedError ? "failed" : "rejected";

@@ -11,10 +11,13 @@ import { IORedisInstrumentation } from "@opentelemetry/instrumentation-ioredis";
 /** The code at the beginning of a Redis error, such as NOSCRIPT or WRONGTYPE. */
 const CODE = /^[A-Z]{2,20}(?= )/;
 
-/** A stage of a change sends a few commands. A job or a listing may send millions. */
+/**
+ * The maximum number of Redis commands traced below one parent span. A write sends only a few commands, but a job or a
+ * listing may send millions.
+ */
 const COMMANDS_PER_SPAN_MAX = 16;
 
-/** Without a delegate, its spans record nothing. */
+/** A no-op tracer: a `ProxyTracerProvider` without a delegate records nothing. */
 const NO_TRACER = new ProxyTracerProvider().getTracer("none");
 const commandsOf = new WeakMap<Span, number>();
 
@@ -23,7 +26,7 @@ const commandsOf = new WeakMap<Span, number>();
  * them, so their commands would otherwise join its trace for as long as they run.
  */
 class RedisInstrumentation extends IORedisInstrumentation {
-  /** The instrumentation reads this once for each command. */
+  /** The base class reads this getter once per command, so returning NO_TRACER suppresses that command's span. */
   protected override get tracer(): Tracer {
     const parent = trace.getActiveSpan();
     if (!parent?.isRecording()) return NO_TRACER;
@@ -41,7 +44,7 @@ class RedisInstrumentation extends IORedisInstrumentation {
  */
 export function redisSpans(): IORedisInstrumentation {
   return new RedisInstrumentation({
-    // Without this, each renewal or subscription outside an operation would be a trace of one span.
+    // Without this, each lease renewal or subscription outside an operation would be a trace of one span.
     requireParentSpan: true,
     dbStatementSerializer: (command) => String(command),
     requestHook: redactErrors,

@@ -3,8 +3,8 @@
  * `node --import ./dist/services/monitoring/telemetry/register.js main.js`.
  *
  * The standard variables (OTEL_TRACES_EXPORTER, OTEL_EXPORTER_OTLP_ENDPOINT, …) and the setting `metricsListen` say
- * what is exported. When they name no exporter, the SDK is not loaded and no spans are made. Calls have a trace id all
- * the same (`rpc.ts`).
+ * what is exported. When they name no exporter, the SDK is not loaded and no spans are made. Calls still get a trace id
+ * (`rpc.ts`).
  */
 import { register } from "node:module";
 import { isMainThread } from "node:worker_threads";
@@ -19,8 +19,8 @@ const { env } = process;
 const FLUSH_MS_MAX = 2_000;
 
 /**
- * How long one export may take with its retries, since it keeps the process from ending. OpenTelemetry's default is 10
- * s; OTEL_EXPORTER_OTLP_TIMEOUT overrides this one.
+ * The timeout for one export, including its retries. It is shorter than OpenTelemetry's default of 10 s, because a
+ * running export keeps the process from exiting. OTEL_EXPORTER_OTLP_TIMEOUT overrides it.
  */
 const EXPORT_MS_MAX = 2_000;
 
@@ -35,20 +35,23 @@ export async function shutdownTelemetry(): Promise<void> {
   await waitFor(shutdown(), FLUSH_MS_MAX).catch(() => undefined);
 }
 
-/** Whether `signal` is exported. An exporter without an endpoint uses the default one of OTLP. */
+/** Whether `signal` is exported. Naming an exporter is enough, because OTLP has a default endpoint. */
 function exports(signal: "TRACES" | "METRICS"): boolean {
   const exporter = env[`OTEL_${signal}_EXPORTER`]?.trim();
   if (exporter) return exporter !== "none";
   return Boolean(env.OTEL_EXPORTER_OTLP_ENDPOINT || env[`OTEL_EXPORTER_OTLP_${signal}_ENDPOINT`]);
 }
 
-/** To OpenTelemetry, an empty variable is not set. It would then take its own default. */
+/**
+ * Sets an environment variable if it is unset or blank. OpenTelemetry would replace a blank value by its own default.
+ */
 function setDefault(name: string, value: string): void {
   if (!env[name]?.trim()) env[name] = value;
 }
 
 /**
- * Turns `metricsListen` into OpenTelemetry's variables. Other exporters stay. The replica refuses a malformed value.
+ * Adds a Prometheus exporter at the address `metricsListen` to the exporters in OpenTelemetry's environment variables.
+ * A malformed address is ignored here, because the replica rejects it later.
  */
 function addPrometheus(address: string | undefined): void {
   const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(address?.trim() ?? "") ?? [];
@@ -69,7 +72,8 @@ async function start(): Promise<void> {
   // The detector `process` is left out: it would export the command line, which may name paths (I15).
   setDefault("OTEL_NODE_RESOURCE_DETECTORS", "host,serviceinstance,env");
   setDefault("OTEL_EXPORTER_OTLP_TIMEOUT", String(EXPORT_MS_MAX));
-  // Loopback only, because there is no authentication. OpenTelemetry's default is every interface.
+  // Serve metrics on loopback only, because the endpoint has no authentication. OpenTelemetry's default is all
+  // interfaces.
   setDefault("OTEL_EXPORTER_PROMETHEUS_HOST", "127.0.0.1");
   const named =
     env.OTEL_SERVICE_NAME?.trim() || /(^|,)\s*service\.name\s*=\s*[^\s,]/.test(env.OTEL_RESOURCE_ATTRIBUTES ?? "");
@@ -98,7 +102,10 @@ async function start(): Promise<void> {
   shutdown = () => sdk.shutdown();
 }
 
-/** Follows the decision of a caller that traces, and the budget otherwise. */
+/**
+ * The default sampler. It follows the sampling decision in the caller's trace context. Without one, the rate limit
+ * `spanBudget` decides.
+ */
 async function defaultSampler() {
   const { ParentBasedSampler, SamplingDecision } = await import("@opentelemetry/sdk-trace");
   spanBudget.isInUse = true;

@@ -15,7 +15,7 @@ import { reasonOf, statusOf } from "./reason.js";
 import { isTraced } from "./register.js";
 import type { OwnAttributes } from "./stage-span.js";
 
-/** The headers of a call. They are gRPC metadata, but only `api/` may import gRPC. */
+/** The headers of a call. This interface stands in for gRPC's `Metadata`, because only `api/` may import gRPC. */
 export interface Carrier {
   get(key: string): string | undefined;
 }
@@ -46,13 +46,14 @@ const TRACEPARENT = /^00-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-[0-9a-f]{
 const tracer = trace.getTracer("safefile");
 
 /**
- * Counts one call, and runs it in a span below the caller's if it is sampled. It ends with the promise of `call`, which
- * for a stream must last as long as the stream. An error that `call` throws marks it as failed and is thrown again.
+ * Runs one RPC, and records its metrics. If the RPC is sampled, it gets a span, as a child of the caller's span. The
+ * span ends when the promise of `call` settles, so for a stream that promise must last as long as the stream. If `call`
+ * throws, the RPC is marked as failed and the error is rethrown.
  */
 export async function traced<T>(carrier: Carrier, rpc: Rpc, call: (span: RpcSpan) => Promise<T>): Promise<T> {
   const sampled = isTraced ? sample(carrier, rpc) : undefined;
   const measured = new MeasuredCall(carrier, rpc, sampled && trace.getSpan(sampled));
-  // A watch has no stages, and the polling that it starts serves all watchers of the replica.
+  // A watch gets no child spans. The polling that it starts serves all watchers, and does not belong in its trace.
   const hasChildren = sampled && !rpc.method.startsWith("Watch");
   try {
     return await (hasChildren ? context.with(sampled, call, undefined, measured) : call(measured));
@@ -64,7 +65,10 @@ export async function traced<T>(carrier: Carrier, rpc: Rpc, call: (span: RpcSpan
   }
 }
 
-/** The context with the call's span. A call that is not sampled gets none, so that its stages make no spans at all. */
+/**
+ * Starts the call's span, and returns a context with it. Returns undefined if the call is not sampled, so that no child
+ * spans are created either.
+ */
 function sample(carrier: Carrier, { service, method }: Rpc): Context | undefined {
   const name = `${service}/${method}`;
   const parent = callerOf(carrier);
@@ -88,7 +92,7 @@ class MeasuredCall implements RpcSpan {
     this.id = span?.spanContext().traceId;
   }
 
-  /** Made on demand where there is no span: changes need it, reads rarely. */
+  /** The trace id. Without a span it is computed lazily, because writes need it but most reads do not. */
   get traceId(): string {
     this.id ??= traceIdOf(this.carrier);
     return this.id;
@@ -114,7 +118,7 @@ class MeasuredCall implements RpcSpan {
 
   end(): void {
     if (this.status === "OK") this.count(undefined);
-    // The second name is deprecated in the semantic conventions. Queries written for version 0.4.0 use it.
+    // `rpc.response.status_code` is deprecated in the semantic conventions. It is kept for queries written for 0.4.0.
     this.span?.setAttributes({ "rpc.status_code": this.status, "rpc.response.status_code": this.status }).end(nowMs());
   }
 
@@ -124,10 +128,10 @@ class MeasuredCall implements RpcSpan {
 }
 
 function callerOf(carrier: Carrier): Context {
-  // The propagators read headers by name and never ask for a list of them.
+  // `keys` can be empty, because the propagators only read headers by name.
   return propagation.extract(ROOT_CONTEXT, carrier, { get: (from, key) => from.get(key), keys: () => [] });
 }
 
-/** The caller's trace id or a new one. It is made from a UUID, which is never zero and cheap to get in Node. */
+/** The caller's trace id or a new one. A new id is made from a UUID, which is never zero and cheap to get in Node. */
 const traceIdOf = (carrier: Carrier): string =>
   TRACEPARENT.exec(carrier.get("traceparent") ?? "")?.[1] ?? randomUUID().replaceAll("-", "");

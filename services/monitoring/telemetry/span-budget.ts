@@ -1,4 +1,7 @@
-/** Spans of calls and stages: enough for 4 changes a second, and for 130 after a quiet time. */
+/**
+ * The sustained rate and the burst size for trace spans. They allow tracing about 4 writes per second, and a burst of
+ * about 130 writes.
+ */
 const SPANS_PER_SECOND = 35;
 const BURST_SPANS = 1_050;
 
@@ -6,7 +9,7 @@ const BURST_SPANS = 1_050;
  * The default sampler, a token bucket: an idle replica traces every call, and a busy one a bounded number per second.
  */
 export class SpanBudget {
-  /** False while another sampler decides. */
+  /** Whether this budget is the active sampler. False if another sampler is configured. */
   isInUse = false;
   private left = BURST_SPANS;
   private filledMs = performance.now();
@@ -26,7 +29,7 @@ export class SpanBudget {
   admitsStage(call: object): boolean {
     if (!this.isInUse) return true;
     const stages = this.stagesOf.get(call) ?? 0;
-    // One WriteFiles or one restore may run millions of operations.
+    // Cap the spans of one call, because a single WriteFiles call or restore may run millions of operations.
     if (stages >= BURST_SPANS) return false;
     this.stagesOf.set(call, stages + 1);
     this.left = Math.max(-BURST_SPANS, this.left - 1);

@@ -5,11 +5,14 @@ interface Ids {
   readonly spanId: string;
 }
 
-/** The id generator of the SDK. Ids are random, except those of a job's span, which all replicas must agree on. */
+/**
+ * The id generator for the OpenTelemetry SDK. Ids are random, except for the span of a job. Another replica may take
+ * the job over, and must then continue the span with the same ids.
+ */
 class SpanIds {
   private fixed: Ids | undefined;
 
-  /** Gives `ids` to the span that `start` starts synchronously. */
+  /** Calls `start`, which must start a span synchronously. That span gets `ids`. */
   with<T>(ids: Ids, start: () => T): T {
     this.fixed = ids;
     try {
@@ -19,7 +22,7 @@ class SpanIds {
     }
   }
 
-  /** Samplers read the random bits of a trace id, so it must not have the fixed bits of a UUID. */
+  /** Returns 32 hex digits. A plain UUID would not do: samplers assume random bits, and a UUID has some fixed bits. */
   generateTraceId(): string {
     return this.fixed?.traceId ?? randomHex() + randomHex();
   }
@@ -29,7 +32,9 @@ class SpanIds {
   }
 }
 
-/** 16 random digits. Node buffers the entropy of UUIDs, which makes them cheaper than `randomBytes`. */
+/**
+ * Returns 16 random hex digits, cut from a UUID. Node buffers entropy for UUIDs, so this is cheaper than `randomBytes`.
+ */
 function randomHex(): string {
   const uuid = randomUUID();
   return uuid.slice(0, 8) + uuid.slice(-8);

@@ -11,7 +11,10 @@ const REFUSALS = new Set(["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOU
 
 const tracer = trace.getTracer("safefile");
 
-/** Runs `call` in a new span, which it must end. It gets none outside an open, sampled span, or beyond the budget. */
+/**
+ * Runs `call` in a new span, which `call` must end. `call` gets undefined instead if there is no open, sampled parent
+ * span, or if the parent has used up its limit of spans.
+ */
 export function withStageSpan<T>(name: string, call: (span: Span | undefined) => T): T {
   const parent = trace.getActiveSpan();
   if (!parent?.isRecording()) return call(undefined);
@@ -19,7 +22,9 @@ export function withStageSpan<T>(name: string, call: (span: Span | undefined) =>
   return tracer.startActiveSpan(name, { startTime: nowMs() }, call);
 }
 
-/** Runs a stage of a job, a capture or a snapshot. `observer.ts` wraps the stages of a change. */
+/**
+ * Runs one stage of a job, capture or snapshot in a span. The stages of the write pipeline use `observer.ts` instead.
+ */
 export function tracedStage<T>(name: `${string}.${string}`, call: () => Promise<T>): Promise<T> {
   return withStageSpan(name, async (span) => {
     try {
@@ -33,7 +38,7 @@ export function tracedStage<T>(name: `${string}.${string}`, call: () => Promise<
   });
 }
 
-/** Adds attributes to the span of the stage that calls it. */
+/** Adds attributes to the span of the currently running stage. */
 export function annotateStage(attributes: OwnAttributes): void {
   trace.getActiveSpan()?.setAttributes(attributes);
 }
@@ -44,7 +49,7 @@ export function markStage(span: Span, reason: string): void {
   else markFailed(span, reason);
 }
 
-/** The message of an error names the path, so only the reason leaves the process (I15). */
+/** Marks a span as failed. It records only the reason code, because an error's message may name paths (I15). */
 export function markFailed(span: Span, reason: string): void {
   span.setStatus({ code: SpanStatusCode.ERROR, message: reason }).setAttribute("error.type", reason);
 }

@@ -1,4 +1,6 @@
-/** A finished span, with what drawing it needs. Both the console and a sink for OTLP can provide this. */
+/** Renders traces as text for a terminal: a tree of spans, with a bar that shows when each span ran. */
+
+/** The fields of a finished span that rendering needs. They may come from this process, or from an OTLP receiver. */
 export interface TraceSpan {
   readonly traceId: string;
   readonly spanId: string;
@@ -8,17 +10,17 @@ export interface TraceSpan {
   readonly startNs: bigint;
   readonly endNs: bigint;
   readonly attributes: Readonly<Record<string, unknown>>;
-  /** 0 unset, 1 ok, 2 error; the message is a reason. */
+  /** `code` is 0 for unset, 1 for ok and 2 for error. `message` is the error's reason code. */
   readonly status: { readonly code: number; readonly message?: string };
 }
 
 /** Width of a bar. One character is about 3 % of the call, and a line still fits a terminal. */
 const BAR_CHARS = 32;
 
-/** How many children of one span are drawn. A restore of a tree has one for each stage and file. */
+/** The maximum number of children drawn for one span. A restore can have many more: one per stage of each file. */
 const CHILDREN_MAX = 64;
 
-/** Deeper spans are left out. This also ends a loop of parent ids, which come over the network. */
+/** The maximum depth of the drawn tree. It also guards against cyclic parent ids in spans received over the network. */
 const DEPTH_MAX = 16;
 
 interface Node {
@@ -77,7 +79,7 @@ function below({ children }: Node, window: Window, indent: string, depth: number
   for (const [at, child] of shown.entries()) {
     const { attributes } = child.span;
     const id = attributes["safefile.operation.id"];
-    // Each stage names its operation. It is printed once, above the first of them.
+    // Consecutive stages share an operation. Print the operation's details only once, above its first stage.
     if (id !== undefined && id !== operation) lines.push(`${indent}│  ${line(operationFacts(attributes))}`);
     operation = id ?? operation;
     const last = at === shown.length - 1 && left === 0;
@@ -130,8 +132,8 @@ function redisOf(spans: readonly TraceSpan[]): string | false {
 function bar({ startNs, endNs }: TraceSpan, window: Window): string {
   const widthNs = Math.max(1, Number(window.endNs - window.startNs));
   const column = (ns: bigint) => (Number(ns - window.startNs) / widthNs) * BAR_CHARS;
-  // Draws at least one block within the bar. A span may lie outside its call, when two hosts' clocks differ or a lease
-  // is released after the call.
+  // Clamp the span to the bar, and draw at least one block. A span may lie outside its call's time range, as when two
+  // hosts' clocks differ or a lease is released after the call.
   const from = Math.min(BAR_CHARS - 1, Math.max(0, Math.floor(column(startNs))));
   const to = Math.min(BAR_CHARS, Math.max(from + 1, Math.round(column(endNs))));
   return " ".repeat(from) + "█".repeat(to - from) + " ".repeat(BAR_CHARS - to);
@@ -162,5 +164,5 @@ const keyOf = (traceId: string, spanId: string): string => `${traceId}/${spanId}
 
 const line = (facts: readonly (string | false)[]): string => facts.filter((fact) => fact !== false).join("  ");
 
-/** Replaces control characters, which a terminal would obey: spans may come over the network. */
+/** Replaces control characters, so that a span received over the network cannot inject terminal escape sequences. */
 const plain = (value: unknown): string => String(value).replace(/\p{Cc}/gu, "?");

@@ -17,7 +17,7 @@ export interface EndpointSettings {
 /** Why the receiver has not taken an event. */
 export interface DeliveryFailure {
   readonly error: string;
-  /** How long the receiver wants no further request: by `Retry-After`, or for ever after the status 410. */
+  /** How long to pause all deliveries. It comes from `Retry-After`, and is infinite after the status 410 (Gone). */
   readonly pauseMs?: number;
 }
 
@@ -32,7 +32,7 @@ function pauseMsOf({ statusCode: status, headers }: IncomingMessage): number {
 export const signatureOf = (keys: readonly Buffer[], id: string, timestamp: string, body: string): string =>
   keys.map((key) => `v1,${createHmac("sha256", key).update(`${id}.${timestamp}.${body}`).digest("base64")}`).join(" ");
 
-/** The receiver of the webhook. Its URL may hold a token, so no message repeats it. */
+/** The receiver of the webhook. Its URL may contain a secret token, so the URL never appears in an error message. */
 export class Endpoint {
   private constructor(
     private readonly url: URL,
@@ -62,7 +62,7 @@ export class Endpoint {
     return new Endpoint(url, keys);
   }
 
-  /** Sends one event. Returns why the receiver has not taken it, or undefined when it has. */
+  /** Sends one event. Returns undefined if the receiver has accepted the event, and the failure otherwise. */
   async send(id: string, body: string): Promise<DeliveryFailure | undefined> {
     const timestamp = String(Math.floor(Date.now() / 1000));
     try {
@@ -78,7 +78,7 @@ export class Endpoint {
         body,
         msMax: REQUEST_MS_MAX,
       };
-      // No redirect is followed: incidents name paths, so they go to the configured receiver alone.
+      // Redirects are not followed: events contain file paths, which must reach only the configured receiver.
       return await exchange(this.url, request, (response) => {
         const { statusCode: status = 0 } = response;
         return status >= 200 && status < 300

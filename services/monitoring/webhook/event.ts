@@ -1,6 +1,6 @@
 import type { Incident } from "../incidents/incident.js";
 
-/** One request of the webhook. Every replica makes the same id for it, so that a receiver can drop repeats. */
+/** One event to send to the webhook. All replicas derive the same `id` for it, so a receiver can drop duplicates. */
 export interface WebhookEvent {
   readonly id: string;
   /** `occurred` is for an incident that was over when it was noticed. */
@@ -9,7 +9,7 @@ export interface WebhookEvent {
   readonly incident: Incident;
 }
 
-/** The newest event of an incident. `hasLasted` says that it began as an open one. */
+/** Returns the event for an incident's current state. `hasLasted` says whether the incident was ever open. */
 export function eventOf(incident: Incident, hasLasted: boolean): WebhookEvent {
   const { id, createTimeMs, resolveTimeMs } = incident;
   if (resolveTimeMs === undefined) return { id: `${id}_open`, type: "opened", timeMs: createTimeMs, incident };

@@ -11,15 +11,19 @@ const AGE_MS_MAX = 24 * 3_600_000;
 const PAUSE_MS_MAX = 300_000;
 /** How many events are queued in memory. Further ones are read from the volume once the queue has space. */
 const PENDING_MAX = 1_000;
-/** Begins the name of the file that says when the volume first had a webhook. */
+/**
+ * The prefix of the marker file `since.<time>`, which records when a webhook was first configured. Earlier events are
+ * not sent.
+ */
 const SINCE = "since.";
 /**
- * Prefix of the incident about failed deliveries. It is never sent, since that failure could cause another incident.
+ * The start of the message of the incident that reports failed deliveries. That incident is never sent to the webhook,
+ * because a failure to deliver it could cause yet another incident.
  */
 const OWN_INCIDENT = "The receiver of the webhook";
 
 export interface WebhookDependencies extends DependencyReport {
-  /** The incarnations that are not closed. */
+  /** The ids of the incarnations (runs of replicas) that have neither stopped nor been declared dead. */
   incarnations(): Promise<readonly string[]>;
   /** The clock for the expiry of events. */
   nowMs(): number;
@@ -56,13 +60,18 @@ export class Webhook {
     return this.pending.size;
   }
 
-  /** Sends what is due, and looks for more. Neither waits for the other, since both volume and receiver may hang. */
+  /**
+   * Sends the due events, and polls the volume for new ones. The two run independently, so that a hung volume does not
+   * block deliveries, and a hung receiver does not block the poll.
+   */
   async tick(): Promise<void> {
     void this.sending.run(() => this.send());
     if (!this.polling.underWay) await this.polling.run(() => this.poll());
   }
 
-  /** Sends what is due a last time, and notes it. Another replica sends the rest. */
+  /**
+   * At shutdown, sends the due events once more and writes their markers. Another replica sends the remaining events.
+   */
   async close(): Promise<void> {
     await Promise.allSettled([this.sending.underWay, this.polling.underWay]);
     await this.poll();
@@ -70,7 +79,7 @@ export class Webhook {
     await this.note();
   }
 
-  /** Sends what waits in memory, without a call to the volume. True once nothing waits. */
+  /** Sends the due events in the queue, without accessing the volume. Returns whether the queue is now empty. */
   async sendPending(): Promise<boolean> {
     await this.sending.run(() => this.send());
     return this.pending.size === 0;
@@ -84,7 +93,9 @@ export class Webhook {
 
   private async send(): Promise<void> {
     const { volumeName, webhookRetryMs } = this.settings;
-    /** Incidents with an earlier event that waits: an end must not overtake its beginning. */
+    /**
+     * The incidents with an undelivered event. Their later events are held back, so "resolved" never precedes "opened".
+     */
     const waiting = new Set<string>();
     for (const [id, each] of this.pending) {
       const { event } = each;
@@ -131,7 +142,8 @@ export class Webhook {
     const starts = [...noted].filter((name) => name.startsWith(SINCE)).map((name) => Number(name.slice(SINCE.length)));
     if (starts.length === 0) await this.notes.write(`${SINCE}${this.startMs}`, "");
     const sinceMs = Math.max(this.dependencies.nowMs() - AGE_MS_MAX, Math.min(this.startMs, ...starts));
-    // The newest replica sends for those that have ended: during a rollout it has the newest settings.
+    // The newest replica sends the events that ended replicas left behind, since in a rollout it has the newest
+    // settings.
     const isSuccessor = open.every((other) => other <= incarnation);
     for (const { incident, resolvedMs } of entries.toReversed()) {
       if (incident.incarnation !== incarnation && (!isSuccessor || open.includes(incident.incarnation))) continue;
@@ -143,7 +155,8 @@ export class Webhook {
     for (const name of noted) {
       this.pending.delete(name);
       const id = /^([0-7][0-9A-HJKMNP-TV-Z]{25})_/.exec(name)?.[1];
-      // Keep recent markers: an incident may be delivered before it is recorded on the volume.
+      // Remove the markers of incidents that are not on the volume. Recent markers stay, because an incident may be
+      // delivered before it is recorded, and would then be sent twice.
       if (id && !kept.has(id) && this.dependencies.nowMs() - decodeTime(id) > AGE_MS_MAX) await this.notes.remove(name);
     }
   }
