@@ -26,7 +26,10 @@ export interface HistoryLimits {
   readonly mirrorKeepMs?: number;
 }
 
-/** What has come of asking the mirror for a pack. "sound" says that the volume's copy needs no repair. */
+/**
+ * The result of asking the mirror (the remote copy of the history) to replace a pack. "sound": the local pack needs no
+ * repair. "fetched": it was replaced. "absent": the mirror cannot supply it. "away": the mirror is unreachable.
+ */
 export type Fetched =
   | { readonly result: "sound" | "fetched" | "absent" }
   | { readonly result: "away"; readonly why: string };
@@ -48,15 +51,18 @@ export interface HistoryDependencies {
   readonly reserve: Reserve;
   readonly time: TrustedTime;
   readonly scheduler: Scheduler;
-  /** Reports a barrier that has been blocked for a long time. Called with undefined once one passes. */
+  /**
+   * Reports that a barrier (a flush of all replicas' journals into packs) has been blocked for a long time. Called with
+   * undefined once a barrier passes.
+   */
   barrierHeld(error: Error | undefined): void;
-  /** Asks the other replicas to look for a barrier now, and not at their next heartbeat. It may not reach them. */
+  /** Asks the other replicas to check for a barrier now instead of at their next heartbeat. Delivery is best effort. */
   wake?(): void;
-  /** This replica has completed the upgrade to format 3. */
+  /** Called when this replica has completed the upgrade to format 3. */
   upgraded(): void;
-  /** Takes revisions out of the index. */
+  /** Removes revisions from the Redis index. */
   forget(path: FilePath, revisions: readonly number[]): Promise<void>;
-  /** Takes whole paths out of the index, each up to its packed head. */
+  /** Removes paths from the Redis index, each with all its revisions up to `revision`. */
   drop(heads: readonly { readonly path: FilePath; readonly revision: number }[]): Promise<void>;
   /** Reports a non-fatal failure or damage. */
   warn(what: string, error: unknown): void;

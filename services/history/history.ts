@@ -38,10 +38,13 @@ import { Removals } from "./retention/removals.js";
 import { Snapshots } from "./snapshots/snapshots.js";
 import { type Usage, usageOf } from "./usage.js";
 
-/** Limited because every manifest update writes all policies. */
+/** The most retention policies on a volume. There is a limit because every manifest update writes all of them. */
 const POLICIES_MAX = 1000;
 const PINS = new Shares("pins", {});
-/** A purge waits this many times `incarnationDeadMs` for a barrier: a dead replica holds it until it is closed. */
+/**
+ * How long to wait for a barrier (a flush of all replicas' journals into packs), as a multiple of `incarnationDeadMs`.
+ * A dead replica blocks the barrier until the others have noticed its death and recovered its operations.
+ */
 const PURGE_WAIT_FACTOR = 3;
 
 /** Keeps the history small: compaction and retention, and the policies, pins and holds that steer them. */
@@ -130,7 +133,8 @@ export class History {
       if (!isPinned) return { ...manifest, pins: others };
       const gap = gapAt(await this.dependencies.archive.gapsOf(path), revision);
       if (gap) throw new RevisionRemovedError(path, gap, revision);
-      // The path was forgotten since the caller checked. The pin would wrongly apply to a future file of that name.
+      // Refuse if the path's whole history was removed since the caller checked. The pin would otherwise apply to a
+      // future file of that name.
       if (manifest.erasures && !(await this.dependencies.batons.probe(path)))
         throw new BackupVersionError({ path, revision });
       const owned = others.length < PINS.limit ? [] : await mapInSlices(others, (pin) => isOwn(pin.path));
@@ -140,11 +144,13 @@ export class History {
   }
 
   /**
-   * Protects the revisions of a file or tree since a time, or in a snapshot, until `release` or until the hold of a
-   * closed incarnation times out. Throws SnapshotNotFoundError if the hold is new and the snapshot is gone.
+   * Protects revisions at and below `path` from retention: those since a time, or those in a snapshot. The hold lasts
+   * until `release`, or times out after this replica has ended. Throws SnapshotNotFoundError if the hold is new and the
+   * snapshot is gone.
    */
   async hold(id: string, path: FilePath | "", since: number | Snapshot): Promise<void> {
-    // A restore must not upgrade the volume.
+    // Storing a hold would upgrade a volume of format 1, which a restore must not do. Such a volume has no retention,
+    // so it needs no hold.
     if (await this.upgrades.isUntouched()) return;
     await upgradeTo2(this.dependencies);
     const kept = typeof since === "number" ? { timeMs: since } : { timeMs: NEVER_MS, generation: since.generation };
@@ -163,7 +169,7 @@ export class History {
       await this.manifests.update((now) => ({ ...now, holds: now.holds.filter((each) => each.id !== id) }));
   }
 
-  /** By how much a jump of the clock holds back retention. */
+  /** How long expiry is delayed, because the clock has jumped forward and is not trusted yet. */
   get heldMs(): number {
     return this.dependencies.time.heldMs;
   }
@@ -251,7 +257,7 @@ export class History {
     return await this.maintain("purge", signal, async (run) => {
       const settle = async (): Promise<void> => {
         if (batons.cold.isOn) return await this.settle(signal);
-        // Older versions refuse a manifest with a barrier.
+        // Before format 3, pack without a barrier: older versions may be running, and refuse a manifest that has one.
         await this.barrier.seal();
         await run.compact();
       };
@@ -280,15 +286,15 @@ export class History {
   }
 
   /**
-   * One periodic run: each replica seals its segment, the elected one does the rest. True if more batons await
-   * retirement.
+   * One periodic run. Every replica seals its journal segment, and the elected replica also packs and applies
+   * retention. Returns true if more batons (ownership files of paths) are waiting to be removed.
    */
   async runPeriodic(signal?: AbortSignal): Promise<boolean> {
     const { dependencies } = this;
     const due = await this.upgrades.due();
     if (due === "nothing") return false;
     await this.barrier.seal();
-    // Only the replica that has met a damaged table knows of it.
+    // A replica that has found a damaged head table continues even if it is not elected, since no other knows of it.
     const hasMetDamage = dependencies.archive.tables.damageIn(this.manifests.known.manifest).length > 0;
     if (!hasMetDamage && !(await isOnDuty(dependencies))) {
       this.retirement.abandon();
@@ -318,14 +324,16 @@ export class History {
     await this.maintain("upgrade", signal, (run) => upgradeTo3(dependencies, barrier, () => run.compact(), signal));
   }
 
-  /** Gives the volume the feature `path-order`, which keeps version 0.4.0 away. Throws OlderReplicaError. */
+  /**
+   * Enables the format feature `path-order`, after which version 0.4.0 refuses the volume. Throws OlderReplicaError.
+   */
   requirePathOrder(what: string, signal?: AbortSignal): Promise<void> {
     return beginFeature(this.dependencies, "pathOrder", what, () => this.upgrade(signal));
   }
 
   /**
-   * Comes before anything is stored that version 0.3.0 would misread or drop, and gives the volume the feature
-   * `exact-trees`. While such a version runs, it throws OlderReplicaError: "`what` needs the feature …".
+   * Enables the format feature `exact-trees`. Call this before storing anything that version 0.3.0 would misread or
+   * drop. While such a version runs, it throws OlderReplicaError with the message "<what> needs the feature …".
    */
   requireExactTrees(what: string, signal?: AbortSignal): Promise<void> {
     return beginFeature(this.dependencies, "exactTrees", what, () => this.upgrade(signal));
@@ -373,7 +381,8 @@ export class History {
     const { dependencies } = this;
     return dependencies.scheduler.run(task, signal, async () => {
       await upgradeTo2(dependencies);
-      // The other tasks also run for dry runs and repairs, which must leave the format as it is.
+      // Only these two tasks may enable `path-order`. The others also run for dry runs and repairs, which must not
+      // change the format.
       if (task === "batch of a capture" || task === "packing and retention") await beginPathOrderIfDue(dependencies);
       await dependencies.time.check();
       return await work(new Maintenance(dependencies, dependencies.time.nowMs, this.damaged, signal, this.packWanted));

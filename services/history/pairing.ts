@@ -1,4 +1,7 @@
-/** Checks that a served tree and a separate history root belong to the same volume (I19). The checks are read-only. */
+/**
+ * A volume can keep its history in a separate directory, the "history root", instead of in the `.safefile` directory of
+ * the served tree. These read-only checks ensure that the tree and the history root belong together (I19).
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
 import { rebuildCommand, treeRebuildCommand } from "../config/rebuild-command.js";
@@ -28,9 +31,15 @@ import { Witness } from "./manifest/witness.js";
 
 type HistoryRoot = Pick<Roots, "history" | "historyPath">;
 
-/** What an unused history root may hold: file system entries, and directories created before its marker file. */
+/**
+ * The names that an unused history root may contain. They are hidden files, entries that the file system or a NAS
+ * creates, and the directories that Safefile creates before it marks the root as its own.
+ */
 const OF_UNUSED = /^(\..*|lost\+found|@eaDir|fenced|objects|found)$/;
-/** For how many heartbeats the replicas of another tree are watched. A network file system may show one late. */
+/**
+ * For how many heartbeat intervals `assertNotShared` watches for another replica. It takes several, because a network
+ * file system may show a heartbeat late.
+ */
 const BEATS = 3;
 
 const namesIn = async (root: Volume, directory: string): Promise<string[]> =>
@@ -50,7 +59,10 @@ export async function openPaired(config: Config, onDurabilityError?: OnDurabilit
   }
 }
 
-/** Checks a tree without `.safefile` before it is opened, since opening creates that even in an empty mount point. */
+/**
+ * If the tree has no `.safefile`, throws unless the history root is unused too. This must run before the tree is
+ * opened, because opening creates `.safefile`, even in an empty mount point whose volume is not mounted.
+ */
 export async function assertNewTreeMayBegin(config: Config): Promise<void> {
   const { volumeRoot, historyRoot } = config;
   const isNew = async () => !(await unless(["ENOENT", "ENOTDIR"], hasControl(volumeRoot)));
@@ -78,13 +90,16 @@ export async function assertUnused({ history, historyPath }: HistoryRoot, mayBeM
   );
 }
 
-/** Throws HistoryRootError while a replica has a heartbeat in the history root, and none in this tree. */
+/**
+ * Throws HistoryRootError if a replica uses this history root with another copy of the tree. Such a replica's heartbeat
+ * advances in the history root, but not in this tree.
+ */
 export async function assertNotShared({ tree, history, historyPath }: Roots, heartbeatMs: number): Promise<void> {
   const inode = String((await tree.stat(tree.control(".")))?.inode);
   const probe = async (leaf: string) => {
     const [id, itsInode] = leaf.split(".") as [IncarnationId, string];
     const name = history.control(`fenced/${leaf}`);
-    // Opening a file makes a network file system ask its server again.
+    // Read the file only to refresh its cached attributes, so that the stat below is current on a network file system.
     await history.readSmall(name);
     const isKnown = (await identityOf(tree, id)) !== undefined;
     const isOwn = isKnown && itsInode === inode;
@@ -105,7 +120,10 @@ export async function assertNotShared({ tree, history, historyPath }: Roots, hea
   }
 }
 
-/** Whether a tree without the feature `history-root` is a copy from before the move of its history. */
+/**
+ * For a tree whose format says that it has no history root: whether it is an outdated copy, made before its history was
+ * moved to this root.
+ */
 export const isFromBeforeMove = async ({ tree, history }: Roots): Promise<boolean> =>
   (await new Witness(tree).epoch()) < (await new Witness(history).epoch());
 
@@ -141,7 +159,7 @@ class Pairing {
   private async assertWith(format: Format | undefined): Promise<void> {
     const { volume, config } = this;
     const { roots } = volume;
-    // The caller refuses an unfinished rebuild.
+    // Skip the checks for a volume whose rebuild is unfinished. The caller refuses such a volume itself.
     if (format && isUnfinished(format)) return;
     if (format?.features.includes(MOVING_HISTORY)) checkFormat(JSON.stringify(format));
     const isOutside = format ? format.features.includes(HISTORY_ROOT) : await this.lastHadHistoryRoot();
@@ -171,7 +189,8 @@ class Pairing {
   }
 
   /**
-   * Whether a tree whose `format` file is lost used a history root. Undefined if no replica's file is readable either.
+   * Whether a tree whose `format` file is lost used a history root, judging by the files in which its replicas have
+   * registered. Undefined if none of those is readable.
    */
   private async lastHadHistoryRoot(): Promise<boolean | undefined> {
     const tree = this.volume.roots?.tree ?? this.volume;

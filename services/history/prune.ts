@@ -12,9 +12,12 @@ export interface RetentionRequest {
   readonly dryRun: boolean;
   /** For a dry run: policies to try in place of the volume's. */
   readonly policies?: readonly Policy[] | undefined;
-  /** Agrees that the clock is right after a jump. A dry run only supposes it. */
+  /**
+   * Confirms that the clock is right after a forward jump, which otherwise delays expiry. A dry run shows the effect
+   * without storing the confirmation.
+   */
   readonly trustsClock?: boolean;
-  /** Whether it first waits for the latest changes of the other replicas. */
+  /** Whether the prune first waits until the latest changes of the other replicas are packed. */
   readonly catchesUp?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
@@ -27,7 +30,7 @@ export interface Retained {
   readonly bytesRemoved: number;
   /** By how much the packs have shrunk; 0 in a dry run. */
   readonly bytesFreed: number;
-  /** Runs of consecutive revisions, by path and oldest first. */
+  /** The removed revisions, as runs of consecutive numbers, sorted by path and then oldest first. */
   readonly removed: readonly RemovedRun[];
   /** There were more runs than `removed` lists. */
   readonly isTruncated: boolean;
@@ -35,7 +38,7 @@ export interface Retained {
   readonly incomplete?: string;
 }
 
-/** The steps of a prune. `pack` packs all resolved records. */
+/** Removes what the retention policies do not keep. `pack` moves the finished journal records into packs. */
 export async function prune(
   dependencies: HistoryDependencies,
   run: Maintenance,
@@ -50,7 +53,8 @@ export async function prune(
       await run.forget(path);
     });
   await pack();
-  // Defer a failure: on a full volume, the retention below may free the space that forgetting needs.
+  // Remove the whole history of expired deleted paths. A failure is thrown only at the end: on a full volume, the
+  // retention below may free the space that a later attempt needs.
   const [forgotten] = await Promise.allSettled([dryRun || run.forget(path)]);
   const done = await run.withRetries(async () => {
     const aheadMs = trustsClock && dryRun ? dependencies.time.heldMs : 0;

@@ -18,9 +18,11 @@ export interface Usage {
 }
 
 /**
- * Changes and compaction go on meanwhile, so the figures are close and not exact. A pack whose counts the manifest
- * lacks, as one of format 2, is read once: `counted` keeps the result by its name. Without `counted`, only the bytes
- * are right.
+ * Measures the history. The figures are approximate, since changes and compaction continue meanwhile.
+ *
+ * For some packs, such as those of format 2, the manifest has no counts of paths and revisions. Those packs are read,
+ * and `counted` caches their counts by pack name. If `counted` is not given, they are not read, and only the byte
+ * totals are right.
  */
 export async function usageOf(dependencies: HistoryDependencies, counted?: Map<string, PackCounts>): Promise<Usage> {
   const { volume, journals, archive } = dependencies;
@@ -84,7 +86,7 @@ async function countsOf(
 
 async function bytesIn(volume: Volume, name: string): Promise<number> {
   const stats = await volume.stat(volume.control(name));
-  // Objects may be hard links of each other.
+  // Content files may be hard links to each other. Divide by the link count, so that their bytes count only once.
   if (stats?.type !== "directory") return stats ? stats.sizeBytes / Math.max(1, stats.links) : 0;
   let sizeBytes = 0;
   for (const leaf of (await volume.list(volume.control(name))) ?? [])

@@ -12,7 +12,7 @@ export interface JobsDependencies<Request, Entry extends JobLogEntry> {
   readonly scheduler: Scheduler;
   readonly jobs: JobStore<Request, Entry>;
   readonly rights: JobRights;
-  /** The time by which jobs expire. */
+  /** The clock that decides when the files of ended jobs are removed. */
   readonly time: { readonly nowMs: number };
   warn(what: string, id: string, error: unknown): void;
   /** Called in the replica in which a job has ended. */

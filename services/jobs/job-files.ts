@@ -21,7 +21,10 @@ export function ignoreDamagedJob(error: unknown): undefined {
   return undefined;
 }
 
-/** The JSON field that a file of this name must have. It identifies a plan page, a log entry or a job. */
+/**
+ * The JSON field that a file must have, given its name: "steps" in a page of a job's plan, "status" in an entry of its
+ * log, and "request" in the description of the job itself.
+ */
 const fieldOf = (name: string): string =>
   name.includes("/plan.") ? "steps" : /^jobs\/.*\/\d+$/.test(name) ? "status" : "request";
 
@@ -47,7 +50,8 @@ export class JobFiles {
   /** Makes the directories that all jobs share. */
   async prepare(): Promise<void> {
     const { volume } = this;
-    // Another program may have removed the directories. `active` is the most likely one, since it is usually empty.
+    // Check even if the directories were created before, since a cleanup tool may have removed them. `active` is the
+    // one to check: it is usually empty, and so the most likely to be removed.
     if (this.hasDirectories && (await volume.stat(this.at("active")))) return;
     await succeeded(volume.makeDirectory(volume.control(this.top)), ["EEXIST"]);
     for (const name of ["jobs", "active", "requests"]) await this.makeDirectory(name);
@@ -74,7 +78,7 @@ export class JobFiles {
       await this.volume.createWith(this.at(draft), withChecksum(JSON.stringify(value)), true);
       return await name(draft);
     } finally {
-      // A draft that stays is removed with its job.
+      // A failure is ignored: a leftover draft is deleted later, together with the directory of its job.
       await this.volume.unlink(this.at(draft)).catch(() => undefined);
     }
   }
@@ -98,7 +102,10 @@ export class JobFiles {
     return value as Value;
   }
 
-  /** Reads a file that must exist. After a miss, `has` bypasses the lookup cache of a network volume. */
+  /**
+   * Reads a file that must exist. On a network volume a miss may come from a stale cache, so it checks with `has`,
+   * which bypasses that cache, and then reads again.
+   */
   async read<Value>(name: string): Promise<Value> {
     const value = (await this.find<Value>(name)) ?? ((await this.has(name)) ? await this.find<Value>(name) : undefined);
     if (value === undefined) throw new JobDamagedError(this.kind, name);

@@ -13,7 +13,8 @@ export interface JobLocks {
 }
 
 /**
- * Leases trees for a job, under its caller's lock if it has one. Other changes in them come before the job or after it.
+ * Takes a lease on `trees` for a job, so that no other change in those trees overlaps with the job. If the request
+ * names a lock that its caller holds, the lease is taken under that lock.
  */
 export async function jobLease(
   { leases, clientLocks, limits }: JobLocks,

@@ -22,16 +22,20 @@ export interface JobAccess {
  */
 const RECORDED_MAX = 10_000;
 
-/** What the caller that started a job may do now. With `isTree`, the question is about all below `path`, too. */
+/**
+ * Checks the current permissions of the caller who started a job. `isTree` extends a check to everything below `path`.
+ */
 export interface JobRights {
   allows(job: Job, action: JobAction, path: string, isTree?: boolean): boolean;
   /** If the action is not allowed, records the refusal in the audit trail and throws PERMISSION_DENIED. */
   demand(job: Job, action: JobAction, path: string, isTree?: boolean): void;
-  /** Records in the audit trail that the job has failed, or its step at `path`. */
+  /**
+   * Records a failure in the audit trail: that of the job's step at `path`, or without `path` that of the whole job.
+   */
   failed(job: Job, error: StoredError, path?: string): void;
 }
 
-/** `callOf` names the RPC that has started a job, as the audit trail does. */
+/** Creates the `JobRights` for one kind of job. `callOf` returns the RPC that started a job, for its audit entries. */
 export function jobRights<Request extends JobRequest>(
   { trail, policies, callers }: JobAccess,
   callOf: (request: Request) => Pick<CallEntry, "method" | "dryRun">,
@@ -52,7 +56,7 @@ export function jobRights<Request extends JobRequest>(
     if (outcome === "NOT_COMMITTED") trail.failures.add(entry, "");
     else trail.record(entry);
   };
-  // The policies cache their decisions by the identity of the `Caller` object, so each job reuses one object.
+  // One `Caller` object per job. The policies cache decisions per object, so a new object for each check would miss.
   const starters = new WeakMap<Job, Caller>();
   const decide = (job: Job, action: JobAction, path: string, isTree: boolean) => {
     const { identity, labels } = job.request;

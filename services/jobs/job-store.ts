@@ -16,7 +16,10 @@ function locationOf(key: string): [directory: string, leaf: string] {
   return second === undefined ? ["requests", first] : [first, second];
 }
 
-/** The jobs of one kind on the volume. docs/internals/jobs.md lists their files. */
+/**
+ * Stores the jobs of one kind on the volume. Each job has a directory with its request (the file `job`) and a log of
+ * numbered entries. The replica that runs the job, its "runner", appends to the log (docs/internals/jobs.md).
+ */
 export class JobStore<Request, Entry extends JobLogEntry> {
   readonly files: JobFiles;
 
@@ -53,7 +56,9 @@ export class JobStore<Request, Entry extends JobLogEntry> {
     return isJobId(id) ? await this.files.find(`jobs/${id}/job`) : undefined;
   }
 
-  /** Newest first. A job stays in `active` for a moment after its end. */
+  /**
+   * The ids of all jobs or of the active jobs, newest first. A job that has just ended may still be listed as active.
+   */
   async ids(directory: "jobs" | "active"): Promise<string[]> {
     return (await this.files.list(directory)).filter(isJobId).sort().reverse();
   }
@@ -67,7 +72,7 @@ export class JobStore<Request, Entry extends JobLogEntry> {
     return number === 0 ? this.kind.firstEntry(job) : await this.files.read(`jobs/${job.id}/${number}`);
   }
 
-  /** A job whose newest entry is damaged counts as failed. */
+  /** The status in the job's newest log entry. If that entry is damaged, the job is reported as failed. */
   async status(job: Job<Request>): Promise<Entry["status"]> {
     try {
       return (await this.entry(job, await this.length(job))).status;
@@ -78,7 +83,9 @@ export class JobStore<Request, Entry extends JobLogEntry> {
     }
   }
 
-  /** The compare-and-swap of a job: false when another runner has written the entry of this number. */
+  /**
+   * Appends a log entry, as a compare-and-swap. False if another runner has already written an entry with this number.
+   */
   append({ id }: Job<Request>, entry: Entry): Promise<boolean> {
     return this.files.write(`jobs/${id}`, String(entry.status.entry), entry);
   }

@@ -1,4 +1,8 @@
-/** What all kinds of jobs keep on the volume. All of it is stored as JSON. */
+/**
+ * The types that all kinds of jobs store on the volume, as JSON. A job is a long operation, such as a restore, that
+ * survives the death of a replica. The replica that works on it, its "runner", logs the progress, so that another
+ * replica can take over.
+ */
 
 import { SafeOperationError } from "../errors/index.js";
 import type { IncarnationId } from "../model/operation.js";
@@ -8,7 +12,7 @@ import type { StoredError } from "./stored-error.js";
 export interface JobRequest {
   /** The file or tree that the job works on; "" for the volume. */
   readonly path: string;
-  /** Empty for a caller without a name. */
+  /** Who started the job; empty for an anonymous caller. */
   readonly identity: string;
   readonly labels: Readonly<Record<string, string>>;
   /** The lock of the caller under which the job acts. */
@@ -23,9 +27,12 @@ export interface JobOrder<Request = JobRequest> {
   /** Empty when the caller gave none. */
   readonly requestId: string;
   readonly traceId: string;
-  /** The span of the call; empty if that was not traced. Undefined for a scheduled job, and up to version 0.4.0. */
+  /**
+   * The tracing span of the call that started the job; empty if the call was not traced. Undefined for scheduled jobs,
+   * and for jobs that version 0.4.0 or older has stored.
+   */
   readonly spanId?: string;
-  /** The groups that the caller had at the start. The job asks the policies with those that it still has. */
+  /** The caller's groups when the job started. Permission checks use only those to which the caller still belongs. */
   readonly groups: readonly string[];
 }
 
@@ -65,7 +72,7 @@ export interface JobStatus {
   readonly endTimeMs?: number;
 }
 
-/** One entry of a job's log. Each kind adds what was done since the entry before. */
+/** One entry of a job's log. Each kind of job adds fields that describe the work done since the previous entry. */
 export interface JobLogEntry {
   readonly status: JobStatus;
 }
@@ -86,7 +93,9 @@ export interface Incomplete {
     | "link_only"
     | "nothing_selected"
     | "no_room";
-  /** It names no path, since a caller may follow a job without the right to read all of its paths. */
+  /**
+   * The explanation for the user. It names no path, since a caller may watch a job without the right to read its paths.
+   */
   readonly sentence: string;
 }
 

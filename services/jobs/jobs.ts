@@ -1,3 +1,8 @@
+/**
+ * A job is a long operation, such as a restore, with a log of its progress on the volume. The replica that works on it
+ * is its "runner". Each run of a replica (an "incarnation") registers as a "member" of the volume with a file.
+ */
+
 import { hash } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { isDeepStrictEqual } from "node:util";
@@ -25,7 +30,7 @@ import { ignoreDamagedJob } from "./job-files.js";
 import { SupersededError } from "./recorder.js";
 import type { Runner } from "./runner.js";
 
-/** How often a watch looks for entries of another replica. */
+/** How often `watch` polls the log of a job, which another replica may be writing. */
 const POLL_MS = 200;
 const EXPIRE_MS = 3_600_000;
 
@@ -34,7 +39,10 @@ export type MayFollow<Request = JobRequest> = (request: Request) => boolean;
 
 type Started<Request, Entry extends JobLogEntry> = JobView<Request, Entry> & { readonly isRepeated?: true };
 
-/** Starts the jobs of one kind, takes over those of ended replicas, and answers for all of them on the volume. */
+/**
+ * Starts the jobs of one kind, and takes over those whose replica has ended. It can find, list, cancel and watch any
+ * job of that kind on the volume, whichever replica runs it.
+ */
 export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry> {
   protected readonly runners = new Map<string, Runner<Request, Entry>>();
   /** Aborted while this replica leaves its jobs to others. */
@@ -57,12 +65,12 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   /** Throws if a new job must not start. A repeated request is not checked again. */
   protected async admit(_request: Request): Promise<void> {}
 
-  /** Whether a repeated request gets this job. Otherwise it starts a new one. */
+  /** Whether a retried request is answered with its earlier job, which has this status. If not, a new job starts. */
   protected answersRetries(_status: Entry["status"]): boolean {
     return true;
   }
 
-  /** What a repeated request must have in common with the first one, besides `asked`. */
+  /** Further data that must be equal in a retry and the original request, in addition to `JobOrder.asked`. */
   protected canonicalFormOf(_request: Request): unknown {
     return undefined;
   }
@@ -91,14 +99,17 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   ): Promise<Started<Request, Entry>> {
     const { key, earlier } = await this.earlier(order);
     if (earlier) return await this.repeated(order, earlier);
-    // Skipped for a retry, which gets its job even if its caller's locks have ended since.
+    // These checks apply only to a new job. A retry has returned above, so it finds its job even if the caller's locks
+    // have ended since.
     await assertNew?.();
     await this.admit(order.request);
     const { job, isNew } = await this.startAs(key, { ...order, spanId: activeSpanId() }, permit);
     return isNew ? { job, status: this.parts.jobs.kind.firstEntry(job).status } : await this.repeated(order, job);
   }
 
-  /** Starts a job unless another one has `key`. Of several replicas, only one gets a key. */
+  /**
+   * Starts a job, or returns the job that already has the idempotency key `key`. If replicas race, exactly one wins.
+   */
   async startAs(
     key: string | undefined,
     order: JobOrder<Request>,
@@ -116,7 +127,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
       await jobs.create(job);
       first = await jobs.claimKey(job);
     } catch (error) {
-      // The caller gets an error, so no replica may find the job later and run it.
+      // Remove the job. The caller is told that it did not start, so no replica must find and run it later.
       await jobs.remove(job.id);
       throw error;
     } finally {
@@ -128,8 +139,9 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   }
 
   /**
-   * Finds the idempotency key of a request, and the job that has it. If that job is removed or fails `answersRetries`,
-   * the next key is the hash of the last one, so all replicas derive the same key.
+   * Finds the idempotency key of a request, and the earlier job with that key, if any. A key is used up if its job was
+   * removed or fails `answersRetries`. The search then continues with the hash of that key, so all replicas arrive at
+   * the same replacement.
    */
   private async earlier({ request, requestId }: JobOrder<Request>) {
     const { jobs } = this.parts;
@@ -272,7 +284,10 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     throw new JobError(jobs.kind, job.id, "UNAVAILABLE", `The watch was ended; the ${this.noun} goes on.`);
   }
 
-  /** While a replica yields, the work under way finishes, and other replicas take its jobs over. */
+  /**
+   * Starts or stops handing jobs over. While `isYielding`, each job finishes its current change and is then left to
+   * other replicas.
+   */
   setYielding(isYielding: boolean): void {
     if (isYielding) this.draining.abort(new DrainingError());
     else if (this.draining.signal.aborted && !this.isClosed) {

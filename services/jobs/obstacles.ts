@@ -12,9 +12,9 @@ export const isLockOver = (error: unknown): boolean =>
   error instanceof LockEndedError || error instanceof LockSupersededError;
 
 /**
- * The delay before a retry; undefined for a permanent error. `BackupStorageError` counts as permanent, because it
- * usually means that the stored object is gone. So does `OlderReplicaError`: otherwise the job would wait at each link
- * that an older replica prevents.
+ * The delay before a retry; undefined for a permanent error. Two errors count as permanent even if they suggest a
+ * delay. `BackupStorageError` usually means that the stored content is gone. `OlderReplicaError` lasts as long as an
+ * older version runs, so the job would wait in vain at every link that this version cannot handle.
  */
 export const mayPassAfterMs = (error: unknown): number | undefined =>
   error instanceof SafeOperationError &&

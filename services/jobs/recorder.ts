@@ -2,16 +2,19 @@ import { isDeepStrictEqual } from "node:util";
 import { Serial } from "../model/serial.js";
 import type { Job, JobLogEntry } from "./job.js";
 
-/** Another runner has written the next entry, so this one has lost the job. */
+/** Another replica has taken the job over by writing its next log entry. This replica must stop working on the job. */
 export class SupersededError extends Error {}
 
 export type ProgressOf<Entry extends JobLogEntry> = Entry["status"]["progress"];
 
-/** Writes the log of a job for one runner. Watchers see only what is in the log, so their counts never fall. */
+/**
+ * Writes the log of a job for the replica that runs it. Watchers see only logged progress, so the counts that they see
+ * never go backwards, even after a crash.
+ */
 export class Recorder<Request, Entry extends JobLogEntry> {
   /** The progress so far, logged or not. */
   readonly progress: ProgressOf<Entry>;
-  /** Resolves with the next entry. */
+  /** Resolves when the next entry has been written. */
   next = Promise.withResolvers<void>();
   private readonly writing = new Serial();
 

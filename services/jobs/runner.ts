@@ -10,19 +10,25 @@ import type { JobAction } from "./job-rights.js";
 import { type ProgressOf, type Recorder, SupersededError } from "./recorder.js";
 import { storedError } from "./stored-error.js";
 
-/** How often a runner looks for a cancellation, asks the policies and may write an entry. */
+/** How often a running job checks for a cancellation, rechecks its caller's permissions, and may log its progress. */
 const TICK_MS = 200;
-/** The interval between progress entries, as a fraction of the run's age. So a day makes about 1,000 files. */
+/**
+ * The interval between log entries, as a fraction of the time that the job has run. Each entry is a file, and a job
+ * that runs for a day writes about 1,000.
+ */
 const ENTRY_SHARE = 0.01;
 /**
  * Every job retries for this long when Redis fails. By then the index has failed over to another server, or the replica
  * has handed the job over.
  */
 const REDIS_MS_MAX = 6_000;
-/** A job that crashes its replica, for example by exhausting memory, must not crash every replica in turn. */
+/**
+ * A job fails once more replicas than this have died running it without progress. The job may be the cause, for example
+ * by exhausting memory, and must not crash every replica in turn.
+ */
 export const CRASHES_WITHOUT_PROGRESS_MAX = 1;
 
-/** What a kind adds to the last entry. */
+/** The fields that a kind of job adds to its final log entry. */
 export interface Summary<Entry extends JobLogEntry> {
   readonly status?: Partial<Entry["status"]>;
   readonly progress?: Partial<ProgressOf<Entry>>;
@@ -53,7 +59,10 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
   /** Set before callers can see that the job has ended, so that its quota slot is free for their next job. */
   isEnding = false;
   private readonly halting = new AbortController();
-  /** Aborted by a cancellation, a lost right or a failure of the log. It ends the change under way. */
+  /**
+   * Aborted when the job is cancelled, its caller loses permission, or its log cannot be written. This also aborts the
+   * change in flight.
+   */
   protected readonly halt: AbortSignal = this.halting.signal;
   /** Aborted when no further change may begin: by `halt`, or by a drain. */
   protected readonly stop: AbortSignal;
@@ -80,14 +89,18 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     return undefined;
   }
 
-  /** Logs what has committed without reaching the log. Returns whether that was the last of the work. */
+  /**
+   * Logs changes that have committed but are missing from the log, as after a crash. True if the job is then complete.
+   */
   protected async settle(): Promise<boolean> {
     return false;
   }
 
-  /** The state in which the job ends after its last attempt has failed. With RUNNING it is taken up again. */
+  /**
+   * Decides the job's final state after its last attempt has failed. Returning RUNNING leaves it to be resumed later.
+   */
   protected async windDown(state: "CANCELLED" | "FAILED", _error: unknown): Promise<JobState> {
-    // A change may have committed although its call failed.
+    // The last change may have committed although it reported an error. If that completed the job, it has succeeded.
     return (await this.settle().catch(() => false)) ? "SUCCEEDED" : state;
   }
 

@@ -16,10 +16,13 @@ import { KEPT_MS } from "./job-store.js";
 
 export const SCHEDULES = "captures/schedules";
 const REMOVED = ".removed";
-/** A tombstone must outlive the jobs of its schedule. Jobs without a schedule or tombstone would indicate a loss. */
+/**
+ * How long a tombstone is kept. It must outlive the stored jobs that its schedule has started, because such a job with
+ * neither a schedule nor a tombstone is taken as evidence that the schedule was lost.
+ */
 const TOMBSTONE_MS = 12 * KEPT_MS;
 
-/** `place` is a name below `.safefile/`. */
+/** The file of a schedule: its path below `.safefile/` (`place`), and its content. */
 export interface ScheduleFile {
   readonly place: string;
   readonly text: string;
@@ -46,7 +49,7 @@ export class ScheduleFiles {
     return this.putBack({ place: place + REMOVED, text });
   }
 
-  /** Removes the tombstone of a schedule that is stored again, and the expired ones of others. */
+  /** Removes the tombstone of the schedule at `place`, which was created again. Also removes all expired tombstones. */
   async dropTombstones(place: string): Promise<void> {
     const { volume } = this;
     for (const leaf of (await volume.list(volume.control(SCHEDULES))) ?? []) {
@@ -94,8 +97,9 @@ export class ScheduleFiles {
   }
 
   /**
-   * Whether a replica of version 0.4.0 or older, which removes schedules without a tombstone, has run since `sinceMs`.
-   * Such a replica is recognized by the lack of `followsIndex`.
+   * Whether a replica of version 0.4.0 or older has run since `sinceMs`. Those versions remove schedules without a
+   * tombstone, so a missing file then proves no loss. They are recognized by the field `followsIndex`, which only newer
+   * versions write when they register.
    */
   private async hadOlderReplica(sinceMs: number): Promise<boolean> {
     const { volume } = this;

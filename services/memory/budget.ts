@@ -1,3 +1,8 @@
+/**
+ * The memory budget of the process. "Work" (client calls and background tasks) reserves memory from it, and caches use
+ * what is left. The governor (governor.ts) polls the real memory use, and has the caches shrunk.
+ */
+
 import { PROCESS, WORK } from "./consumers.js";
 
 export const MEMORY_BYTES_DEFAULT = 512 * 1024 * 1024;
@@ -8,8 +13,9 @@ const PROCESS_BYTES = PROCESS.reduce((sum, { bytes }) => sum + bytes, 0);
 const AVAILABLE_SHARE_MIN = 1 / 4;
 const FOR_CALLS = 7 / 8;
 /**
- * Smaller caches are not tracked. Many live only as long as one read, and the governor's polling would delay their
- * collection: V8 keeps the target of a WeakRef alive if it is dereferenced during the marking phase.
+ * The size from which the budget tracks a cache. Many smaller caches live only for one read, and tracking would delay
+ * their garbage collection. Each poll dereferences the WeakRef of every tracked cache, and if V8 is marking at that
+ * moment, the cache survives the collection.
  */
 const COUNTED_BYTES_MIN = 256 * 1024;
 
@@ -21,7 +27,10 @@ export interface Drawn extends Disposable {
 /** What the budget needs of a cache. */
 export interface Shrinking {
   readonly sizeBytes: number;
-  /** Drops the entries that were idle too long, and then the oldest, down to `part` of its size. */
+  /**
+   * Evicts entries that were idle too long, then the least recently used, until the fraction `part` of the size is
+   * left.
+   */
   shrink(part: number): void;
 }
 
@@ -91,7 +100,8 @@ export class Budget {
   fitCaches(part = 1): void {
     const caches = [...this.caches].flatMap((cache) => cache.deref() ?? []);
     const sizeBytes = caches.reduce((sum, cache) => sum + cache.sizeBytes, 0);
-    // Without any cache, background work would read each block again for each record.
+    // Always leave the caches 1/16 of the available memory. Without any cache, background work would read a whole block
+    // again for each record.
     const allowedBytes = Math.max(this.freeBytes / 2, this.availableBytes / 16);
     for (const cache of caches) {
       cache.shrink(Math.min(part, allowedBytes / (sizeBytes || 1)));

@@ -20,7 +20,7 @@ export interface CacheOptions<Value> {
 /** An LRU cache that has its own limit, and also shrinks when the memory budget is short. */
 export class Cache<Key extends string, Value extends {}> implements Shrinking {
   private readonly entries: LRUCache<Key, Entry<Value>>;
-  // Not LRUCache.fetch: that fails a load whose key is evicted meanwhile.
+  // The loads in flight. `LRUCache.fetch` is not used for this, because it fails a load whose key is evicted meanwhile.
   private readonly loading = new Map<Key, Promise<Value>>();
   private readonly kind: CacheKind;
   private readonly budget: Budget;

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 
-/** Empty for a file that this kernel or container does not show. */
+/** Reads a file. Returns "" if it is unreadable, since not every kernel or container has every cgroup file. */
 function textAt(file: string): string {
   try {
     return readFileSync(file, "utf8");
@@ -10,8 +10,9 @@ function textAt(file: string): string {
 }
 
 /**
- * The lowest memory limit of this process's cgroup and of all above it; Infinity without any. Node reads only the
- * process's own cgroup, and takes the soft limit of version 1, which is a reservation, for a limit.
+ * The lowest memory limit of this process's cgroup and its ancestors; Infinity if there is none. Node's own figure is
+ * not used, for two reasons. It ignores the ancestors, and it treats the soft limit of cgroup v1 as a limit, although
+ * that is only a reservation.
  */
 export function cgroupLimitBytes(root = ""): number {
   const limits: (string | undefined)[] = [];
@@ -25,7 +26,7 @@ export function cgroupLimitBytes(root = ""): number {
       const read = (file: string): string => textAt(`${directory}/memory.${file}`);
       // `hierarchical_memory_limit` also covers the parents that a container cannot see.
       if (isVersion1) limits.push(read("limit_in_bytes"), /^hierarchical_memory_limit (\d+)/m.exec(read("stat"))?.[1]);
-      // Above memory.high the kernel throttles a process until it hardly runs.
+      // `memory.high` counts as a limit too, because above it the kernel throttles a process until it hardly runs.
       else limits.push(read("max"), read("high"));
     }
   }

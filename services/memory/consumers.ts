@@ -29,7 +29,10 @@ interface Consumer {
 export interface CacheKind extends Consumer {
   /** Its own limit in units, or the setting that holds it. */
   readonly limit: number | string;
-  /** Entries unused for this long are evicted. Most keys become obsolete with their pack or revision. */
+  /**
+   * Entries unused for this long are evicted. Most entries describe a pack or revision, and are never used again once
+   * that is replaced.
+   */
   readonly idleMs: number;
 }
 
@@ -42,7 +45,7 @@ export const CACHES = {
   // Kept small, so that records are evicted before V8 promotes them to its old generation.
   passingRecords: { what: "the records that a pass over a tree has read last", ...inBytes, limit: 6 * MIB },
   scannedRecords: { what: "the journals, while the index is rebuilt", ...per("change", 600), limit: 200_000 },
-  // Entries never expire: after a miss, the whole file may have to be read.
+  // These entries have no idle timeout, because a miss is expensive: the whole live file may have to be read.
   seenFiles: { what: "attributes of live files", ...per("path", 300, Infinity), limit: "headsCachedMax" },
   batons: { what: "where batons were seen last", ...per("path", 300, Infinity), limit: "headsCachedMax" },
   chains: { what: "chains of revisions that borrow, in journals", ...per("run", 512), limit: 40_000 },

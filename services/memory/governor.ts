@@ -11,16 +11,22 @@ import { type Budget, MEMORY_BYTES_DEFAULT, PLANNED } from "./budget.js";
 import { cgroupLimitBytes } from "./cgroup.js";
 
 const TIGHT = 3 / 4;
-/** Allowed heap growth between two collections, in percent. At half the maximum, a write takes 20 % more CPU. */
+/**
+ * Bounds on how much V8 may grow the heap between two collections, in percent. Less growth means more collections: at
+ * 50 instead of 100, a write takes 20 % more CPU.
+ */
 const GROWTH = { min: 20, max: 100, step: 10 };
 const TRIM_MS = { usual: 10_000, tight: 1_000 };
 /** A forced collection blocks the event loop, so the next one waits at least this multiple of its duration. */
 const REST_FACTOR = 10;
 const REST_MS_MIN = 1_000;
-/** A cgroup also counts the kernel's memory, and the processes that the replica starts. */
+/**
+ * The fraction of a cgroup's memory limit that the budget may use. The rest is for kernel memory and child processes,
+ * which count against the same limit.
+ */
 const OF_CGROUP = 0.9;
 
-/** The setting, or less in a smaller cgroup. */
+/** The memory budget: the setting `memoryBytesMax`, reduced if necessary to fit the cgroup's limit. */
 export const budgetBytesOf = (memoryBytesMax = MEMORY_BYTES_DEFAULT, cgroupBytes = cgroupLimitBytes()): number =>
   Math.min(memoryBytesMax, Math.floor(OF_CGROUP * cgroupBytes) || memoryBytesMax);
 
@@ -50,7 +56,8 @@ export class Governor {
     const nowMs = runtime.nowMs();
     budget.nowMs = nowMs;
     budget.isTight = rss > TIGHT * budget.bytesMax;
-    // V8 applies the percentage to what survives its next collection, which is at most `heapUsed + external`.
+    // Express the remaining budget as a percentage of heap growth. V8 applies the percentage to what survives its next
+    // collection. That is at most `heapUsed + external`, so dividing by this sum errs on the safe side.
     const steps = Math.floor((100 * (PLANNED * budget.bytesMax - rss)) / (heapUsed + external) / GROWTH.step);
     const percent = Math.min(GROWTH.max, Math.max(GROWTH.min, steps * GROWTH.step));
     if (percent !== this.percent) runtime.letHeapGrow(percent);

@@ -1,4 +1,8 @@
-/** What the repair of a volume does for a lost baton of format 2. */
+/**
+ * Recreates a lost baton of format 2 during a repair. A baton is a path's ownership file. Its name has an epoch (a
+ * fencing token), the owning operation and the last committed operation. It is "finished" if both operations are the
+ * same.
+ */
 import { NO_OPERATION, type OperationId } from "../model/operation.js";
 import { type FilePath, pathHash } from "../model/path.js";
 import { type Baton, batonDirectory, batonName, shardOf } from "../storage/protocol/baton.js";
@@ -26,7 +30,10 @@ export async function remakeOldBaton(volume: Volume, records: Records, path: Fil
   await new Format2Batons(volume).keepBorn(baton.hash);
 }
 
-/** Reconstructs the baton from the record with the highest epoch. The next writer resolves an unfinished one. */
+/**
+ * Reconstructs the baton from the path's record with the highest epoch. If the outcome of that record is unknown, the
+ * baton is left unfinished, and the path's next writer resolves it.
+ */
 function batonOf(records: Records, path: FilePath, isClosed: IsClosed): Baton {
   const location = { hash: pathHash(path), isFormat2: true } as const;
   const packed = records.packs.paths.get(path)?.head;
@@ -36,7 +43,8 @@ function batonOf(records: Records, path: FilePath, isClosed: IsClosed): Baton {
   };
   if (!newest || newest.epoch <= (packed?.epoch ?? 0)) return finished(packed?.operation);
   if (records.isAborted(newest.operation)) return finished(newest.baseOperation);
-  // No margin here: to a replay, a higher epoch would prove that this operation was stopped.
+  // Use the record's exact epoch, without EPOCH_MARGIN. Crash recovery would take a higher epoch as proof that this
+  // operation had lost the baton and was aborted.
   const open = { ...location, epoch: newest.epoch, owner: newest.operation, last: newest.baseOperation };
   return isClosed(open) ? finished(newest.operation) : open;
 }

@@ -1,22 +1,28 @@
 /**
- * What a volume can do only once it has format 3. Code outside this folder asks for a capability by its name, and
- * compares no version. The upgrade has three stages, tested by `formatAllows`, `allows` and `hasColdPaths`
- * (docs/internals/cold-paths.md).
+ * The capabilities that a volume has only from format 3 on. Code outside this folder asks for a capability by name, and
+ * never compares version numbers. The upgrade to format 3 has three stages, which `formatAllows`, `allows` and
+ * `hasColdPaths` test in that order (docs/internals/cold-paths.md).
  */
 
-/** `.safefile/format` has version 3. */
+/** The capabilities of the first stage, in which the file `.safefile/format` has version 3. */
 type OfFormat =
   /** The first manifest comes before the first journal, so a journal without a manifest proves a loss. */
   | "manifestFirst"
-  /** A lost `batons/` can be rebuilt. In older formats, a path without a baton appears to have no history. */
+  /**
+   * A lost `batons/` directory, which has the ownership files of paths, can be rebuilt. In older formats, a path
+   * without a baton appears to have no history.
+   */
   | "lostBatons"
-  /** The files of the incarnations lie in `members/`. */
+  /** Running replicas register in `members/` instead of `incarnations/`. */
   | "members"
   | "mirror";
 
-/** The manifest has `format: 3`, so no older version runs. Such a version would refuse or misread each of these. */
+/**
+ * The capabilities of the second stage, in which the manifest has `format: 3` and no older version can run. An older
+ * version would refuse or misread each of them.
+ */
 export type Capability =
-  /** An older version would take the revision of a symbolic link for a file. */
+  /** Revisions of symbolic links. An older version would take them for regular files. */
   | "links"
   /** Revisions that give a directory new rights. */
   | "directoryRights"
@@ -24,21 +30,23 @@ export type Capability =
   | "groups"
   | "loans"
   | "blockSums"
-  /** Contents that a pack leaves in their objects. */
+  /** A pack may refer to a content in a separate object file, instead of holding a copy. */
   | "looseContents"
-  /** A record is packed only with or after its bases, and carries its generation (H12). */
+  /** The changes of a path are packed in order, and each records the manifest generation that added it (H12). */
   | "closedCuts"
   | "headTables"
   | "parity"
   /** Time indexes and counts for each pack, which let readers skip its records. */
   | "packSummaries"
-  /** The manifest notes the moves that have carried a policy. */
+  /** The manifest lists the moves whose retention policies were already copied to their targets. */
   | "carriedMoves"
-  /** An older version expects all revisions in Redis. */
+  /** Packed revisions may be evicted from the Redis index. An older version expects all revisions there. */
   | "boundedIndex"
   | Feature;
 
-/** Not granted by format 3, but by the feature of that name, which begins at its first use (features.ts). */
+/**
+ * Capabilities that format 3 alone does not grant. Each is enabled separately when it is first needed (features.ts).
+ */
 export type Feature = "exactTrees" | "pathOrder";
 
 export const formatAllows = ({ version }: { readonly version: number }, _: OfFormat): boolean => version >= 3;

@@ -10,7 +10,10 @@ import type { Volume } from "../volume/volume.js";
 import { allows, type Feature, hasColdPaths } from "./capabilities.js";
 
 const NAMES: Record<Feature, string> = { exactTrees: EXACT_TREES, pathOrder: PATH_ORDER };
-/** The records of fewer paths fit the cache in any order, so such a volume stays open to version 0.4.0. */
+/**
+ * The number of paths from which `path-order` (packs sorted by path) is enabled automatically. A smaller history fits
+ * into the cache in any order, so it does without the feature, and version 0.4.0 can still open it.
+ */
 const PATH_ORDER_PATHS_MIN = 10_000;
 
 /** The features that `.safefile/format` must list beside this manifest. */
@@ -21,9 +24,10 @@ export const featuresOf = (manifest: Manifest): string[] =>
  * Enables a feature on the volume. Idempotent: any replica may rerun it after a crash. `upgrade` brings the volume to
  * format 3. Throws OlderReplicaError, whose message begins with `what`.
  *
- * An older version registers as a member, then rereads `format` before it accepts changes. This function writes
- * `format`, then rechecks the members. So the older replica either rejects the format or is detected. One that could
- * not register on a full volume fails when it parses the manifest.
+ * An older replica may be starting concurrently. It registers as a member, then rereads the file `format` before it
+ * accepts changes. This function writes `format`, then rechecks the members. So the older replica either rejects the
+ * format or is detected. If a full volume has kept that replica from registering, it fails later, when it parses the
+ * manifest.
  */
 export async function beginFeature(
   { volume, archive: { manifests } }: Pick<HistoryDependencies, "volume" | "archive">,

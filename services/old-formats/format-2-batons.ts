@@ -1,5 +1,6 @@
 /**
- * The batons of formats 1 and 2: each path that was ever changed has one, in a directory that it shares with others.
+ * The batons of formats 1 and 2. A baton is a path's ownership file, which a writer takes by renaming it. In these
+ * formats, every path that was ever changed keeps its baton, and the batons of many paths share a directory.
  */
 import { isOperationId, NO_OPERATION, type OperationId } from "../model/operation.js";
 import type { PathHash } from "../model/path.js";
@@ -31,7 +32,7 @@ const firstBaton = (hash: PathHash): Baton => ({
   isFormat2: true,
 });
 
-/** Keeps no state, so it also runs on the volume's thread. */
+/** Finds, takes and creates these batons. It keeps no state, so it can also be used on the volume's I/O thread. */
 export class Format2Batons implements BatonLayout {
   readonly isLasting = false;
   private readonly files: BatonFiles;
@@ -59,7 +60,8 @@ export class Format2Batons implements BatonLayout {
     for (let attempt = 1; ; attempt++) {
       const names = (await this.disk.list(this.disk.control(directoryOf(hash)))) ?? [];
       const baton = newestBaton(this.locationOf(hash), names);
-      // `.born` says that there is a baton, so this listing most likely ran concurrently with its rename.
+      // List again if `.born` exists but no baton was seen. The listing has then most likely raced with a rename of the
+      // baton.
       if (baton || attempt === LISTINGS_MAX || !names.includes(`${hash}.born`)) return baton;
     }
   }
@@ -85,7 +87,7 @@ export class Format2Batons implements BatonLayout {
     const names = (await this.disk.list(this.disk.control(directory))) ?? [];
     const found: Baton[] = [];
     for (const hash of new Set(names.map((name) => name.slice(0, name.indexOf("."))).filter(isPathHash))) {
-      // The listing may have run concurrently with a rename.
+      // If the listing has no baton for this hash, it may have raced with a rename, so probe again.
       const baton = newestBaton(this.locationOf(hash), names) ?? (await this.probe(hash));
       if (baton) found.push(baton);
     }
@@ -93,9 +95,12 @@ export class Format2Batons implements BatonLayout {
   }
 
   /**
-   * Creates the first baton of a path as `first`, and returns true; or completes a creation that another operation
-   * began. The baton is made of a single-use file by a rename, which can succeed only once. `.born` is a hard link to
-   * that file and holds its name, so all operations that meet here rename the same file.
+   * Creates the first baton of a path as `first`, and returns true. If another operation has begun the creation, it
+   * completes that instead, and returns false.
+   *
+   * A path must never get two batons. So each creator writes a single-use file that contains its own name, and tries to
+   * hard-link it as `.born`. Only one link succeeds. All creators then rename the file that `.born` names to the baton,
+   * and only one rename succeeds.
    */
   async createFirst(operation: OperationId, hash: PathHash, first = firstBaton(hash)): Promise<boolean> {
     const { disk } = this;
@@ -105,10 +110,12 @@ export class Format2Batons implements BatonLayout {
     await this.makeDirectories(hash);
     if (!(await disk.stat(born))) {
       await this.createOnce(own, name, disk.kind === "network");
-      // The file is gone if a survivor has taken this replica for dead, and has completed the creation.
+      // ENOENT means that another replica has taken this replica for dead, and has completed the creation
+      // (`helpBirth`).
       if (await succeeded(() => disk.link(own, born), ["EEXIST", "ENOENT"]))
         return await this.rename(name, batonName(first));
-      // A survivor may have linked this file already. Then `.born` names it, and it must stay to become the baton.
+      // The link has failed, so remove the single-use file, unless `.born` names it. In that case another replica has
+      // made the link for this one, and the file must stay to become the baton.
       if ((await disk.readSmall(born)) !== name) await succeeded(() => disk.unlink(own), ["ENOENT"]);
     }
     const single = await disk.readSmall(born);
@@ -138,7 +145,8 @@ export class Format2Batons implements BatonLayout {
   }
 
   /**
-   * Completes the creation of a first baton from the file `births/<name>`, or removes that if another one became it.
+   * Recovers the file `births/<name>` that an interrupted creator has left. Turns it into the path's first baton, or
+   * removes it if the baton was made from another file.
    */
   async helpBirth(name: string): Promise<void> {
     const { disk } = this;
@@ -146,13 +154,15 @@ export class Format2Batons implements BatonLayout {
     const operation = name.slice(0, name.lastIndexOf("."));
     const single = disk.control(`births/${name}`);
     if (!isPathHash(hash)) return;
-    // The source file of a format 3 blank baton, which is always safe to remove.
+    // A name without an operation id comes from the creation of a format 3 baton. Such a file is always safe to remove.
     if (!isOperationId(operation)) return void (await succeeded(() => disk.unlink(single), ["ENOENT"]));
-    // Link before removing anything: a stalled creator may be about to link, and `.born` must not name a missing file.
+    // Try to link the file as `.born` instead of just removing it. Its creator may only be stalled and about to link
+    // it, and `.born` must never name a file that was removed before it became the baton.
     await this.completeBirth(single, `births/${name}`);
     const born = disk.control(bornName(hash));
     await succeeded(() => disk.link(single, born), ["EEXIST", "ENOENT"]);
-    // If the file system reorders directory updates, a power cut may bring back the source file of an existing baton.
+    // If the baton exists, only remove the single-use file. Both can exist after a power cut, on a file system that
+    // reorders directory updates.
     if (await this.probe(hash)) return void (await succeeded(() => disk.unlink(single), ["ENOENT"]));
     await this.createFirst(operation, hash);
     if ((await disk.readSmall(born)) !== `births/${name}`) await succeeded(() => disk.unlink(single), ["ENOENT"]);
@@ -174,8 +184,8 @@ export class Format2Batons implements BatonLayout {
   }
 
   /**
-   * Makes a small file unless it is there. An NFS server that repeats a create whose reply was lost answers EEXIST for
-   * the empty file that it has just made: that one is filled.
+   * Creates a small file unless it exists. An existing empty file is filled with `content`. That case arises on NFS: if
+   * the reply to a create is lost, the retransmitted create fails with EEXIST on the file that the first has made.
    */
   private async createOnce(name: Name, content: string, sync: boolean): Promise<void> {
     try {

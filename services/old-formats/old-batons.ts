@@ -1,4 +1,7 @@
-/** What the upgrade to format 3 has to do with the batons of format 2. */
+/**
+ * How the upgrade to format 3 disposes of the batons of format 2. A baton is a path's ownership file. Its name has an
+ * epoch (a fencing token) and the path's last committed operation.
+ */
 
 import type { HistoryDependencies } from "../history/dependencies.js";
 import { eachOf } from "../model/each.js";
@@ -23,8 +26,9 @@ export async function highestOldEpoch(dependencies: HistoryDependencies, signal?
 }
 
 /**
- * Removes the format 2 batons below `shard`, which holds `names`. The manifest must have an `epochFloor`. A baton that
- * names a change which no pack has is reported, and kept in `found/`.
+ * Removes the format 2 batons below the directory `shard`, whose listing is `names`. The upgrade must be complete, so
+ * that the manifest's `epochFloor` covers their epochs. If a baton's last operation is in no pack, the baton is
+ * evidence of a loss: it is reported, and moved to `found/`.
  */
 export async function removeOldBatons(
   dependencies: HistoryDependencies,

@@ -46,7 +46,7 @@ export class OldReplicas {
     let found: "unsure" | "none" = "none";
     for (const incarnation of await membersOf(this.volume)) {
       const identity = await identityOf(this.volume, incarnation);
-      // Only version 0.1.0 names no format.
+      // Skip replicas that are dead or newer. Every version after 0.1.0 writes `format` into its identity file.
       if (!identity || identity.format !== undefined || this.host.isProvenDead(identity)) continue;
       const beatNs = (await statMember(this.volume, incarnation))?.mtimeNs;
       if (beatNs === undefined) continue;

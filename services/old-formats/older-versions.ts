@@ -1,4 +1,4 @@
-/** What both upgrades do to keep older versions away. */
+/** Helpers by which the upgrades to formats 2 and 3 ensure that no older version of Safefile uses the volume. */
 import { OlderReplicaError } from "../errors/index.js";
 import type { IncarnationId, OperationId } from "../model/operation.js";
 import { membersOf } from "../storage/journal/members.js";
@@ -6,7 +6,7 @@ import { type Format, openFormat, UPGRADED } from "../storage/protocol/format.js
 import { formatKnownTo } from "../storage/protocol/incarnation.js";
 import { codeOf, type Volume } from "../volume/volume.js";
 
-/** An incarnation that is not closed and may be of a version that does not know `format`. */
+/** Finds a replica that is still registered on the volume, and whose version may not support `format`. */
 export async function olderMember(volume: Volume, format: number, members?: readonly IncarnationId[]) {
   for (const member of members ?? (await membersOf(volume)))
     if ((await formatKnownTo(volume, member)) < format) return member;
@@ -28,7 +28,8 @@ export async function upgradeFormat(volume: Volume, operation: OperationId, want
     const draft = volume.control(`fenced/${operation}.format`);
     await volume.createWith(draft, `${JSON.stringify(format)}\n`, true);
     await volume.rename(draft, volume.control("format")).catch(async (error: unknown) => {
-      // The reply may have been lost, and another replica may have replaced the file again since.
+      // On a network volume, ENOENT can mean that the rename succeeded and its reply was lost. Another replica may have
+      // replaced the file again since, so accept any `format` that has at least the wanted version.
       if (codeOf(error) !== "ENOENT" || (await openFormat(volume)).version < wanted) throw error;
     });
   }

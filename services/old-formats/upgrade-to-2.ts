@@ -19,8 +19,9 @@ export async function isFromFormat1(volume: Volume): Promise<boolean> {
 }
 
 /**
- * The policies for the first manifest of a volume before format 3. None, which keeps everything, if it comes from
- * format 1 or was served before: format 2 cannot show whether a manifest with a longer retention was lost (I19).
+ * The retention policies for the first manifest of a volume before format 3. Only a new volume gets the default policy.
+ * A volume that comes from format 1 or was served before gets none, which keeps everything. It may have lost a manifest
+ * with a longer retention, and format 2 cannot detect that (I19).
  */
 export const firstPolicies = async (volume: Volume): Promise<Policy[]> =>
   (await isFromFormat1(volume)) || (await namesIn(volume, "closed")).length > 0 ? [] : [DEFAULT_POLICY];
@@ -28,9 +29,11 @@ export const firstPolicies = async (volume: Volume): Promise<Policy[]> =>
 /**
  * Gives the volume format 2 and its first manifest. Idempotent: any replica may rerun it after a crash.
  *
- * Older versions treat a removed segment as empty, so none may run afterwards. An older replica reads `format`,
- * registers in `incarnations/`, then needs `generations/`. The upgrade replaces `format`, removes `generations/`, then
- * rechecks `incarnations/`. So that replica rejects the format, fails on the missing directory, or is detected.
+ * In format 2, compaction deletes journal segments. Older versions would read a deleted segment as empty, so no such
+ * version may run afterwards. At startup, an older replica reads `format`, registers in `incarnations/`, and then needs
+ * the directory `generations/`. The upgrade replaces `format`, removes `generations/`, and then rechecks
+ * `incarnations/`. So a replica that starts concurrently rejects the format, fails on the missing directory, or is
+ * detected.
  */
 export async function upgradeTo2({
   volume,
@@ -59,8 +62,9 @@ export async function upgradeTo2({
 }
 
 /**
- * Takes `generations/` away, without which no version that knows only format 1 starts. A rename would not do: a
- * network client that has the directory cached would go on using it.
+ * Copies the entries of `generations/` to a new directory, and removes the old one. Versions that know only format 1
+ * cannot start without it. Renaming the directory would not be enough: a network client that has it cached would go on
+ * using it.
  */
 async function moveGenerations(volume: Volume): Promise<void> {
   await succeeded(volume.makeDirectory(volume.control(MOVED)), ["EEXIST"]);

@@ -1,3 +1,9 @@
+/**
+ * A "baton" is a path's ownership file, and its "epoch" is a fencing token that grows with each owner. Format 3 drops
+ * the batons of idle paths. So the upgrade pauses writes, packs all journals, and stores `epochFloor` in the manifest:
+ * an upper bound on all old epochs, above which new batons start.
+ */
+
 import { VolumeUnavailableError } from "../errors/index.js";
 import { type Barrier, endPause } from "../history/coordination/barrier.js";
 import { PAUSE_MS_MAX } from "../history/coordination/cold-heads.js";
@@ -9,7 +15,7 @@ import { succeeded, unless, type Volume } from "../volume/volume.js";
 import { highestOldEpoch } from "./old-batons.js";
 import { refuseOlder, upgradeFormat } from "./older-versions.js";
 
-/** An upper bound on the growth of a baton's epoch: each change of owner takes a rename and an event loop turn. */
+/** An upper bound on how fast an epoch can grow. Each increment takes a rename and a turn of the event loop. */
 const EPOCHS_PER_MS = 50;
 /** Compaction repeats until a round is this short, so that little remains to pack while writes are paused. */
 const CATCH_UP_MS = PAUSE_MS_MAX / 5;
@@ -60,8 +66,9 @@ export async function upgradeTo3(
 }
 
 /**
- * An older replica reads `format`, and registers in `incarnations/` later; on a full volume much later. That directory
- * cannot be removed while the replica is registered, and the replica cannot register afterwards.
+ * Ensures that no older version runs or can start. Raising `format` is not enough: an older replica may have read that
+ * file already, and register in `incarnations/` only later, on a full volume much later. So that directory is removed.
+ * The removal fails if the replica has registered, and after the removal it cannot register.
  */
 async function shutOutOlder({ volume, incarnation }: HistoryDependencies): Promise<void> {
   await refuseOlder(volume, 3);
@@ -76,8 +83,8 @@ async function shutOutOlder({ volume, incarnation }: HistoryDependencies): Promi
 }
 
 /**
- * Moves the files of `members`, and removes `incarnations/`, without which no version of format 2 begins a change.
- * False while the file of another incarnation is there.
+ * Moves the registration files of `members` to the new directory, and removes `incarnations/`. Versions of format 2
+ * cannot begin a change without that directory. Returns false if it still has the file of another replica.
  */
 async function moveMembers(volume: Volume, members: readonly IncarnationId[]): Promise<boolean> {
   const [first, moved] = MEMBER_DIRECTORIES;

@@ -13,12 +13,18 @@ const NO_DRY_RUN = {
 
 /** Decides when a volume is upgraded automatically, and which calls must not upgrade it. Upgrades are irreversible. */
 export class Upgrades {
-  /** By the monotonic clock: when an older version was last seen, or this replica began. */
+  /**
+   * For each format: when a replica that does not support it was last seen, or else when this replica started. The
+   * times are from the monotonic clock.
+   */
   private readonly olderMs = { 2: performance.now(), 3: performance.now() };
 
   constructor(private readonly dependencies: HistoryDependencies) {}
 
-  /** Whether a first manifest would shut out older versions. Such a volume has no policy. */
+  /**
+   * Whether the volume comes from format 1 and has no manifest yet. It then has no retention policy, and creating the
+   * manifest would lock older versions out.
+   */
   async isUntouched(): Promise<boolean> {
     const { archive, volume } = this.dependencies;
     return !(await archive.manifests.current()).name && (await isFromFormat1(volume));
@@ -30,7 +36,10 @@ export class Upgrades {
     return version === 1 ? new ArgumentInvalidError({ field, problem: NO_DRY_RUN[field] }) : undefined;
   }
 
-  /** What a periodic run may do: nothing, its own work, or that and then the upgrade to the newest format. */
+  /**
+   * What periodic maintenance may do now. "nothing": even compaction would upgrade the volume too early. "work":
+   * compaction and retention. "upgrade": the same, followed by the upgrade to the newest format.
+   */
   async due(): Promise<"nothing" | "work" | "upgrade"> {
     const { archive, batons } = this.dependencies;
     if (!(await archive.manifests.current()).name && !(await this.isDue(2))) return "nothing";

@@ -1,4 +1,7 @@
-/** Elects a replica for work that only one needs to do. This only avoids duplicate work: electing two is safe. */
+/**
+ * Elects one replica for work that need not run on all replicas. The election only avoids duplicate work, so it is safe
+ * if two replicas both consider themselves elected.
+ */
 import type { IncarnationId } from "../model/operation.js";
 import { beatMs, membersOf } from "../storage/journal/members.js";
 import type { Volume } from "../volume/volume.js";
@@ -9,7 +12,10 @@ export interface DutyCandidate {
   readonly limits: { readonly incarnationDeadMs: number };
 }
 
-/** For work that not every replica is configured for: its progress file, which also names the elected replica. */
+/**
+ * A file on the volume that names the elected replica, and records the progress of its work. It is used for work that
+ * not every replica is configured for, where the oldest replica cannot simply be chosen.
+ */
 export interface DutyNote {
   readonly holder: IncarnationId | undefined;
   /** Records this replica as the holder. False if the volume refuses the write. */

@@ -1,6 +1,17 @@
-/** Aging, which prevents starvation: later arrivals can overtake a waiter for this long per rank of difference. */
+/**
+ * A mutex with priorities. Each waiter has a "rank", and a lower rank means a higher priority. To prevent starvation,
+ * waiters age: one that has waited long enough is no longer overtaken.
+ */
+
+/**
+ * The waiting time that makes up for one rank. For example, a waiter of rank 2 is overtaken by a waiter of rank 0 only
+ * if that arrives less than 2 * PASSING_MS later.
+ */
 const PASSING_MS = 2_000;
-/** A holder that won the mutex by aging is not asked to yield for this long. */
+/**
+ * The time for which a holder may keep the mutex if it was admitted, by aging, ahead of a waiter of higher priority.
+ * Without it, the holder would be asked to yield at once.
+ */
 const SLICE_MS = 200;
 
 interface Waiter<Holder> {

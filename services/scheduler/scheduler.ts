@@ -3,14 +3,16 @@ import { PriorityMutex } from "./priority-mutex.js";
 import { TASKS, type TaskName } from "./table.js";
 import { context, Task } from "./task.js";
 
-/** A report lists the oldest tasks, up to this number. */
+/** The most tasks that `Scheduler.list` returns for a status report. */
 const LISTED_MAX = 50;
 
 const BY_CALL = new Map(
   Object.entries(TASKS).flatMap(([name, { calls = [] }]) => calls.map((call) => [call, name as TaskName] as const)),
 );
 
-/** A task at one moment. It names no path, since every caller who may see a report sees it. */
+/**
+ * The status of a task, for reports. It contains no path, since readers of a report may lack the right to see the path.
+ */
 export interface TaskStatus {
   readonly name: string;
   readonly ageMs: number;
@@ -30,7 +32,10 @@ export class Scheduler {
   private readonly history = new PriorityMutex<Task>();
   private readonly singles = new Map<TaskName, PriorityMutex<Task>>();
 
-  /** Runs `work` as a task, for which the calling task waits. An abort ends the wait for its turn. */
+  /**
+   * Runs `work` as a task. If it is called from another task, that task counts as waiting for the new one. `signal`
+   * aborts the new task's wait for a mutex.
+   */
   run<T>(name: TaskName, signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {
     const parent = context.getStore();
     const task = new Task(name, parent, this.history, signal);
@@ -43,7 +48,7 @@ export class Scheduler {
     return context.run(undefined, () => this.run(name, undefined, work));
   }
 
-  /** Runs the handler of an RPC, as a task if it is a long call. */
+  /** Runs the handler of an RPC. It runs as a task if table.ts lists `method` among the long calls. */
   call<T>(method: string, work: () => Promise<T>): Promise<T> {
     const name = BY_CALL.get(method);
     return name ? this.start(name, work) : work();
@@ -84,8 +89,9 @@ export class Scheduler {
   }
 
   /**
-   * Asserts freedom from deadlock: the holder of the history mutex waits for no task, and an `isSingle` task starts no
-   * other such task. So every chain of waits in a replica ends at a running task, or at another replica.
+   * Asserts that starting `task` cannot deadlock. No task that waits for it may hold the history mutex. If `task` is
+   * `isSingle` (only one of its name runs at a time), no task that waits for it may be `isSingle` too. So every chain
+   * of waits in a replica ends at a running task, or at another replica.
    */
   private assertNoCycle(task: Task, lines: readonly PriorityMutex<Task>[]): void {
     for (let waiter = task.parent; waiter; waiter = waiter.parent)

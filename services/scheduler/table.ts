@@ -4,7 +4,10 @@
  */
 import type { Config } from "../config/config.js";
 
-/** Priorities for the history mutex (scheduler.ts), highest first. A holder yields to a higher priority. */
+/**
+ * The priorities for the history mutex, highest first. A task holds that mutex while it writes packs or head tables
+ * (scheduler.ts), and yields it to tasks of higher priority.
+ */
 export const PRIORITIES = ["high", "normal", "low"] as const;
 export type Priority = (typeof PRIORITIES)[number];
 
@@ -13,10 +16,16 @@ export type StartPhase = "built" | "connected" | "recovered" | "serving";
 export type PeriodSetting = Extract<keyof Config, `${string}Ms`>;
 
 export interface TaskPeriod {
-  /** The pause between two runs: the shortest of these milliseconds and settings. A setting of 0 is ignored. */
+  /**
+   * The pause between two runs. Each item is a number of milliseconds or the name of a setting, and the smallest value
+   * applies. A setting of 0 is ignored.
+   */
   readonly every: readonly (PeriodSetting | number)[];
   readonly from: StartPhase;
-  /** When the task stops: by default when draining begins, with `close` after the last change, or at `exit`. */
+  /**
+   * When the task stops during a shutdown. By default, that is when the replica begins to drain. With "close" it is
+   * after the replica's last change, and with "exit" after its last call.
+   */
   readonly until?: "close" | "exit";
   /** `pause` delays the first run. `clock` runs at multiples of the period, even if the previous run has not ended. */
   readonly pace?: "pause" | "clock";
@@ -236,10 +245,10 @@ export type TaskName = PeriodicName | HistoryTaskName | keyof typeof LONG;
 export const TASKS: Readonly<Record<TaskName, TaskRow>> = { ...OF_THE_HISTORY, ...LONG, ...PERIODIC };
 
 export interface Wait {
-  /** Follows "waits for" in a report. */
+  /** What is awaited. A report shows it as "waits for <for>". */
   readonly for: string;
   readonly who: string;
-  /** How long it lasts at most, and what happens then. */
+  /** The longest duration of the wait, and what happens after that. */
   readonly limit: string;
 }
 

@@ -1,3 +1,8 @@
+/**
+ * A task is one run of background work or of a long call. A task that writes packs holds the "history mutex", of which
+ * each replica has one (scheduler.ts). A task may run several asynchronous steps concurrently.
+ */
+
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { PriorityMutex } from "./priority-mutex.js";
 import { PRIORITIES, TASKS, type TaskName } from "./table.js";
@@ -5,11 +10,11 @@ import { PRIORITIES, TASKS, type TaskName } from "./table.js";
 /** What a task waits for. */
 export interface Awaited {
   readonly what: string;
-  /** The replica that it depends on, if that is known. */
+  /** The replica that the task waits for, if that is known. */
   incarnation?: string | undefined;
-  /** By the monotonic clock. */
+  /** When the wait began, by the monotonic clock. */
   sinceMs: number;
-  /** Set if it is a task that the waiter has started. */
+  /** Set if the task waits for a child task that it has started. */
   readonly task?: Task;
 }
 
@@ -46,7 +51,7 @@ export class Task {
     return this.waits.at(-1);
   }
 
-  /** The wait at the end of the chain of child tasks that this task is waiting for. */
+  /** What ultimately blocks this task. If it waits for a child task, this is what blocks that child. */
   get obstacle(): Awaited | undefined {
     const { awaited } = this;
     return awaited?.task ? awaited.task.obstacle : awaited;

@@ -2,14 +2,20 @@ import { pause } from "../model/waiting.js";
 import type { Scheduler } from "./scheduler.js";
 import { PERIODIC, type PeriodicName, type PeriodSetting, type StartPhase, type TaskPeriod } from "./table.js";
 
-/** A run that returns this has left work undone, and the next one follows after at most BEHIND_BEATS heartbeats. */
+/**
+ * A periodic task returns this if it has left work undone. Its next run then starts early, after at most BEHIND_BEATS
+ * heartbeats.
+ */
 export const BEHIND = Symbol("behind");
 const BEHIND_BEATS = 5;
 
 /** The work of each periodic task; undefined where this replica has no use for it. The signal ends a run early. */
 export type PeriodicWork = Readonly<Record<PeriodicName, ((signal: AbortSignal) => unknown) | undefined>>;
 
-/** Aborted when the replica begins to drain, when its changes have ended, and when it has answered its last call. */
+/**
+ * One signal for each stage of a shutdown. `drain` is aborted when the replica begins to drain, `close` when its
+ * changes have ended, and `exit` when it has answered its last call.
+ */
 export type Ends = Readonly<Record<"drain" | NonNullable<TaskPeriod["until"]>, AbortSignal>>;
 
 /** Starts the periodic tasks when they are due. A failed run is reported, and the next one follows. */
@@ -24,7 +30,9 @@ export class Timetable {
     private readonly onFailed: (name: PeriodicName, error: unknown, isRepeat: boolean) => void,
   ) {}
 
-  /** Begins the tasks of a phase. For `recovered`, it waits for the first run of each. */
+  /**
+   * Starts the tasks that belong to a phase of the replica's startup. For `recovered`, waits for the first run of each.
+   */
   async begin(phase: StartPhase): Promise<void> {
     for (const [name, period] of Object.entries(PERIODIC) as [PeriodicName, TaskPeriod][]) {
       if (period.from !== phase || !this.periodicWork[name]) continue;
@@ -60,7 +68,8 @@ export class Timetable {
         onRun();
       }
     };
-    // Align to the clock, so that no interval spans two minutes of the report. Add 2 ms, as a timer may fire early.
+    // Run at multiples of the period on the wall clock. The report groups its figures by minute, and an interval must
+    // not straddle two minutes. The extra 2 ms allow for a timer that fires early.
     if (pace === "clock") while (await pause(periodMs - (Date.now() % periodMs) + 2, signal, false)) void run();
     if (pace === "pause") await pause(periodMs, signal, false);
     while (!signal.aborted) await pause((await run()) === BEHIND ? soonMs : periodMs, signal, false);

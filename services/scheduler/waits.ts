@@ -1,4 +1,7 @@
-/** Waits that release the current task's history mutex (scheduler.ts). Outside a task they are plain waits. */
+/**
+ * A task that writes packs holds the replica's "history mutex" (scheduler.ts). These functions release that mutex while
+ * the current task waits, so that other tasks can run. Outside a task they just wait.
+ */
 import { type RetryLimits, until } from "../model/waiting.js";
 import { WAITS, type WaitName } from "./table.js";
 import { type Awaited, currentTask } from "./task.js";
@@ -39,7 +42,10 @@ export function waitForReplica<T>(
 /** Yields the history mutex if a task of higher priority is waiting for it. */
 export const giveWay = (): Promise<void> | undefined => currentTask()?.giveWay();
 
-/** Runs a long step that may yield the mutex anywhere, because its result stays valid if other tasks add packs. */
+/**
+ * Runs a long step during which `giveWayIfPausable` may yield the mutex. Use it only for a step whose result stays
+ * valid if other tasks add packs meanwhile.
+ */
 export async function pausably<T>(step: () => Promise<T>): Promise<T> {
   const task = currentTask();
   if (!task) return await step();

@@ -1,3 +1,9 @@
+/**
+ * A large transaction changes whole directory trees at once. It first reserves the trees with a "claim", an entry in
+ * the manifest. In a work directory it stages its files and writes a "plan", a paged list of renames. After the commit,
+ * "publication" runs that plan, which moves the staged files into the live tree.
+ */
+
 import { restoreAdvice } from "../../errors/index.js";
 import { Emitter } from "../../model/emitter.js";
 import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
@@ -27,8 +33,8 @@ import { ObstacleError, TreePublication } from "./publication.js";
 import { PlanLostError, workDirOf } from "./work-dir.js";
 
 /**
- * Marker in the work directory, created when publication fails at a live path. It shows other replicas that the
- * transaction is blocked, not just slow.
+ * The name of a marker in the work directory, created when the file system rejects a step of the publication. It shows
+ * other replicas that the transaction is blocked, not just slow.
  */
 const OBSTRUCTED = "obstructed";
 /**
@@ -65,9 +71,11 @@ export class Claims implements TreeClaims {
   }
 
   /**
-   * Claims `trees`, after resolving or bypassing each overlapping claim (see `resolveFor`). Cancels any reservation of
-   * cold paths (`offer`), whose owner may already have checked for claims. With `yields`, returns false instead of
-   * stopping another transaction.
+   * Claims `trees`, after resolving or bypassing each overlapping claim (see `resolveFor`). With `yields`, returns
+   * false instead of stopping another transaction.
+   *
+   * It also cancels any reservation of paths (`offer`, see coordination/reservation.ts). The reservation's owner may
+   * have checked for claims already, and would not notice this new claim.
    */
   async make(operation: OperationId, trees: readonly string[], yields = false): Promise<boolean> {
     const passed = new Set<OperationId>();
@@ -148,7 +156,8 @@ export class Claims implements TreeClaims {
     const isCheap = pages.clear + pages.put + pages.gone + pages.rights <= CHEAP_PAGES_MAX;
     const untilMs = isCheap ? 0 : performance.now() + Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * tookMs);
     this.obstacles.set(operation, { error, untilMs });
-    // Without the mark, this replica still reports the obstacle.
+    // A failure to create the marker is ignored. Only other replicas need it: this replica has the error in
+    // `obstacles`.
     await volume.makeDirectory(volume.control(`${workDirOf(operation)}/${OBSTRUCTED}`)).catch(() => undefined);
   }
 
@@ -191,8 +200,9 @@ export class Claims implements TreeClaims {
   }
 
   /**
-   * Whether the transaction changes anything at, above or below `paths`. While its committed claim exists, it owns the
-   * newest revision of every path that it changes, so checking the heads is enough.
+   * Whether the transaction changes anything at, above or below `paths`. While its committed claim exists, no other
+   * writer can change the paths that it has changed. So it is enough to check which operation made the head (newest
+   * revision) of each path.
    */
   private async concerns(operation: OperationId, paths: readonly string[]): Promise<boolean> {
     const { archive } = this;
@@ -238,11 +248,12 @@ export class Claims implements TreeClaims {
     await this.manifests.update((now) => {
       const state = claimOf(now, operation)?.state;
       if (!state || (state === "published" && !isAnnounced)) return undefined;
-      // A new generation, because a capture may have compared the heads with files that were not published yet.
+      // Advance the manifest's generation, so that a concurrent capture cannot commit what it has found. The capture
+      // may have compared the new revisions with live files that were not published yet.
       const generation = now.generation + Number(state === "committed");
       return withClaim({ ...now, generation }, operation, isAnnounced ? undefined : { ...claim, state: "published" });
     });
-    // The next sweep removes any leftovers.
+    // A failure is ignored, since the next sweep (garbage collection) removes any leftovers.
     await removeTree(this.volume, workDirOf(operation)).catch(() => undefined);
   }
 
@@ -276,7 +287,8 @@ export class Claims implements TreeClaims {
 
   async publishAt(path: FilePath): Promise<void> {
     const claim = claimAt(this.manifests.known.manifest, path);
-    // Leave a blocked transaction to the background retry: a listing would rerun the plan for each path.
+    // Skip a transaction that is known to be blocked: the background retries it. Otherwise a listing, which calls this
+    // for each path, would rerun the whole plan each time.
     if (claim?.state === "committed" && !this.obstacles.has(claim.operation)) await this.finish(claim.operation);
   }
 
@@ -304,7 +316,9 @@ export class Claims implements TreeClaims {
     return ended;
   }
 
-  /** The transaction's receipt, for updating the Redis index; undefined if it is lost. */
+  /**
+   * The transaction's receipt (its summary record in a pack), for updating the Redis index; undefined if it is lost.
+   */
   receiptOf({ operation }: TreeClaim): Promise<OperationRecord | undefined> {
     return this.archive.find(operation).catch(ignoreDamage);
   }

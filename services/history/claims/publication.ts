@@ -1,3 +1,10 @@
+/**
+ * Runs the plan of a committed large transaction (work-dir.ts). A replica that does so is a "publisher". The plan has
+ * four phases: `clear` deletes entries that are in the way, `put` moves staged entries to their live paths, `gone` does
+ * the other deletions, and `rights` sets the permissions of directories. In a step, `seen` is the state that the live
+ * path had at planning time.
+ */
+
 import { ulid } from "ulid";
 import { eachOf } from "../../model/each.js";
 import type { OperationId } from "../../model/operation.js";
@@ -31,10 +38,10 @@ import {
 } from "./work-dir.js";
 
 const PARALLEL = 32;
-/** Other programs, or other publishers, may change a name between the stat and the rename. */
+/** How often a step is tried. Other programs or publishers may change a name between the stat and the rename. */
 const ATTEMPTS_MAX = 16;
 const FAILURES_MAX = 100;
-/** ESTALE: another host has removed the live directory that a step holds open. */
+/** Error codes for an entry that no longer exists. ESTALE occurs when another host has removed an open directory. */
 const GONE = ["ENOENT", "ESTALE"];
 const TAKEN = ["ENOTEMPTY", "EEXIST"];
 
@@ -76,7 +83,8 @@ export class TreePublication {
       await this.removeAll("clear");
       if (pages.clear > 0) await this.sync();
       await this.close("clear");
-      // Otherwise a power cut could bring this phase back, which would then remove what the next one has put there.
+      // Make the removal of `clear/` durable. If a power cut brought that directory back, the phase would run again and
+      // delete what `put` has published.
       if (pages.clear > 0) await volume.syncDirectory(volume.control(this.home));
     }
     if (await this.has("put")) {
@@ -115,7 +123,7 @@ export class TreePublication {
     phase: Each,
     parallel: number,
     take: (step: PlanSteps[Each]) => Promise<void>,
-    /** Takes what it can in bulk, and returns the other steps. */
+    /** Runs as many of the steps as possible in bulk, and returns the remaining steps for `take`. */
     rest = async (steps: PlanSteps[Each][]) => steps,
   ) {
     for (let page = 0; page < this.pages[phase]; page++) {
@@ -151,14 +159,18 @@ export class TreePublication {
       return steps.filter((step) => !gone.has(step));
     };
     const take = async (step: Rename): Promise<void> => {
-      // A power cut can leave both names of a rename. Repeating the rename would be a no-op, so clear its target first.
+      // After a power cut, both the source and the target of a rename may exist. rename(2) between two links to one
+      // file does nothing, so the target is disposed of before the step is repeated.
       if (left.has(String(step[1]))) await this.dispose(phase, step);
       await this.remove(phase, step);
     };
     await this.eachStep(phase, PARALLEL, take, rest);
   }
 
-  /** Removes the directory of a phase. What is still in it comes from a publisher that was killed, or is slow. */
+  /**
+   * Removes the directory of a phase. Entries still in it belong to steps that a killed or slow publisher has not
+   * finished, so those steps are finished first.
+   */
   private async close(phase: "clear" | "put" | "gone"): Promise<void> {
     const { volume } = this;
     const name = volume.control(`${this.home}/${phase}`);
@@ -187,7 +199,7 @@ export class TreePublication {
     return await unless(["ENOENT"], this.volume.find(path));
   }
 
-  /** Gives a staged entry its live path. A staged directory brings all that is in it. */
+  /** Moves a staged entry to its live path. A staged directory is moved with everything in it. */
   private async place(staged: string, path: FilePath, seen: ObservedEntry): Promise<void> {
     const { volume } = this;
     const source = volume.control(staged);
@@ -195,12 +207,13 @@ export class TreePublication {
       const own = await volume.stat(source);
       if (!own) return;
       const found = await this.find(path, seen);
-      // A later change may have removed the parent, which a publisher that wakes late must not bring back (I3).
+      // The parent directory is missing. If the entry is no longer staged, another publisher has done this step, and a
+      // later change may have removed the parent. Stop, so as not to recreate the parent (I3).
       if (!found && !(await this.isStaged(source))) return;
       const located = found ? { live: found.live, made: [] } : await volume.locateWithParents(path);
       await using live = located.live;
       const there = found?.stat;
-      // A rename between two names of one file leaves both.
+      // The live path is already a hard link to the staged file. rename(2) would do nothing, so unlink the staged name.
       if (there?.inode === own.inode && own.type !== "directory")
         return void (await succeeded(volume.unlink(source), GONE));
       const isMerge = there?.type === "directory" && own.type === "directory";
@@ -227,7 +240,7 @@ export class TreePublication {
     throw Object.assign(new Error("EBUSY: another program changes it again and again"), { code: "EBUSY" });
   }
 
-  /** Another writer has made the directory meanwhile, so the entries go there one by one. */
+  /** Moves the entries of a staged directory one by one, because another writer has created the live directory. */
   private async merge(staged: string, path: FilePath, seen: ObservedEntry): Promise<void> {
     const { volume } = this;
     for (const name of (await volume.list(volume.control(staged))) ?? [])
@@ -242,7 +255,8 @@ export class TreePublication {
   private async setAside(live: LiveName, there: Stat, own: Stat): Promise<void> {
     const { volume } = this;
     const aside = this.asideOf(live.path, there);
-    // If another publisher was faster, the path has the other type by now, which cannot replace what is at `aside`.
+    // A directory is involved, so move the live entry away. This cannot move what a faster publisher has published:
+    // that publisher has already filled `aside`, and rename(2) refuses to replace a directory by a file or the reverse.
     if (there.type === "directory" || own.type === "directory")
       return void (await succeeded(volume.rename(live, aside), [...GONE, "EISDIR", "ENOTDIR"]));
     if (await succeeded(succeeded(volume.link(live, aside), [...GONE, "EEXIST"]), ["EPERM", "EMLINK"])) return;
@@ -280,7 +294,8 @@ export class TreePublication {
     } catch (error) {
       const code = codeOf(error) ?? "";
       if ([...GONE, ...TAKEN].includes(code)) return;
-      // The service may lack the right to rename a directory, or it belongs to a lower layer of overlayfs.
+      // The rename of a directory can fail for lack of permission, or because the directory belongs to a lower layer of
+      // overlayfs. In those cases, remove the empty directory in place.
       if (seen !== "directory" || !["EACCES", "EPERM", "EXDEV"].includes(code)) throw error;
       if (await this.has(phase)) await succeeded(volume.removeDirectory(live), [...GONE, ...TAKEN, "ENOTDIR"]);
       return;
@@ -315,7 +330,8 @@ export class TreePublication {
       return;
     }
     if (arrival) await this.deliver(volume.control(taken), seen, arrival);
-    // NFS silly-renames an open file within its directory, which would keep the phase directory from being removed.
+    // When an open file is unlinked, NFS keeps it under a hidden name in the same directory. That would prevent the
+    // removal of the phase directory, so on a network volume the file is first moved out of that directory.
     const last = volume.kind === "network" ? deletedName(this.operation, number) : taken;
     if (last !== taken) await succeeded(volume.rename(volume.control(taken), volume.control(last)), GONE);
     if (!(await succeeded(succeeded(volume.unlink(volume.control(last)), GONE), ["EISDIR"])))

@@ -1,4 +1,7 @@
-/** The files of a large transaction below `trees/<operation>/`, and the plan by which any replica can publish it. */
+/**
+ * The work directory of a large transaction, `trees/<operation>/`. It holds the staged files and the plan: the steps by
+ * which any replica can publish the committed transaction, that is, apply it to the live tree.
+ */
 
 import type { DirectoryRights } from "../../model/acl.js";
 import { checkedText, withChecksum } from "../../model/checksummed.js";
@@ -14,16 +17,20 @@ export const TREES = "trees";
 export const workDirOf = (operation: OperationId): string => `${TREES}/${operation}`;
 
 /**
- * The subdirectories of a work directory, created before the commit and removed before the claim ends. Every publishing
- * rename goes through one of them, so a late publisher is fenced (I3). `put` holds staged entries, `clear` and `gone`
- * receive deleted ones, and `aside` receives conflicting files of external programs.
+ * The subdirectories of a work directory. `put` holds staged entries, `clear` and `gone` receive deleted entries, and
+ * `aside` receives conflicting files of external programs.
+ *
+ * They are created before the commit, and removed when publication ends. Every rename of the plan has its source or
+ * target in one of them, so the renames of a replica that runs the plan too late fail (I3).
  */
 export const DIRECTORIES = ["clear", "put", "gone", "aside"] as const;
 
 /**
- * The state of a path at planning time: absent (""), a directory, or the size and mtime of a file or symlink. A file
- * that moves by hard link also records its inode, since later writes to it reach the new name too. "free" means absent,
- * at a path where the transaction must not overwrite anything.
+ * The state of a path at planning time. "" means absent. "free" also means absent, and that the transaction must not
+ * overwrite anything that appears there. A file or symlink is described by its size and mtime.
+ *
+ * For a file that is moved by a hard link, the inode follows. Such a file still matches after another program has
+ * written to it, because those writes reach the new name too.
  */
 export type ObservedEntry = "" | "free" | "directory" | `${number} ${bigint}` | `${number} ${bigint} ${bigint}`;
 
@@ -43,12 +50,13 @@ export function wasOf(seen: ObservedEntry): Removal["was"] {
 }
 
 /**
- * For a moved entry that is not hard-linked to its target: the target path, and what the rename replaces there (a copy
- * of the entry, or nothing for a special file). Version 0.3.0 unlinks the source instead.
+ * Where the source of a move is renamed to, if it was not hard-linked to its target. `copy` describes what that rename
+ * replaces at `path`: a staged copy of the source, or nothing for a special file. Version 0.3.0 ignores this, and
+ * unlinks the source.
  */
 export type MoveTarget = readonly [path: FilePath, copy: ObservedEntry];
 
-/** `name` is the entry's number in the directory of its phase. */
+/** One step: a rename between the live `path` and the entry with the number `name` in the directory of the phase. */
 export type Rename = readonly [path: FilePath, name: number, seen: ObservedEntry, arrival?: MoveTarget];
 export type RightsStep = readonly [path: FilePath, mode: number, rights: DirectoryRights];
 
@@ -58,7 +66,7 @@ export interface PlanSteps {
   readonly put: Rename;
   /** All other deletions, in the same order. */
   readonly gone: Rename;
-  /** A directory comes after those in it. */
+  /** Permission changes of directories. A directory comes after its subdirectories. */
   readonly rights: RightsStep;
 }
 export type PlanPhase = keyof PlanSteps;
@@ -91,7 +99,7 @@ export class PlanWriter {
     const steps: readonly PlanSteps[PlanPhase][] = this.open[phase].splice(0);
     const json = JSON.stringify(phase === "rights" ? (steps as RightsStep[]).map(storedRights) : steps);
     const name = this.volume.control(pageName(this.operation, phase, this.pages[phase]++));
-    // On a local volume, one flush of the file system comes before the commit.
+    // Fsync the page only on a network volume. On a local one, the whole file system is synced before the commit.
     await this.volume.createWith(name, withChecksum(json), this.volume.kind === "network");
   }
 }
@@ -103,7 +111,10 @@ const rightsOf = ([path, mode, text]: ReturnType<typeof storedRights>): RightsSt
   rightsFromText(text),
 ];
 
-/** A page of the plan is missing or damaged. It is missing, too, once another replica has ended the claim. */
+/**
+ * A page of the plan is missing or damaged. This also happens without any loss, when another replica has finished the
+ * publication and removed the work directory.
+ */
 export class PlanLostError extends Error {}
 
 export async function readPlanPage<Each extends PlanPhase>(

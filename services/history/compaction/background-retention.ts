@@ -1,9 +1,9 @@
 import type { Maintenance } from "./maintenance.js";
 
-/** The pause after a search for expired revisions is this many times as long as it took. */
+/** The interval between searches for expired revisions, as a multiple of the duration of the last search. */
 const PLAN_PAUSE_FACTOR = 20;
 
-/** The retention and merges of the periodic runs. */
+/** The part of periodic maintenance that removes expired revisions and merges packs. */
 export class BackgroundRetention {
   /** When the next search is due, by the monotonic clock. */
   private planMs = 0;

@@ -2,7 +2,7 @@ import type { Items } from "../../model/sequences.js";
 import type { Spill, SpillList } from "../../volume/spill/spill.js";
 import type { ExpiredChange } from "../retention/retention.js";
 
-/** A list of changes for each pack, by the pack's name. The pack with the newest change comes first. */
+/** Groups `changes` by the name of the pack that holds them. The pack with the newest change comes first. */
 export async function byPack<Change extends ExpiredChange>(
   spill: Spill,
   changes: Items<Change>,

@@ -1,3 +1,9 @@
+/**
+ * Each replica writes its own journal, and a compaction run moves the records of all journals into packs, batch by
+ * batch. The previous change of a path, the "base" of a change, may be in a different journal. This file decides how
+ * much of a batch can be packed so that no change is packed before its base.
+ */
+
 import { type IncarnationId, isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
@@ -18,22 +24,25 @@ export interface JournalReads {
   readonly ends: Readonly<Record<string, { readonly at: Mark; readonly isOver: boolean }>>;
   /** The journals of which this run will read more. */
   readonly continuing: ReadonlySet<IncarnationId>;
-  /** The packed heads of the records' paths, as far as they are known. */
+  /** The newest packed change of each path in the records, where it is known. */
   readonly heads: ReadonlyMap<FilePath, HeadEntry>;
 }
 
 /**
- * Finds closed cuts: prefixes of the journals in which every change has its base (the previous change of its path)
- * either in the cut or already packed (H12). Packing only closed cuts makes every manifest a state that the volume has
- * had. Each packed change records the generation in which it entered the manifest.
+ * Finds closed cuts. A closed cut is a prefix of each journal, such that the base of every change is either in the cut
+ * or already packed (H12). Packing only closed cuts makes every manifest a state that the volume has had. Each packed
+ * change records the generation in which it entered the manifest.
  *
- * A batch reads part of every journal, and keeps each one's records up to the first whose base is missing. A base is
- * journaled before any record that builds on it, so the oldest record at the front of a journal never waits, and a
- * batch that includes every journal makes progress. Only a base that lies after a checkpoint or an undecided record
- * defers its successors to a later run. A base that is in no journal is packed or lost, and blocks nothing.
+ * Each journal's slice is cut off at the first record whose base is still unpacked and outside the cut. This cannot
+ * deadlock. A base is journaled before any record that builds on it, so the oldest unpacked record of all journals
+ * waits for nothing, and a batch that includes every journal makes progress.
+ *
+ * A run stops reading a journal at its checkpoint, or at a record whose commit status is unknown. If a base lies beyond
+ * that point, the records that build on it wait for a later run. A base that is in no journal is packed or lost, and
+ * blocks nothing.
  */
 export class ClosedCuts {
-  /** By journal: the sequences of the ids of its unpacked operations, once a base was looked for there. */
+  /** For each journal that was scanned for a base: the sequence numbers in the ids of its unpacked operations. */
   private readonly tails = new Map<IncarnationId, Set<number> | "unreadable">();
 
   constructor(private readonly journals: Journals) {}
@@ -47,7 +56,10 @@ export class ClosedCuts {
     const isOpen = ({ path, baseOperation, baseRevision }: PathChange): boolean =>
       waiting.has(baseOperation) ||
       (!all.has(baseOperation) && isOperationId(baseOperation) && (heads.get(path)?.revision ?? 0) < baseRevision);
-    /** Unless `isStuck`, assumes without a scan that a journal which this run will read further holds the base. */
+    /**
+     * Whether the base of a change is still unpacked. To save a scan, the answer is assumed to be yes if this run will
+     * read more of the base's journal. `isStuck` (no record could be packed) turns that assumption off.
+     */
     const mustWait = async ({ baseOperation }: PathChange, isStuck: boolean): Promise<boolean> => {
       if (waiting.has(baseOperation)) return true;
       const { incarnation } = partsOf(baseOperation);
@@ -67,7 +79,10 @@ export class ClosedCuts {
     return lengths;
   }
 
-  /** Reads the journal itself: a cache may still have a record that the volume has lost. */
+  /**
+   * Whether `operation` is in the unpacked part of its journal. Scans the journal file, because a cache may still have
+   * a record that the volume has lost.
+   */
   private async isUnpacked(operation: OperationId, reading: JournalReads): Promise<boolean> {
     const { incarnation, sequence } = partsOf(operation);
     const tail = this.tails.get(incarnation) ?? (await this.tailOf(incarnation, reading));

@@ -1,3 +1,8 @@
+/**
+ * A journal record is written before its operation commits, so compaction has to find out whether it did. For that it
+ * "walks" each path: it starts at the path's baton (its ownership record), and follows the changes backwards.
+ */
+
 import { eachOf } from "../../model/each.js";
 import { isRedo, NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
@@ -7,7 +12,7 @@ import { type Baton, isFinished } from "../../storage/protocol/batons.js";
 import { type Head, ignoreDamage } from "../../storage/protocol/heads.js";
 import type { HistoryDependencies } from "../dependencies.js";
 
-/** Paths that are walked at once. The volume's thread gets their calls in one message. */
+/** How many paths are walked concurrently. Their file system calls reach the I/O thread in a single message. */
 const PARALLEL = 32;
 /**
  * After this many single reads, a walk prefetches neighbouring records. Each read costs a turn of the event loop, so
@@ -61,8 +66,8 @@ export class CommitStatus {
   }
 
   /**
-   * Undefined while a baton does not prove it either way. Calls must not overlap. A lost record of the path does not
-   * end the walk: it continues through a placeholder.
+   * Whether the record has committed; undefined if the batons of its paths do not prove it either way yet. Calls must
+   * not overlap. If a record in the chain is lost, the walk continues through a placeholder for that record.
    */
   async hasCommitted(record: OperationRecord, known: KnownRecords) {
     const outcomes = new Set<boolean | undefined>();
@@ -70,7 +75,10 @@ export class CommitStatus {
     return outcomes.size === 1 ? [...outcomes][0] : undefined;
   }
 
-  /** Frees the walks that end with a record which is packed now, so that a long run does not hold every path. */
+  /**
+   * Call this once a record is packed. Frees the walk of each path whose newest change is in that record, so that a
+   * long run does not keep every path in memory.
+   */
   async forget({ operation, changes }: OperationRecord): Promise<void> {
     for (const { path } of changes) {
       if ((await this.walks.get(path))?.baton.last !== operation) continue;
@@ -82,7 +90,8 @@ export class CommitStatus {
   private async leadsTo(operation: OperationId, change: PathChange, known: KnownRecords) {
     const { path, epoch, revision } = change;
     let walk = await this.walkOf(path);
-    // A path with a record that is not packed has a baton, unless that was lost.
+    // The path appears to have no baton (`isCold`). But a path with an unpacked record must have one, so it may have
+    // been lost. Probe again, this time naming the operation of the record.
     if (walk?.baton.isCold) {
       this.walks.set(path, this.begin(path, operation));
       walk = await this.walkOf(path);
@@ -96,8 +105,8 @@ export class CommitStatus {
     if (walk.committed.has(operation)) return true;
     const { baton } = walk;
     if (isFinished(baton) || !isRedo(baton.owner)) return false;
-    // The baton of an unfinished recovery may still name an operation from before the power cut. It proves failure only
-    // for records with a lower epoch than that operation's.
+    // A recovery after a power cut owns the baton and has not finished, so `baton.last` may be out of date. The record
+    // has certainly failed only if `baton.last` has a higher epoch (fencing token) than the record.
     const last = await this.dependencies.heads.lastOf(path, baton.last);
     return last && last.change.epoch > epoch ? false : undefined;
   }
@@ -157,7 +166,8 @@ export class CommitStatus {
     const { batons } = this.dependencies;
     const { layout } = batons;
     const baton = (await batons.probe(path, () => recorded)) ?? layout.absent(pathHash(path));
-    // The upgrade would drop the baton of an unfinished repair once its records are packed.
+    // With the batons of format 2, give no answer while a recovery owns the baton, so that the path's records stay
+    // unpacked. Once they were packed, the upgrade to format 3 would drop the unfinished baton.
     if (!baton || (!layout.isLasting && isRedo(baton.owner) && !isFinished(baton))) return undefined;
     const at = { path, baseOperation: baton.last, baseRevision: Number.POSITIVE_INFINITY };
     return { baton, committed: new Set(), at: baton.last === NO_OPERATION ? undefined : at, reads: 0 };

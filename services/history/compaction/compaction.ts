@@ -1,3 +1,9 @@
+/**
+ * Each replica process (an "incarnation") appends the records of its changes to its own journal, and stores large
+ * contents in separate files ("objects"). Its checkpoint says up to where all records are resolved, that is, committed
+ * or aborted. The "base" of a change is the previous change of its path, which may be in any journal.
+ */
+
 import { RevisionCorruptError } from "../../errors/index.js";
 import { memory } from "../../memory/budget.js";
 import type { Content } from "../../model/content.js";
@@ -37,7 +43,7 @@ type Heads = ReadonlyMap<FilePath, HeadEntry>;
 interface Batch {
   committed: Recorded[];
   readonly marks: Record<string, PackedJournal>;
-  /** For each committed record, the mark of its journal just before it. */
+  /** For each committed record, the journal position just before it. Packing stops there if the record must wait. */
   readonly before: Map<Recorded, PackedJournal>;
 }
 
@@ -74,7 +80,8 @@ export class Compaction {
       const isLast = await isClosed(volume, incarnation);
       const checkpoint = await checkpoints.read(incarnation);
       const mark = archive.markOf(incarnation);
-      // Stop at the consistent cut of a pending snapshot. On a full volume, ignore the cut: the snapshot retries.
+      // A snapshot in progress needs the journals packed exactly up to its consistent cut (`instant`), so stop there.
+      // On a full volume, pack past the cut to free space. The snapshot then retries.
       const end = checkpoint?.instant;
       const isAtCut = end && end.id === archive.manifests.known.manifest.instant?.id && !run.steps.isTight;
       if (isAtCut && end.sequence < checkpoint.at.sequence) {
@@ -82,7 +89,8 @@ export class Compaction {
           targets.add({ incarnation, sequence: end.sequence, at: checkpoint.at, isLast: false });
         continue;
       }
-      // All operations of a closed incarnation are resolved, also if its final checkpoint is lost.
+      // An incarnation is "closed" once it has ended and all its operations are resolved. So if its final checkpoint is
+      // lost, the journal can still be packed to its end.
       const isUnbounded = isLast && !checkpoint?.isFinal;
       if (isUnbounded) await checkpoints.syncNames();
       const sequence = isUnbounded ? Number.POSITIVE_INFINITY : (checkpoint?.at.sequence ?? 0);
@@ -122,7 +130,7 @@ export class Compaction {
     for (const { record } of batch.committed) await this.commitStatus.forget(record);
   }
 
-  /** Shortens the batch to the records whose bases are packed with them or before (H12). */
+  /** Shortens the batch, so that the base of each remaining record is in the batch or is already packed (H12). */
   private async close(batch: Batch, read: readonly PackingTarget[], manifest: Manifest, heads: Heads): Promise<void> {
     const byJournal = Map.groupBy(batch.committed, ({ record }) => partsOf(record.operation).incarnation);
     const lengths = await this.cuts.lengthsOf({
@@ -146,7 +154,8 @@ export class Compaction {
     // A journal that waits for a base stays in this run only if another journal can still supply it.
     const isMoreToCome = [...this.targets].some(({ incarnation }) => !this.stalled.has(incarnation));
     for (const target of read.filter(({ incarnation }) => waiting.has(incarnation))) {
-      // Requeue it last: its large contents may have crowded the base that it waits for out of the batch.
+      // Move the waiting journal to the end of the read order. Its large contents may have filled the batch, and left
+      // no space for the base that it waits for.
       this.targets.delete(target);
       if (isMoreToCome) this.targets.add(target);
     }
@@ -258,7 +267,10 @@ export class Compaction {
 const latest = (...marks: (Mark | undefined)[]): Mark =>
   marks.reduce<Mark>((most, mark) => (mark && mark.sequence > most.sequence ? mark : most), JOURNAL_START);
 
-/** The manifest with new marks. An abort is needed only as long as the record that it names can be read. */
+/**
+ * The manifest with new marks. `foreignAborts` lists the operations of other journals that a journal has aborted. Such
+ * an entry is dropped once the other journal is fully packed, since the aborted record is never read again.
+ */
 function marked(manifest: Manifest, marks: Batch["marks"]): Manifest {
   const journals = { ...manifest.journals, ...marks };
   for (const [incarnation, journal] of Object.entries(journals)) {

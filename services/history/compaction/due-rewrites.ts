@@ -1,3 +1,9 @@
+/**
+ * A pack is rewritten to merge it with others, or to drop its expired revisions. With a mirror (a remote copy of the
+ * history), each rewritten pack must be uploaded again, so rewrites are rarer. A "bulk" pack is a large pack from a
+ * capture or a large transaction, with one revision of each path.
+ */
+
 import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, Manifest, PackTally } from "../manifest/manifest.js";
 import type { RetentionPlan } from "../retention/plan.js";
@@ -6,7 +12,10 @@ import { isBulk, mergesOf, needsPathOrder, worthwhileMergesOf } from "./merges.j
 import { RewritePolicy } from "./rewrite-policy.js";
 import { type CompactionRun, keptBytesOf } from "./steps.js";
 
-/** Without a mirror, a pack is rewritten when this share of it has expired, or after a day for less. */
+/**
+ * Without a mirror, a pack is rewritten once this fraction of it has expired. If less has expired, the pack is
+ * rewritten when it is a day old.
+ */
 const EXPIRED_SHARE = 1 / 3;
 const DAY_MS = 24 * 3_600_000;
 
@@ -27,7 +36,8 @@ export class DueRewrites {
    */
   async of({ packs, heads }: Manifest, plan: RetentionPlan | undefined, isEager: boolean) {
     const { steps, damaged, mended } = this.run;
-    // A call for one tree touches only the packs from which it removes something.
+    // Whether a pack may be merged or rewritten as routine maintenance. A prune of a single tree does no such
+    // maintenance: it rewrites only the packs from which it removes something.
     const isMaintained = ({ name }: ListedPack): boolean => !damaged.has(name) && !(heads && plan?.tree);
     // A prune leaves the merging of bulk packs to the background: it would copy whole trees and free almost nothing.
     const isSpared = (pack: ListedPack): boolean => isEager && !!plan && isBulk(pack) && !plan.tallyOf(pack);
@@ -53,15 +63,18 @@ export class DueRewrites {
   }
 
   /**
-   * Whether a background merge is left to a later run. A merge of bulk packs that removes nothing costs as much as
-   * their capture, on the event loop that a running restore needs.
+   * Whether to postpone a background merge. That applies while a restore runs, to a merge of bulk packs that removes
+   * nothing. Such a merge is as expensive as writing those packs was, and would slow the restore down.
    */
   isDeferred(set: readonly ListedPack[], plan: RetentionPlan | undefined): boolean {
     const onlyMerges = set.length > 1 && set.some(isBulk) && !set.some((pack) => plan?.tallyOf(pack));
     return onlyMerges && this.dependencies.scheduler.isRunning("restore");
   }
 
-  /** Whether a pack is worth rewriting alone. With a mirror, conversion to path order is a reason only if `isEager`. */
+  /**
+   * Whether a pack is worth rewriting on its own. One reason is to sort a large pack by path instead of by path hash.
+   * With a mirror, that reason counts only if `isEager`.
+   */
   async isDue(pack: ListedPack, expired: PackTally | undefined, isEager = false): Promise<boolean> {
     const { steps, nowMs } = this.run;
     if (steps.isTight) return expired !== undefined;

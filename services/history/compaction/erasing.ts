@@ -1,3 +1,9 @@
+/**
+ * A path's "head" is its newest change, which is a tombstone if the path is deleted. To "forget" a path is to remove
+ * its whole history. Paths are forgotten in batches. Each batch is first listed in the manifest as a "reservation",
+ * which any concurrent writer of those paths cancels.
+ */
+
 import { memory } from "../../memory/budget.js";
 import type { FilePath } from "../../model/path.js";
 import { leavesNothing } from "../../model/record.js";
@@ -24,7 +30,10 @@ import { type Rewrite, rewrite } from "./rewrite.js";
 import type { RewritePolicy } from "./rewrite-policy.js";
 import { type CompactionRun, noSpaceForCompaction } from "./steps.js";
 
-/** Paths per reservation. The manifest lists them, and on a full volume it must fit a small preallocated file. */
+/**
+ * The most paths in one reservation. The lower limit is for a full volume, where the manifest must fit into a small
+ * preallocated file.
+ */
 const RESERVED_MAX = 20_000;
 const RESERVED_TIGHT_MAX = 500;
 /** Heads are sorted by time in batches of this size, so that the paths of one reservation share packs. */
@@ -45,7 +54,10 @@ interface ErasingRun extends CompactionRun {
   sweep(): Promise<unknown>;
 }
 
-/** The steps of a run that remove what retention otherwise never does: whole paths, and the revision before a head. */
+/**
+ * The maintenance steps that remove what ordinary retention always keeps: whole paths, and the second newest revision
+ * of a path.
+ */
 export class Erasing {
   constructor(
     private readonly dependencies: HistoryDependencies,
@@ -78,7 +90,7 @@ export class Erasing {
           if (head && head.operation === changes[0]?.record.operation) yield head;
         }
       } catch (error) {
-        // The pack is damaged or replaced. Its paths become due again.
+        // Skip a pack that is damaged or was replaced. A later retention scan finds its tombstones again.
         if (!isPackDamage(error)) throw error;
       }
   }
@@ -117,8 +129,8 @@ export class Erasing {
   ): Promise<FilePath[]> {
     const { dependencies, run } = this;
     const { steps, damaged } = run;
-    // Sweep first: a leftover segment or object of a forgotten path would look like the last copy of a lost revision
-    // (I19).
+    // Collect garbage first. Once a path is forgotten, a leftover journal segment or content file of that path would
+    // look like the last copy of a lost revision, and would be preserved (I19).
     await run.sweep();
     await using reservation = await Reservation.make(dependencies, reserved);
     const cold = await reservation.coldPaths();
@@ -150,9 +162,10 @@ export class Erasing {
   }
 
   /**
-   * Removes the packed revisions that `find` selects, one pack at a time. None may be the newest of its path. The
-   * caller must have passed a barrier that began after each one's successor committed, so that no journal record builds
-   * on them (H11).
+   * Removes the packed revisions that `find` selects, one pack at a time. None may be the newest of its path.
+   *
+   * No journal record may still build on these revisions (H11). To ensure that, the caller must have passed a barrier
+   * (a flush of all journals into packs) that began after the revisions were superseded.
    */
   async remove(
     find: (manifest: Manifest) => Promise<Items<ExpiredChange>>,
@@ -164,7 +177,8 @@ export class Erasing {
       const first = await run.manifest();
       using drawn = memory.draw("purges", 0);
       await using spill = new Spill(dependencies.volume, drawn.resize);
-      // Newest packs first. Otherwise a delta base would be copied into a dependent that is removed next.
+      // Rewrite the newest packs first. Removing a delta base copies its bytes into the later revisions that depend on
+      // it, which is wasted work if those revisions are removed next.
       const going = await run.under(
         first,
         find(first).then((found) => byPack(spill, found)),

@@ -17,19 +17,23 @@ import { nameIn } from "./rewrite-draft.js";
 import type { RewritePolicy } from "./rewrite-policy.js";
 import type { CompactionRun } from "./steps.js";
 
-/** For a given manifest, a predicate: whether the deleted path with this head may be forgotten. */
+/**
+ * For a given manifest, returns a predicate: whether a deleted path may be forgotten, that is, lose its whole history.
+ * `head` is the path's newest change.
+ */
 export type TombstoneExpiry = (manifest: Manifest) => (head: HeadEntry) => boolean;
 
 /** Says whether a snapshot or a hold of a manifest needs any of these changes. */
 export type Needs = (manifest: Manifest, changes: readonly GenerationRange[]) => boolean;
 
 /**
- * Forgets deleted paths: removes them from all packs and head tables in one compare-and-swap of the manifest, so a
- * later change continues either all of a path's history or none (H16). A `Reservation` detects concurrent writers.
+ * Forgets deleted paths: removes them from all packs and head tables in one compare-and-swap of the manifest. So a
+ * later change of such a path finds either its whole history or none of it (H16). A `Reservation` detects concurrent
+ * writers.
  *
- * Deltas on the paths' revisions are rebased first. Then each pack with a revision or gap of the paths is rewritten,
- * and a new head table marks them as forgotten. `epochFloor` stays, so fencing tokens keep growing. Throws
- * OvertakenError and pack errors.
+ * First, deltas that depend on the paths' revisions are rebased. Then each pack that mentions the paths is rewritten,
+ * and a new head table marks them as forgotten. The manifest's `epochFloor`, the lower bound for new fencing tokens, is
+ * kept, so a recreated path never reuses a token. Throws OvertakenError and pack errors.
  */
 export class Forgetting {
   /** Eligible paths that did not fit into this batch. */
@@ -47,8 +51,8 @@ export class Forgetting {
   ) {}
 
   /**
-   * Chooses which reserved paths to forget. `manifest` must have been read after they were found to have no baton.
-   * `avoided` names packs whose rewrite has failed: their paths stay.
+   * Chooses which of the reserved `paths` to forget. The caller must first check that they have no baton (ownership
+   * record), and only then read `manifest`. `avoided` names packs whose rewrite has failed: their paths are kept.
    */
   async choose(manifest: Manifest, paths: readonly FilePath[], avoided: ReadonlySet<string>): Promise<void> {
     const { sources } = this;
@@ -60,7 +64,8 @@ export class Forgetting {
       const found = lapsed.get(path);
       if (!found) continue;
       const { head, ranges, holders, isWhole } = found;
-      // If the damaged pack were restored from a backup, its revisions would collide with a new revision 1.
+      // Keep a path that may have revisions in a damaged pack. A forgotten path starts again at revision 1, so the
+      // numbers would collide if that pack were later restored from a backup.
       if (!isWhole || holders.some(({ name }) => avoided.has(name))) continue;
       const changes = lifetimesOf(manifest, path, ranges);
       if (this.needs(manifest, changes)) continue;
@@ -76,7 +81,9 @@ export class Forgetting {
     }
   }
 
-  /** Whether the chosen paths are worth the copying of their packs, or one of them has waited long enough. */
+  /**
+   * Whether forgetting the chosen paths frees enough to justify rewriting their packs, or any of the paths is overdue.
+   */
   isDue(manifest: Manifest, rewritePolicy: RewritePolicy): boolean {
     const going: Tallies = new Map();
     for (const change of this.changes) addTo(going, change, 0);
@@ -104,7 +111,10 @@ export class Forgetting {
     return lapsed;
   }
 
-  /** Returns by how much the packs have shrunk. `sweep` removes the packs that are no longer in the manifest. */
+  /**
+   * Rewrites the packs without the chosen paths, and commits the result. Returns the number of bytes freed. `sweep`
+   * removes the packs that are no longer in the manifest.
+   */
   async swap(first: Manifest, reservation: Reservation, sweep: () => Promise<void>): Promise<number> {
     const { dependencies, heads, changes, sources, tombstoneExpiryOf } = this;
     const { volume, archive } = dependencies;
@@ -112,7 +122,8 @@ export class Forgetting {
     if (heads.length === 0) return 0;
     const handed = await rebaseDependents(dependencies, first, sources, { expired: changes, throttle, nowMs });
     const { manifest, bytesFreed } = handed;
-    // The paths were chosen without the packs that have come since.
+    // Each rebased pack has added one generation. Any further generation is from another writer, whose packs `choose`
+    // has not seen, so start again.
     if (manifest.generation !== first.generation + handed.replaced.size) throw new OvertakenError();
     // Remove superseded packs now. Once the paths are forgotten, a sweep would mistake such a pack for the last copy of
     // lost revisions, unless `forgottenPacks` names it.
@@ -127,7 +138,8 @@ export class Forgetting {
     const own = new Set(packs.map(({ name }) => name));
     const found = (await volume.list(volume.control(PACKS_DIRECTORY))) ?? [];
     const names = found.map((name) => nameIn(manifest.generation, name));
-    // Include the packs and drafts that concurrent writers have made for this generation: this commit obsoletes them.
+    // List the obsolete packs that may hold the forgotten paths, so that a sweep deletes them. That includes what
+    // concurrent writers have prepared for this generation, since they cannot commit it after this commit.
     const forgottenPacks = names.filter(
       (name) =>
         sources.has(name) ||
@@ -172,7 +184,10 @@ export class Forgetting {
   }
 }
 
-/** Hides the entries of older tables, until a merge with the oldest one drops them all. */
+/**
+ * The head table entry for a forgotten path. It shadows the path's entries in older tables. A merge that includes the
+ * oldest table drops both this entry and the shadowed entries.
+ */
 const markOf = (head: HeadEntry, nowMs: number): HeadEntry => ({
   ...head,
   type: "forgotten",

@@ -19,8 +19,8 @@ export function halvesOf(whole: PackedChange): [found: PackedChange, own: Packed
     ...{ backupRevision: 0, directoryMode: 0, directoryRights: undefined },
   };
   const timeMs = entriesOf(record, change)[0]?.timeMs ?? record.timeMs;
-  // `baseOperation` still names the operation before both revisions. A history walk finds no matching base there, and
-  // then consults the removed ranges.
+  // The second half keeps its `baseOperation`, which names the operation before both revisions. A reader that follows
+  // this link does not find `baseRevision` there, and then looks for it among the ranges of removed revisions.
   const own = { ...change, external: undefined, baseRevision: revision - 1 };
   return [
     { ...whole, record: { ...record, timeMs, identity: "", changes: [found] }, body: externalBody, externalBody: [] },

@@ -12,32 +12,35 @@ import { OvertakenError } from "../writers/new-pack.js";
 import { quarantineLostRecords } from "./quarantine.js";
 import type { CompactionRun } from "./steps.js";
 
-/** What goes into one new pack at most. Its records are in memory meanwhile. */
+/** Limits on the input of one new pack. All its records are held in memory while it is written. */
 const CHANGES_MAX = 12_000;
 const RECORD_BYTES_MAX = 32 * 1024 * 1024;
 const CONTENT_BYTES_MAX = 512 * 1024 * 1024;
-/** The part of those limits that all journals share equally, and the slices in which the rest is given out. */
+/**
+ * EQUAL_SHARE is the fraction of those limits that is divided equally among the journals. The remainder is handed out
+ * in steps of SLICE.
+ */
 const EQUAL_SHARE = 1 / 2;
 const SLICE = 1 / 16;
 
 /** How far a journal is to be packed. */
 export interface PackingTarget {
   readonly incarnation: IncarnationId;
-  /** The sequence of its checkpoint (H9). */
+  /** The sequence number in the journal's checkpoint. Only records up to it have a final outcome (H9). */
   readonly sequence: number;
   /** The journal position of that checkpoint. */
   readonly at: Mark | undefined;
   readonly isLast: boolean;
 }
 
-/** What was read of one journal, after its mark `from`. */
+/** What was read of one journal. `from` is the journal's "mark": the position up to which it is already packed. */
 export interface Portion {
   readonly target: PackingTarget;
   readonly from: PackedJournal;
   readonly frames: Scanned[];
   /**
-   * Why reading stopped. "full": a batch limit was reached. "target": the target was. "lost": the last records before
-   * the target are lost. Undefined: the next record is unreadable.
+   * Why reading stopped. "full": a batch limit was reached. "target": the target was reached. "lost": the last records
+   * before the target are lost. Undefined: the next record is unreadable.
    */
   end: "full" | "target" | "lost" | undefined;
   /** The time of the last record that was read. */
@@ -51,9 +54,11 @@ export function stopAt({ warn }: HistoryDependencies, incarnation: IncarnationId
 }
 
 /**
- * Reads the records for one compaction step. A record can be packed only with or after its base (H12), which may be in
- * any journal, so half of the batch is shared equally among them. The other half goes to the journals furthest behind
- * in time: after many restarts, only the oldest can be packed. Clock errors affect only speed.
+ * Reads the records for one compaction step. A record cannot be packed before the previous change of its path (H12),
+ * which may be in any journal. So half of the batch is divided equally among all journals.
+ *
+ * The other half goes to the journals with the oldest records. Each restart begins a new journal that builds on the
+ * earlier ones, so after many restarts only the oldest journal can make progress. A wrong clock only slows this down.
  */
 export class CompactionInput {
   private changes = 0;
@@ -63,7 +68,7 @@ export class CompactionInput {
   constructor(
     private readonly dependencies: HistoryDependencies,
     private readonly run: CompactionRun,
-    /** The part of the limits on changes and records that there is memory for. */
+    /** A factor for CHANGES_MAX and RECORD_BYTES_MAX. It is below 1 when memory is short. */
     private readonly share: number,
   ) {}
 
@@ -110,7 +115,9 @@ export class CompactionInput {
       if (scanned.sequence > sequence) return "lost";
       const record = scanned.type === "operation" ? scanned.record : undefined;
       const contentBytes = record ? bytesToPack(record) : 0;
-      // Only a single record may make a pack larger than the space reserve, so retention need not copy from one.
+      // Keep the pack small enough to be rewritten within the space that is reserved for a full volume. Only a pack
+      // with a single large record may exceed that, since retention can drop such a record without copying other
+      // contents.
       if (this.contentBytes > 0 && this.contentBytes + contentBytes > this.run.steps.contentBytesMax) return "full";
       frames.push(scanned);
       const sizeBytes = scanned.next.offset - (scanned.next.segment === at.segment ? at.offset : 0);
@@ -141,7 +148,8 @@ export class CompactionInput {
   }
 
   /**
-   * Whether the frame that ends a journal lies at `at`. Without a checkpoint, nothing else proves that none is lost.
+   * Whether the journal's end marker is at `at`. Without a checkpoint, only that marker proves that the journal has not
+   * been truncated.
    */
   private async endsInOrder(incarnation: IncarnationId, at: Mark): Promise<boolean> {
     const read = readFrameAt(this.dependencies.volume, { incarnation, ...at }, 0);

@@ -1,7 +1,9 @@
 /**
- * Detects journals whose tail is lost. Past its checkpoint, a truncated journal looks as if its replica had died
- * earlier, and the objects of the lost records look like crash garbage (I19). The evidence is a dangling reference: the
- * path's baton, or later the next record of the path, names an operation that cannot be found.
+ * Detects journals whose tail is lost. A journal that is truncated after its checkpoint looks as if its replica had
+ * simply died earlier. The content files of the lost records would then be deleted as garbage (I19).
+ *
+ * The evidence of a loss is a reference to an operation that cannot be found. A path's baton (ownership record) names
+ * the path's last operation, and each record names its "base", the previous operation on the path.
  */
 import { type IncarnationId, isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
@@ -22,7 +24,8 @@ export async function withLostBases(
   heads: ReadonlyMap<FilePath, HeadEntry>,
 ): Promise<Set<IncarnationId>> {
   const own = new Set(records.map(({ operation }) => operation));
-  // Only a closed cut has all its bases in packs (H12).
+  // With `closedCuts`, a base outside `records` must already be in a pack (H12). Without it, the base may also still be
+  // in a journal.
   const holder = allows(manifest, "closedCuts") ? archive : journals;
   const found = new Set<IncarnationId>();
   for (const { changes } of records)
@@ -41,12 +44,13 @@ export async function hasLostEnd(dependencies: HistoryDependencies, incarnation:
   const { volume, archive, journals, batons } = dependencies;
   const isLost = async (operation: OperationId): Promise<boolean> =>
     operation.startsWith(incarnation) && !(await archive.find(operation).catch(ignoreDamage));
-  // Batons first: a baton stops naming an operation only after a journal record names it as its base.
+  // Read the batons before the journals. A concurrent change moves the reference from the baton into a new journal
+  // record, so the opposite order could miss it in both places.
   const { layout } = batons;
   for (const shard of shardsAmong("batons", await namesIn(volume, "batons")))
     for await (const { last } of layout.below(shard)) if (await isLost(last)) return true;
   const isBuiltOn = async (other: IncarnationId): Promise<boolean> => {
-    // Retention may have removed the base of a change that was stopped.
+    // A missing base is no loss if retention has removed it, which can happen to the base of an aborted change.
     for await (const scanned of journals.scan(other))
       for (const { path, baseOperation, baseRevision } of scanned.type === "operation" ? scanned.record.changes : [])
         if ((await isLost(baseOperation)) && !gapAt(await archive.gapsOf(path), baseRevision)) return true;

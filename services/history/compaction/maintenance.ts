@@ -67,7 +67,7 @@ export class Maintenance {
     this.erasing = new Erasing(dependencies, this);
   }
 
-  /** Lets packing apply retention to `tree` when the volume is full. `prune` does that for what is packed. */
+  /** On a full volume, lets packing drop the expired records of `tree`, and call `prune` to shrink existing packs. */
   mayExpire(tree: string, prune: () => Promise<unknown>): void {
     this.reclaimSpace = () => this.withRetries(prune);
     const onRemoved = (change: ExpiredChange): void => {
@@ -169,10 +169,10 @@ export class Maintenance {
     return new RetentionPlan(this.dependencies, manifest, tree, this.nowMs + aheadMs, this.throttle);
   }
 
-  /** Finds what has expired in the background: among the paths that are due, or without head tables among all. */
+  /** Finds expired revisions in the background. Checks only the paths that are due, or all without head tables. */
   async findExpired(plan: RetentionPlan): Promise<void> {
     const { manifest } = plan;
-    // A `RetentionScan` writes tables, so a full volume uses the read-only survey and saves its space for rewrites.
+    // A `RetentionScan` writes tables. On a full volume, use the read-only `survey` to leave the space for rewrites.
     if (!manifest.heads || this.steps.isTight)
       return manifest.policies.some(({ keepAll }) => !keepAll) ? await this.survey(plan) : undefined;
     if (!isScanDue(manifest, this.nowMs)) return;
@@ -211,7 +211,7 @@ export class Maintenance {
     return this.pausablyUnder(plan.manifest, () => plan.survey(onExpired));
   }
 
-  /** Merges packs and leaves out what has expired: all of it if `isEager`, or else where it is worth the copying. */
+  /** Merges packs and drops expired revisions. Unless `isEager`, it rewrites only packs that are worth the copying. */
   async shrink(plan: RetentionPlan | undefined, isEager: boolean, takes = (_: ListedPack) => true): Promise<void> {
     const first = await this.manifest();
     const tallies = plan?.tallies ?? new Map();
@@ -249,7 +249,7 @@ export class Maintenance {
     return this.under(manifest, this.steps.isTight ? step() : pausably(step));
   }
 
-  /** `waiting` are the packs whose rewrites wait for this one. */
+  /** Rewrites `set` as one pack. In a recursive call, `waiting` has the packs that the outer calls will rewrite. */
   private async replace(
     first: Manifest,
     set: ListedPack[],
@@ -273,7 +273,8 @@ export class Maintenance {
     const exact = sumOf(expired.map(tallyOf));
     if (plan && !another && !(isEager && exact) && !(await this.due.isDue(pack, exact, isEager)))
       return await this.correct(plan, pack, exact ?? deferred);
-    // Remove expired dependents first, or the base's bytes would be copied from each of them to the next.
+    // First rewrite the packs with dependent deltas, to drop the deltas that have expired too. Otherwise the bytes of a
+    // removed base would be copied from one expired delta to the next.
     const begun = [...waiting, ...set];
     for (const dependentPack of keepsDeltaBases ? [] : this.successors.latestOf(dependentPacks))
       if (
@@ -295,7 +296,10 @@ export class Maintenance {
     for (const change of expired) this.removed.add(change);
   }
 
-  /** Replaces an estimate that was too high: it counted changes twice, or a policy or pin has come since. */
+  /**
+   * Corrects the manifest's estimate of what has expired in `pack`. The estimate can be too high if it has counted
+   * changes twice, or if a policy or pin was added since.
+   */
   private async correct(plan: RetentionPlan, pack: ListedPack, expired: PackTally | undefined): Promise<void> {
     await this.dependencies.archive.manifests.update((now) => {
       const at = now.packs.findIndex(({ name }) => name === pack.name);
@@ -305,8 +309,9 @@ export class Maintenance {
   }
 
   /**
-   * Fetches a damaged pack from the mirror, or else rewrites its readable parts. If both fail it stays listed, so that
-   * a backup can replace it. `holdsUp`: the pack blocks retention, so lost records may be given up (I18).
+   * Fetches a damaged pack from the mirror, or else rewrites its readable parts. If both fail, the pack stays in the
+   * manifest, so that a backup can replace it. `holdsUp` says that the pack blocks retention. It is then rewritten even
+   * if none of its damaged records can be recovered (I18).
    */
   private async repair(damage: PackDamagedError | PackMissingError, holdsUp: boolean): Promise<void> {
     const { volume, warn } = this.dependencies;

@@ -1,15 +1,26 @@
+/**
+ * Chooses which packs to merge. A pack is measured in bytes and in "entries": its changes, or its receipts (one record
+ * per operation) if those are more.
+ */
+
 import type { ListedPack } from "../manifest/manifest.js";
 
-/** Entries per merge. Its records are all in memory, and its output needs disk space alongside its inputs. */
+/**
+ * The most entries in one merge. A merge holds all its records in memory, and needs disk space for both its inputs and
+ * its output.
+ */
 const ENTRIES_MAX = 50_000;
-/** The lower limit for background merges, since a concurrent large capture waits for each. */
+/** The most entries in a background merge. It is smaller, because a concurrent capture waits for each merge. */
 const DUE_ENTRIES_MAX = 16_000;
 const SIZE_BYTES_MAX = 2 * 1024 ** 3;
-/** This many packs of about one size are merged. Each byte is then copied once for each power of this number. */
+/**
+ * Size-tiered merging starts at this many packs of similar size. So a byte is copied once each time that its pack grows
+ * by this factor.
+ */
 const FAN_IN = 4;
 const SMALL_BYTES = 256 * 1024;
 const GAIN = 16;
-/** With a mirror, a pack is no longer merged once it exceeds the limits of a merge divided by this number. */
+/** With a mirror (a remote copy of the packs), a pack is merged only while this many of its size fit into one merge. */
 const LAST_FAN_IN = 8;
 const QUICK = { entriesMax: 2_000, bytesMax: 8 * 1024 ** 2 };
 const BULK_CHANGES_PER_RECEIPT_MIN = 100;
@@ -28,13 +39,19 @@ export const isQuicklyMerged = (pack: ListedPack): boolean =>
 export const isBulk = (pack: ListedPack): boolean =>
   !isQuicklyMerged(pack) && pack.changes >= BULK_CHANGES_PER_RECEIPT_MIN * pack.receipts;
 
-/** Whether a pack is in hash order, and has more records than a pass over a tree can keep in the cache. */
+/**
+ * Whether a pack should be rewritten sorted by path. A tree walk reads a pack that is sorted by path hash in random
+ * order, which is slow once the pack's records no longer fit into the cache.
+ */
 export const needsPathOrder = ({ isInPathOrder, changes }: ListedPack): boolean =>
   !isInPathOrder && changes > DUE_ENTRIES_MAX;
 
 const bySize = (left: ListedPack, right: ListedPack): number => left.sizeBytes - right.sizeBytes;
 
-/** Bulk packs come last, by time. Merged neighbours have narrow ranges of paths and operations, which lookups skip. */
+/**
+ * Sorts ordinary packs by size, followed by bulk packs by time. Bulk packs that were written one after the other cover
+ * adjacent paths and operations. Merging those keeps each pack's range narrow, so most lookups can skip it.
+ */
 function inMergeOrder(packs: readonly ListedPack[]): ListedPack[] {
   const { bulk = [], others = [] } = Object.groupBy(packs, (pack) => (isBulk(pack) ? "bulk" : "others"));
   const timeOf = ({ times, writtenMs }: ListedPack): number => times?.earliestMs ?? writtenMs;

@@ -11,9 +11,9 @@ import type { Volume } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
 
 /**
- * Reports the lost records between `at` and the record that ends at `next`, and preserves their remains for an
- * operator. Their segments, and objects without a record, are durably linked into `found/`, because the sweep removes
- * the original names once compaction has passed them.
+ * Reports that a journal has lost the records between `at` and the record that ends at `next`, and preserves what is
+ * left of them for an operator. It hard-links the affected journal segments into `found/`, and also the objects
+ * (content files) that have no record. The sweep (garbage collection) will delete the original names.
  */
 export async function quarantineLostRecords(
   dependencies: HistoryDependencies,
@@ -33,8 +33,8 @@ export async function quarantineLostRecords(
 }
 
 /**
- * As `quarantineLostRecords`, where a journal shows no hole, and only a baton or a later record tells that it has lost
- * its end.
+ * Preserves the objects of a journal that has lost its last records. Unlike in `quarantineLostRecords`, the journal has
+ * no visible hole: the loss is known only because something else refers to a missing record.
  */
 export async function keepUnrecorded(dependencies: HistoryDependencies, incarnation: IncarnationId): Promise<void> {
   const kept = await keepObjects(dependencies.volume, unrecordedOf(dependencies, incarnation));
@@ -64,7 +64,8 @@ function unrecordedOf({ journals, archive }: HistoryDependencies, incarnation: I
 }
 
 /**
- * Links the objects of some operations into `found/`, before the sweep takes them for garbage. Returns the new ones.
+ * Links the objects of the operations that `isLost` selects into `found/`, before the sweep deletes them as garbage.
+ * Returns the objects that were not there yet.
  */
 export async function keepObjects(
   volume: Volume,

@@ -9,8 +9,9 @@ const isSmallObject = ({ body, sizeBytes }: Content): boolean =>
   "object" in body && !body.delta && sizeBytes <= OBJECT_BYTES_MAX;
 
 /**
- * Reads small objects before a pack needs them. Each takes several calls, and each call waits for a turn of the event
- * loop. One object after the other, a compaction would fall behind callers that write many at once.
+ * Prefetches small objects (content files) for the pack writer. Reading an object takes several file system calls, and
+ * each waits for a turn of the event loop. If compaction read them one at a time, it would fall behind callers that
+ * write many concurrently.
  */
 export class ObjectReadAhead implements AsyncDisposable {
   private readonly order: readonly Content[];

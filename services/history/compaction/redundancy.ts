@@ -13,18 +13,24 @@ import { refOf } from "../packs/pack-file.js";
 import { changeIn } from "../packs/packed-change.js";
 import { markerOf } from "../writers/tentative.js";
 
-/** The largest value that `recordBytesMax` may have had when a segment was written. */
+/**
+ * The record size limit for reading journal segments: the highest value that the setting `recordBytesMax` can have had.
+ */
 const RECORD_BYTES_MAX = 2 ** 30;
 
 /**
- * Decides whether a file that the manifest does not reference is safe to delete (I19). Crash leftovers are. A file that
- * was restored from a backup, or whose replacement is lost, may be the last copy of a revision.
+ * Decides whether a file that the manifest does not reference is redundant, and so safe to delete (I19). Leftovers of a
+ * crash are redundant. But a file that was restored from a backup, or whose replacement is lost, may be the last copy
+ * of a revision.
  *
- * A pack or segment is redundant if each of its committed changes is in a listed pack or a journal, or was removed by
- * retention. An object is redundant if no pack with its operation is missing, and a torn pack if no listed pack is.
+ * A pack or journal segment is redundant if each of its committed changes exists elsewhere, or was removed by
+ * retention. An object (a content file) is redundant unless a pack that may hold its operation is missing. A partly
+ * written pack is redundant unless any pack that the manifest lists is missing.
  */
 export class Redundancy {
-  /** The incarnations that have a non-redundant segment. Their objects must be kept, since it may refer to them. */
+  /**
+   * The journals that have a non-redundant segment. Their objects must be kept, since the segment may refer to them.
+   */
   readonly doubted = new Set<string>();
   private missing: Promise<ListedPack[]> | undefined;
 
@@ -37,7 +43,7 @@ export class Redundancy {
     const { volume, archive } = this.dependencies;
     // The marker shows that the pack is from a capture that never committed.
     if (await volume.isThere(volume.control(`${PACKS_DIRECTORY}/${markerOf(name)}`))) return true;
-    // This pack holds forgotten paths, whose absence from all other files is intended.
+    // This pack holds paths whose whole history was removed on purpose, so do not look for its changes elsewhere.
     if (this.manifest.forgottenPacks?.includes(name)) return (await this.missingPacks()).length === 0;
     // Read past damage without reporting it: a power cut may have torn a pack that was never committed.
     using packs = archive.packs.fresh(() => undefined);
@@ -47,7 +53,7 @@ export class Redundancy {
       return true;
     } catch (error) {
       if (error instanceof PackMissingError) return true;
-      // A writer that dies leaves a torn pack, whose sources are all there.
+      // An unreadable pack is normally one whose writer died. If no listed pack is missing, its data still exists.
       if (error instanceof PackDamagedError) return (await this.missingPacks()).length === 0;
       if (error instanceof PackRefusedError || isDamage(error)) return false;
       throw error;
@@ -72,7 +78,7 @@ export class Redundancy {
     }
   }
 
-  /** Whether no pack is lost that may hold something of `operation`. */
+  /** True if all listed packs that may hold data of `operation` exist. */
   async ofOperation(operation: OperationId): Promise<boolean> {
     return packsOf({ ...this.manifest, packs: await this.missingPacks() }, operation).length === 0;
   }
@@ -80,7 +86,7 @@ export class Redundancy {
   /** Whether a listed pack or a journal has the change, or retention has removed it. */
   private async isHeld({ operation }: OperationRecord, { path, revision }: PathChange): Promise<boolean> {
     const { journals, archive } = this.dependencies;
-    // First, because caches may answer for a pack that is gone.
+    // Check for missing packs first, because the lookups below may be answered from the cache of a pack that is gone.
     if (!(await this.ofOperation(operation))) return false;
     if (await journals.find(operation, path, revision)) return true;
     return gapAt(await archive.gapsOf(path), revision) !== undefined;
@@ -111,7 +117,7 @@ export class Redundancy {
   }
 }
 
-/** The sound records of one segment, also before the mark. */
+/** The intact records of one journal segment, including those that are already packed. */
 export async function* recordsIn(
   volume: Volume,
   incarnation: IncarnationId,

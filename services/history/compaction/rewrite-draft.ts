@@ -1,12 +1,18 @@
 /**
- * A pack is named after a generation of the manifest, and can be committed only on top of that generation. A long
- * rewrite would therefore keep losing to other replicas, or to the tasks for which it pauses. So it writes a draft
- * without a generation, and renames it into the current one at the end.
+ * A pack is named after a generation of the manifest, and can be committed only on top of that generation. During a
+ * long rewrite, other replicas and tasks keep advancing the generation, so the commit would keep failing. A rewrite
+ * therefore writes a "draft", whose name has no generation, and renames it into the current generation at the end.
  *
- * The rewrite must restart if, meanwhile, a pack was replaced, a new pack has a delta on a revision that it drops, a
- * retention scan changed the estimates of its sources, or the format was upgraded. It also restarts if the generation
- * changes between that check and its commit. A sweep removes a draft once its writer is closed, or if revisions were
- * erased since it began.
+ * The rewrite must still restart if any of these has happened meanwhile:
+ *
+ * - A pack was replaced.
+ * - A new pack has a delta against a revision that the rewrite drops.
+ * - Retention has changed its estimate of the expired data in a source pack.
+ * - The format was upgraded.
+ * - The generation has changed between the check of these conditions and the commit.
+ *
+ * The sweep (garbage collection) removes a draft once its writer has ended. It also does so after an "erasure", in
+ * which revisions were purged or whole paths were removed.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { OperationId } from "../../model/operation.js";
@@ -61,7 +67,8 @@ export async function bringForward(
   let pack = draft;
   try {
     if (currentTask()?.pausable) await yieldToCut(dependencies.archive.manifests, signal);
-    // Sync the manifest first. After a power cut, a pack from a later generation would make it look rolled back.
+    // Make the manifest durable before naming a pack after its generation. If a power cut kept the pack and lost the
+    // manifest, the older manifest would be mistaken for one that was restored from a backup.
     const { manifest } = await archive.manifests.durable();
     const { generation } = manifest;
     if (generation !== origin.manifest.generation && !(await stillFits(dependencies, origin, manifest)))
@@ -78,8 +85,8 @@ export async function bringForward(
 }
 
 /**
- * Lets a snapshot's consistent cut finish first. The draft survives the cut's packing, whereas committing the draft
- * would force that packing to restart.
+ * Waits a limited time for a snapshot that is packing the journals up to its consistent cut (`instant`). Committing the
+ * draft now would force that packing to restart, whereas the draft stays valid if the snapshot goes first.
  */
 async function yieldToCut(manifests: Manifests, signal: AbortSignal | undefined): Promise<void> {
   const { instant } = (await manifests.current()).manifest;

@@ -4,7 +4,7 @@ import type { ListedPack, PackTally } from "../manifest/manifest.js";
 const DAY_MS = 24 * 3_600_000;
 /** A rewrite that frees too little is deferred for `factor` times `mirrorKeepMs`, within these bounds. */
 const PATIENCE = { factor: 4, msMin: DAY_MS, msMax: 30 * DAY_MS };
-/** About what a change takes in a pack besides its content. */
+/** The approximate size of a change's metadata in a pack. */
 const RECORD_BYTES = 256;
 
 const weightOf = ({ changes, sizeBytes }: Pick<PackTally, "changes" | "sizeBytes">): number =>
@@ -18,7 +18,10 @@ export const sizeOfAll = (packs: readonly ListedPack[]): number => packs.reduce(
  * Prunes, purges and runs on a full volume are exempt.
  */
 export class RewritePolicy {
-  /** Packs written, and tombstones expired, before this time are handled regardless of cost. */
+  /**
+   * The cutoff for deferring. A pack that was written before this time is rewritten regardless of cost. So are the
+   * packs of a deleted path whose tombstone expired before it.
+   */
   readonly overdueMs: number;
 
   private constructor(mirrorKeepMs: number, nowMs: number) {
@@ -31,8 +34,8 @@ export class RewritePolicy {
   }
 
   /**
-   * Whether removing what `goingOf` reports frees at least half of `packs`. With that rule, all rewrites together copy
-   * fewer bytes than were originally written.
+   * Whether a rewrite would free at least half of the bytes of `packs`. `goingOf` returns how much would be removed
+   * from a pack. With this rule, all rewrites together copy fewer bytes than were originally written.
    */
   isWorthwhile(packs: readonly ListedPack[], goingOf: (pack: ListedPack) => PackTally | undefined): boolean {
     let freedBytes = 0;

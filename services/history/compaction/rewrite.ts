@@ -1,3 +1,9 @@
+/**
+ * Rewrites packs. A pack holds changes of paths. A change normally makes one revision, but two if it also records an
+ * earlier modification by an external program. A content is "loose" if a pack only refers to it, and its bytes are
+ * still in a separate file (an "object").
+ */
+
 import { memory } from "../../memory/budget.js";
 import type { Content } from "../../model/content.js";
 import type { FilePath } from "../../model/path.js";
@@ -30,17 +36,20 @@ export interface Rewrite {
   readonly plan?: RetentionPlan | undefined;
   /** The expired changes of the sources that stay for now. */
   readonly deferred?: PackTally | undefined;
-  /** Removes the revisions regardless of policy, even just one of the two revisions that a change can hold. */
+  /** Set for a purge: removes `expired` regardless of policy, even if that is only one revision of a change's two. */
   readonly isErasure?: boolean;
   /** Filters out of a manifest the holds and snapshots that must not protect `expired`. */
   readonly keepers?: ((manifest: Manifest) => Manifest) | undefined;
-  /** Paths to drop without recording a removed range. Requires a reservation (forgetting.ts). */
+  /**
+   * Paths to drop entirely, without a note of their removed revisions. The caller must have reserved them
+   * (forgetting.ts).
+   */
   readonly forgotten?: ReadonlySet<FilePath>;
-  /** Without it, any damage fails the rewrite. */
+  /** Set for a repair, to replace damaged contents. If it is unset, any damage fails the rewrite. */
   readonly copyOf?: CopyOf;
   /** False leaves loose contents in their objects. */
   readonly gathers?: boolean;
-  /** With `copyOf`: goes on without the changes of damaged tables even if none of them can be saved. */
+  /** For a repair: accept the loss of the changes in damaged table blocks, even if none of them can be recovered. */
   readonly acceptsLoss?: boolean;
   readonly throttle: Throttle;
   readonly nowMs: number;
@@ -75,8 +84,9 @@ export async function rebaseDependents(
   const replaced = new Map<string, ListedPack>();
   let manifest = first;
   let bytesFreed = 0;
-  // The oldest dependent is rewritten last. Shared bytes are detected by location, so once it has its own copy, the
-  // others could no longer be rebased onto it.
+  // Rewrite the pack of the oldest dependent last. The later dependents should be rebased onto that revision, and the
+  // rebaser detects shared bytes by their location in a pack. Once the oldest dependent had its own copy of the bytes,
+  // the locations would no longer match.
   const deltas = (await deltasOn(packs, first, wanted.expired)).sort(
     (left, right) => left.dependent.revision - right.dependent.revision,
   );
@@ -168,7 +178,8 @@ export async function copyInto(
   const rebaser = new DeltaRebaser(new Layouts(packs, manifest), pack, { isGoing, addWhole, hasCopy, throttle });
   const parted = new Set<PackedChange>();
   const add = async (content: Content, of: PackedChange, which: "body" | "externalBody") => {
-    // A split change cannot stay in its object: the sweep finds live objects through receipts, which know no splits.
+    // A change that was split into its two revisions must have its contents copied. Garbage collection checks whether
+    // an object is in use by the original revision number in the operation's receipt, and could miss a split change.
     const object = wanted.gathers === false && !parted.has(of) && objectOf(of[which]);
     return object ? pack.leave(content, object) : await rebaser.add(idOf(of.record, which), content, of[which]);
   };
@@ -193,7 +204,8 @@ export async function copyInto(
     if (isForgotten) continue;
     const gaps = held.flatMap(({ ranges }) => ranges.filter(({ isRemoved }) => isRemoved));
     await pack.addPath(path, kept, [...gaps, ...gone.map(gapOf)], add);
-    // Before the commit, so that a crash leaves no stale entry in Redis. Packed revisions are readable without Redis.
+    // Remove the revisions from the Redis index before the commit, so that a crash leaves no stale entry. If the commit
+    // then fails, nothing is lost: packed revisions are readable without Redis.
     if (revisions.size > 0) await dependencies.forget(path, [...revisions]);
   }
   for (const source of sources) {
@@ -201,7 +213,8 @@ export async function copyInto(
       pack.addReceipt(fromReceipt(stored));
     for (const [incarnation, span] of Object.entries(source.spans)) pack.addSpan(incarnation, span);
   }
-  // Carry over the estimates of expired changes that stay. Their paths are no longer due, so nothing else tracks them.
+  // The new pack inherits the estimate of the expired changes that it still contains. Retention has already scanned
+  // their paths, so without the estimate nothing would trigger their removal.
   const left = manifest.packs.filter((each) => names.has(each.name) && !plan?.covers(manifest, each));
   pack.expired = sumOf([...left.map((each) => each.expired), wanted.deferred]);
   return { found, isNewlyLost };

@@ -1,4 +1,4 @@
-/** What a rewrite or a compaction can save of damaged sources (I18). */
+/** Recovers as much as possible from damaged packs and contents, so that rewrites and compaction can continue (I18). */
 import { type Content, sameBytes } from "../../model/content.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
@@ -15,9 +15,11 @@ import { keepObjects } from "./quarantine.js";
 const changesIn = (paths: readonly PackedPath[]): number => paths.reduce((sum, { changes }) => sum + changes.length, 0);
 
 /**
- * Reads a pack's tables, skipping damaged blocks and reconstructing their changes from receipts where possible. `lost`
- * counts unrecoverable changes and receipt blocks. Without `acceptsLoss`, throws if changes are lost and none was
- * recovered: the pack should then stay listed, so that a backup can replace it.
+ * Reads a pack's tables, skipping damaged blocks. Where possible, it reconstructs their changes from the pack's
+ * receipts, which repeat each operation's record. `lost` counts unrecoverable changes and receipt blocks.
+ *
+ * Unless `acceptsLoss` is set, it throws if changes are lost and none was recovered. A rewrite would gain nothing then,
+ * and the pack should stay in the manifest, so that a backup can replace it.
  */
 export async function salvageTables(packs: Packs, pack: ListedPack, throttle: Throttle, acceptsLoss: boolean) {
   const damages: PackDamagedError[] = [];
@@ -31,13 +33,17 @@ export async function salvageTables(packs: Packs, pack: ListedPack, throttle: Th
   const paths = [...sound, ...saved];
   const lostChanges = Math.max(0, pack.changes - changesIn(paths));
   if (lostChanges > 0 && saved.length === 0 && damages[0] && !acceptsLoss) throw damages[0];
-  // The lost entries may have referred to loose objects, so preserve all objects of this pack's operations.
+  // The lost entries may have referred to contents that are stored outside the pack, in object files. So preserve all
+  // objects of this pack's operations.
   if (damages.length > 0 && pack.looseBytes)
     await keepObjects(packs.volume, (operation) => packsOf({ ...EMPTY, packs: [pack] }, operation).length > 0);
   return { paths, receipts, lost: lostChanges + receiptBlocks, isDamaged: damages.length + receiptBlocks > 0 };
 }
 
-/** The live file at `path`, if it has the bytes of `content`. If it changes later, the reader's digest shows that. */
+/**
+ * Returns a reader for the live file at `path`, if the file has the bytes of `content`. The file may change before it
+ * is read, so the caller must verify the digest again.
+ */
 export async function liveCopyOf(volume: Volume, content: Content, path: FilePath): Promise<Bytes | undefined> {
   const open = async () => {
     try {

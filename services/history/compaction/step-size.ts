@@ -1,4 +1,7 @@
-/** Sizes that keep each step of compaction and retention within the reserve of the volume (I20). */
+/**
+ * Size limits for one step of compaction or retention. A step must fit into the "reserve": disk space that is
+ * preallocated so that these steps still work on a full volume (I20).
+ */
 import type { Manifest } from "../manifest/manifest.js";
 
 /** How many segments of journals a step can pack. */
@@ -9,7 +12,10 @@ export const OVERHEAD = 1.125;
 /** The most that the contents of one pack may take. A single change may be larger. */
 export const packBytesOf = ({ stepBytes }: { readonly stepBytes: number }): number => stepBytes / OVERHEAD;
 
-/** The size limit of a journal segment, chosen to use up the space that is preallocated in `journalGrowBytes` units. */
+/**
+ * The size limit of a journal segment. Segments are preallocated in units of `journalGrowBytes`, so the limit is just
+ * below a multiple of that unit, and little preallocated space stays unused.
+ */
 export function segmentBytesOf(
   stepBytes: number,
   {

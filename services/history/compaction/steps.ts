@@ -6,7 +6,7 @@ import type { Throttle } from "../packs/throttle.js";
 import type { ExpiredChange } from "../retention/retention.js";
 import { packBytesOf } from "./step-size.js";
 
-/** A step that does not fit is followed by one of this share of its size, down to about one record. */
+/** After a step has run out of disk space, its size is multiplied by this factor, down to STEP_BYTES_MIN. */
 const SHRINK = 1 / 4;
 const STEP_BYTES_MIN = 16 * 1024;
 const STEP_BYTES_MAX = 64 * 1024 * 1024;
@@ -32,7 +32,8 @@ export class StepSizer {
   /** Set if the run applies retention. Tight steps then leave out what has expired in `tree`, and report that. */
   expiry: { readonly tree: string; onRemoved(change: ExpiredChange): void } | undefined;
   /**
-   * How many packs' worth of records a tight step with `expiry` reads. It starts high, because every step uses up
+   * How much a tight step with `expiry` reads, as a multiple of the pack size limit. It can read more than fits into a
+   * pack, because it drops expired records. The factor starts high to need few steps, since each step uses up
    * preallocated files.
    */
   private reach = 16;
@@ -79,7 +80,7 @@ export class StepSizer {
     this.recordBytesMax = Number.POSITIVE_INFINITY;
   }
 
-  /** The largest pack that a merge may make. It frees little, so it may use only half of the free space. */
+  /** The largest pack that a merge may write. A merge frees little, so it may use only half of the free space. */
   async mergeBytesMax(): Promise<number> {
     return this.isTight ? 0 : Math.min(this.packBytesMax, (await this.dependencies.reserve.freeBytes()) / 2);
   }
@@ -89,7 +90,10 @@ export class StepSizer {
     return this.isTight && (await this.dependencies.reserve.freeBytes()) < this.packBytesMax;
   }
 
-  /** Whether there is enough free space, twice their size, to pack the contents that `packs` have left in objects. */
+  /**
+   * Whether to copy into a pack the contents that `packs` have left in separate object files while the volume was full.
+   * That requires free space of twice their size.
+   */
   async mayGather(packs: readonly ListedPack[]): Promise<boolean> {
     const looseBytes = packs.reduce((sum, pack) => sum + (pack.looseBytes ?? 0), 0);
     return looseBytes > 0 && !this.isTight && (await this.dependencies.reserve.freeBytes()) > 2 * looseBytes;

@@ -1,3 +1,9 @@
+/**
+ * Terms: an "incarnation" is one run of a replica, with its own journal. It is "closed" once it has ended and all its
+ * operations are resolved. A journal's "mark" is the position up to which it is packed. An "object" is a file with the
+ * content of a journal record. A "hold" protects the revisions that a running restore needs.
+ */
+
 import { eachOf } from "../../model/each.js";
 import { type IncarnationId, isIncarnationId, partsOf } from "../../model/operation.js";
 import { andMore } from "../../monitoring/incidents/incident.js";
@@ -28,9 +34,9 @@ import { draftsUnderWay, isErasedDraft, isRewriteDraft } from "./rewrite-draft.j
 
 type NameTest = (name: string) => Promise<boolean> | boolean;
 
-/** How long the hold of a closed incarnation lasts, for the replica that takes its restore over. */
+/** The age at which a closed incarnation's hold is dropped. The delay lets another replica take the restore over. */
 const HOLD_MS = 3_600_000;
-/** Serial deletion of objects would be no faster than busy callers create them. */
+/** How many object directories are cleaned concurrently. Serial deletion could not keep up with busy writers. */
 const SHARDS_PARALLEL = 8;
 
 /**
@@ -48,7 +54,7 @@ export class Sweep {
 
   constructor(private readonly dependencies: HistoryDependencies) {}
 
-  /** Returns the manifest to go on with. */
+  /** Runs one sweep, and returns the manifest as it is afterwards. */
   async run(nowMs: number): Promise<Manifest> {
     const { manifests } = this.dependencies.archive;
     await assertCurrent(this.dependencies.volume, manifests);
@@ -72,7 +78,10 @@ export class Sweep {
     return manifests.known.manifest;
   }
 
-  /** `manifest` must be durable. Unlisted packs of its own generation stay, since they may yet be committed. */
+  /**
+   * Removes the packs and head tables that `manifest`, which must be durable, does not list. Those named after its
+   * current generation stay, since they may yet be committed.
+   */
   async removePacks(manifest: Manifest): Promise<void> {
     const { generation, packs, heads = [], keptForRepair } = manifest;
     const redundancy = new Redundancy(this.dependencies, manifest);
@@ -92,7 +101,10 @@ export class Sweep {
     );
   }
 
-  /** Checks the owner before the manifest: once the owner is closed, it can no longer commit a claim. */
+  /**
+   * Whether the work directory of a large transaction is garbage: its owner is closed, and the manifest has no claim
+   * (entry) for it. The owner is checked first, because a live owner could add a claim after the manifest was read.
+   */
   private async isDeadWorkDir(name: string): Promise<boolean> {
     if (!(await this.isOfClosed(name.split(".")[0]))) return false;
     return !claimOf((await this.dependencies.archive.manifests.durable()).manifest, name);
@@ -136,7 +148,8 @@ export class Sweep {
       const operation = ownerOf(object)?.operation;
       const packs = operation && packsOf(manifest, operation);
       if (operation && redundancy.doubted.has(partsOf(operation).incarnation)) return false;
-      // A pack that has come since the last sweep was read back a moment ago.
+      // The object is redundant if a pack for its operation was added since the last sweep. That pack has just been
+      // verified by its writer, so there is no need to check that it exists.
       if (!packs || packs.some(({ name }) => this.before?.packs.every((pack) => pack.name !== name))) return true;
       return await redundancy.ofOperation(operation);
     };
@@ -179,7 +192,8 @@ export class Sweep {
         (await redundancy.ofSegment(incarnation, segmentOf(name) ?? 0));
       await this.remove(journalDirectory(incarnation), (name) => isPacked(manifest, incarnation, name), isRedundant);
     }
-    // On a full volume, moving a segment to `found/` may have failed.
+    // Remove a journal's directory only if it has no segments. On a full volume, a segment may still be there because
+    // moving it to `found/` has failed.
     const isEmpty = async (name: string) => !(await this.list(`journal/${name}`)).some((each) => segmentOf(each));
     await this.remove("journal", async (name) => isOver(name) && (await isEmpty(name)));
     await this.remove("checkpoints", isOver);
@@ -202,7 +216,8 @@ export class Sweep {
       if (isOver && !there.has(name) && foreignAborts.length === 0) empty.add(name);
     const reservation = (await this.isOfClosed(manifest.offer?.id.split(".")[0])) ? manifest.offer : undefined;
     if (lapsed.size + empty.size === 0 && !reservation && withoutExpired(manifest, nowMs) === manifest) return;
-    // Another sweep may have removed those journals and not synced that yet.
+    // Make the removal of those journals durable before dropping their marks. Another sweep may have removed them
+    // without having synced that yet.
     await checkpoints.syncNames();
     await archive.manifests.update((now) => ({
       ...withoutExpired(now, nowMs),
@@ -226,7 +241,7 @@ export class Sweep {
     let isChanged = false;
     for (const name of await this.list(directory)) {
       if (!(await isGarbage(name))) continue;
-      // An NFS client keeps an open file under a hidden name until it is closed. The next sweep meets what is left.
+      // Ignore EBUSY: NFS keeps a deleted file under a hidden name while it is open. The next sweep tries again.
       if (await isRedundant(name)) await unless(["EBUSY"], removeTree(volume, `${directory}/${name}`));
       else found.push((await keepFound(volume, `${directory}/${name}`).catch(unlessFull)) ?? "");
       isChanged = true;

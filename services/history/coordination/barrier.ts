@@ -1,3 +1,8 @@
+/**
+ * A barrier makes all replicas flush their journals into packs (see `Barrier`). Each run of a replica, an
+ * "incarnation", has its own journal. An incarnation is "closed" once it has ended and all its operations are resolved.
+ */
+
 import { VolumeUnavailableError } from "../../errors/index.js";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
 import { Serial } from "../../model/serial.js";
@@ -12,13 +17,13 @@ import type { Manifest } from "../manifest/manifest.js";
 import type { Current, Manifests } from "../manifest/manifests.js";
 import { isClosed } from "./members.js";
 
-/** The pause between two barriers of one `settle`. */
+/** How long `Barrier.settle` pauses before it issues a further barrier. */
 const PAUSE_MS = 50;
 
-/** By incarnation: up to which sequence its journal has to be packed. Infinity for one that is closed. */
+/** For each incarnation, the sequence number up to which its journal must be packed; Infinity if it is closed. */
 export type Goal = ReadonlyMap<IncarnationId, number>;
 
-/** A barrier has not passed, because of that incarnation. */
+/** A barrier cannot pass, because it is waiting for `incarnation`. */
 export class BarrierHeldError extends VolumeUnavailableError {
   constructor(
     readonly incarnation: IncarnationId,
@@ -86,17 +91,21 @@ export class Barrier {
       this.sealedFor = barrier;
       batons.forgetGuesses();
     }
-    // Drain again: operations begun since may have records in the sealed segment, which hold the checkpoint back.
+    // Drain again. Operations that began after the first drain may have records in the sealed segment, and the
+    // checkpoint cannot advance past those records until the operations end.
     await batons.gate.drained();
     await batons.kept.passAllOn();
     await checkpointer.run();
   }
 
-  /** Lets compaction reach all that this replica has finished, and remove the segment that holds it. */
+  /**
+   * Starts a new journal segment and writes a checkpoint. Compaction can then pack all changes that this replica has
+   * finished, and delete the old segment.
+   */
   async seal(): Promise<void> {
     await this.dependencies.batons.kept.passAllOn();
     await this.sealSegment();
-    // On a full volume, what earlier checkpoints cover can be packed and removed all the same.
+    // Ignore a full volume: compaction can still free space by packing up to the previous checkpoint.
     await this.dependencies.checkpointer.run().catch(unlessFull);
   }
 
@@ -105,12 +114,13 @@ export class Barrier {
     await journals.seal(incarnation.nextOperation()).catch(unlessFull);
   }
 
-  /** What has to be packed for `barrier`; the error while a replica has not noted it. */
+  /** How far each journal must be packed for `barrier` to pass. Returns an error while a replica has not noted it. */
   async goalOf(barrier: number): Promise<Goal | BarrierHeldError> {
     const { volume, checkpoints } = this.dependencies;
     const goal = new Map<IncarnationId, number>();
     if (barrier <= this.settled) return goal;
-    // A replica that becomes a member after this listing reads the manifest before its first change.
+    // A replica that joins after this listing can be ignored. It reads the manifest before its first change, so all its
+    // changes come after the barrier.
     for (const member of await membersOf(volume)) {
       const checkpoint = await checkpoints.read(member);
       if (checkpoint && (checkpoint.barrier ?? 0) >= barrier) goal.set(member, checkpoint.at.sequence);
@@ -121,14 +131,18 @@ export class Barrier {
     return goal;
   }
 
-  /** Undefined if the manifest, which is durable afterwards, has reached `goal`. */
+  /**
+   * Makes the manifest durable, and checks it against `goal`. Returns an error for the first journal that is not packed
+   * far enough, or undefined if there is none.
+   */
   async missing(goal: Goal): Promise<BarrierHeldError | undefined> {
     const { volume, archive } = this.dependencies;
     const journals = await namesIn(volume, "journal");
     const { manifest } = await archive.manifests.durable();
     for (const [incarnation, sequence] of goal) {
       const mark = manifest.journals[incarnation];
-      // A sweep drops the mark of a journal that it has removed, if nothing of it is in a pack.
+      // A journal without an entry in the manifest counts as packed if it is empty or deleted. Garbage collection drops
+      // the entry of a deleted journal from which no pack has a record.
       const isPacked = mark
         ? mark.isOver || mark.at.sequence >= sequence
         : sequence === 0 || !journals.includes(incarnation);
@@ -137,7 +151,7 @@ export class Barrier {
     return undefined;
   }
 
-  /** Waits up to `waitMs` for the other replicas, then has `compact` pack. Throws BarrierHeldError. */
+  /** Waits up to `waitMs` for all replicas to note `barrier`, then calls `compact`. Throws BarrierHeldError. */
   async pass(barrier: number, compact: () => Promise<void>, waitMs: number, signal?: AbortSignal): Promise<void> {
     const goal = await this.untilNoted(barrier, performance.now() + waitMs, signal);
     await compact();
@@ -146,8 +160,9 @@ export class Barrier {
   }
 
   /**
-   * Begins a barrier and waits until it has passed. With concurrent writes, a record's base may lie after another
-   * replica's checkpoint and block packing. Further barriers are then issued to obtain later checkpoints.
+   * Begins a barrier and waits until it has passed. A record cannot be packed before the previous change of its path.
+   * With concurrent writes, that change may lie beyond another replica's checkpoint, where compaction stops. In that
+   * case this method issues further barriers, which make the replicas write later checkpoints.
    */
   async settle(compact: () => Promise<void>, waitMs: number, signal?: AbortSignal): Promise<void> {
     const { manifests } = this.dependencies.archive;

@@ -1,3 +1,9 @@
+/**
+ * To change a path, a writer takes the path's "baton": a file that records its owner and its newest change. A path that
+ * has been idle has no baton, and is called "cold". Its next writer creates a blank baton, and then looks up the newest
+ * change (the "head") here.
+ */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
@@ -18,16 +24,19 @@ import type { Archive } from "../store/archive.js";
 import { endPause } from "./barrier.js";
 import { cancelReservation, hasReservation } from "./reservation.js";
 
-/** The longest that the upgrade holds changes back, also if its replica dies. */
+/** The longest time for which the upgrade to format 3 may pause writes, even if the upgrading replica dies. */
 export const PAUSE_MS_MAX = 10_000;
 const PAUSE_POLL_MS = 25;
 
 /** Looks up the newest revision of cold paths (those without a baton) in the manifest's head tables. */
 export class ColdHeads implements ColdPaths {
   readonly claims: Claims;
-  /** The newest manifest that no power cut can take back. */
+  /** The name of the newest manifest that is known to be durable. */
   private durableName = "";
-  /** Whether this replica has read the manifest since it became a member. Until then no barrier waits for it. */
+  /**
+   * Whether this replica has registered as a member of the volume, and read the manifest afterwards. It must not write
+   * before that, because barriers (barrier.ts) wait only for members.
+   */
   private hasJoined = false;
   private readonly wait = new SingleFlight();
   private pause: { readonly barrier: number; readonly sinceMs: number } | undefined;
@@ -56,7 +65,8 @@ export class ColdHeads implements ColdPaths {
   async join(): Promise<void> {
     await this.incarnation.enter();
     await beginHistory(this.volume, this.archive.manifests);
-    // End an upgrade's pause of writes, since its owner may have died in a power cut. A live owner retries.
+    // If an upgrade has paused writes, end the pause: the upgrading replica may have died in a power cut. If that
+    // replica is alive, it retries the upgrade.
     if (this.known.paused !== undefined) await endPause(this.archive.manifests, this.known.paused);
     this.hasJoined = true;
   }
@@ -98,20 +108,22 @@ export class ColdHeads implements ColdPaths {
 
   async headForWriter(path: FilePath): Promise<ColdHead> {
     const { manifests } = this.archive;
-    /** Transactions that cannot be published, and have nothing to do with this path. */
+    /** Large transactions that this writer may bypass: they are blocked, but do not change this path. */
     const passed = new Set<OperationId>();
     const rivalIn = (manifest: Manifest): OperationId | undefined => claimAt(manifest, path, passed)?.operation;
     for (;;) {
       const { manifest } = await manifests.current();
-      // Resolve any claim: its owner may have checked for batons before this writer created its blank baton.
+      // If a large transaction has claimed a tree with this path, abort or finish that transaction. It may have checked
+      // for batons before this writer created its blank baton, and so may not know of this writer.
       const rival = rivalIn(manifest);
       if (rival) {
         if (!(await this.claims.resolveFor([path], rival))) passed.add(rival);
         continue;
       }
-      // The same race applies to the owner of a reservation.
+      // For the same reason, cancel any reservation of this path (reservation.ts).
       if (hasReservation(manifest, path)) await cancelReservation(manifests, path);
-      // A change must not build on a manifest that a power cut could take back, also if that has no head for the path.
+      // Make the manifest durable, so that a power cut cannot undo the state on which this change builds. That is also
+      // needed if the manifest has no head for the path.
       if (manifests.known.name !== this.durableName) this.durableName = (await manifests.durable()).name;
       const { durableName } = this;
       const head = await this.headOf(path);
@@ -125,14 +137,16 @@ export class ColdHeads implements ColdPaths {
     if (name !== this.durableName || hasReservation(manifest, path) || isClaimed(manifest, path)) return undefined;
     const witness = this.forFastPath(batonOfManifest(name));
     if (witness === undefined) return undefined;
-    // `headForWriter` meets the same failure, and reports it.
+    // Ignore a failure. The caller falls back to `headForWriter`, which reports it.
     const head = await this.headOf(path).catch(() => undefined);
     return head && manifests.known.name === name ? { ...head, witness } : undefined;
   }
 
   /**
-   * The name under which the fast path's thread can stat `name`. That thread resolves relative names only in
-   * `.safefile`. Undefined for a history root on a network file system, whose caches it cannot bypass.
+   * Converts `name` for the thread that commits small changes (the fast path), which stats it to check that the
+   * manifest is still current. That thread resolves relative names only within `.safefile`, so it needs the full path
+   * if the history is stored elsewhere. Undefined if that other location is a network file system, where the thread
+   * could get a stale cached answer.
    */
   private forFastPath(name: string): string | undefined {
     const { volume } = this;

@@ -1,10 +1,10 @@
-/** What the history has to know of the replicas that share the volume. */
+/** Queries about the replicas that share the volume. An "incarnation" is one run of one replica process. */
 import type { IncarnationId } from "../../model/operation.js";
 import { beatMs, isMember, membersOf } from "../../storage/journal/members.js";
 import { closedName, namesIn } from "../../storage/protocol/names.js";
 import type { Volume } from "../../volume/volume.js";
 
-/** Whether all operations of an incarnation are resolved, and no survivor has anything left to do for it. */
+/** Whether an incarnation is closed: it has ended, all its operations are resolved, and no recovery work is left. */
 export const isClosed = async (volume: Volume, incarnation: IncarnationId): Promise<boolean> =>
   (await volume.stat(volume.control(closedName(incarnation)))) !== undefined && !(await isMember(volume, incarnation));
 
@@ -13,7 +13,7 @@ export async function lastSeenMs(volume: Volume, own: IncarnationId): Promise<nu
   let lastMs = 0;
   for (const member of await membersOf(volume))
     if (member !== own) lastMs = Math.max(lastMs, await beatMs(volume, member));
-  // The directory changes whenever one is closed.
+  // The ctime of `closed/` is the last time at which an incarnation was closed.
   const closed = (await namesIn(volume, "closed")).length > 0 ? await volume.stat(volume.control("closed")) : undefined;
   return Math.max(lastMs, Number((closed?.ctimeNs ?? 0n) / 1_000_000n));
 }

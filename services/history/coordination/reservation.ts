@@ -1,4 +1,7 @@
-/** Optimistic reservations of cold paths. `Reservation` explains the protocol. */
+/**
+ * Optimistic reservations of "cold" paths: idle paths that have no baton, the per-path file that writers take as a
+ * lock. `Reservation` explains the protocol.
+ */
 
 import { eachOf } from "../../model/each.js";
 import { mapInSlices } from "../../model/event-loop.js";
@@ -11,22 +14,26 @@ import type { Manifests } from "../manifest/manifests.js";
 import { isClaimed } from "../manifest/tree-claim.js";
 import { OvertakenError } from "../writers/new-pack.js";
 
-/** A hash prefix keeps the manifest small. A collision only cancels the reservation needlessly. */
+/**
+ * How the manifest lists a reserved path. A short hash keeps the manifest small, and a collision only cancels the
+ * reservation needlessly.
+ */
 const keyOf = (path: FilePath): string => pathHash(path).slice(0, 12);
 const PARALLEL = 16;
 
 export const hasReservation = ({ offer }: Manifest, path: FilePath): boolean =>
   offer?.paths.includes(keyOf(path)) === true;
 
-/** Cancels the reservation if it covers `path`. A writer calls this once the path's blank baton exists. */
+/** Cancels the reservation if it covers `path`. A writer calls this after it has created the path's baton. */
 export const cancelReservation = (manifests: Manifests, path: FilePath): Promise<boolean> =>
   manifests.update((now) => (hasReservation(now, path) ? { ...now, offer: undefined } : undefined));
 
-/** Those of `paths` that have a directory for a baton. */
+/** Those of `paths` that are not cold: the directory for their baton exists. */
 export async function hotAmong(volume: Volume, paths: readonly FilePath[]): Promise<Set<FilePath>> {
   const list = async (name: string): Promise<Set<string>> => new Set(await volume.list(volume.control(name)));
   const hot = new Set<FilePath>();
-  // A shard that is made after this listing has only batons that are made after it.
+  // Batons are spread over shard directories. A shard that this listing lacks can be skipped, since any baton in it was
+  // created after this check began.
   const shards = await list("batons");
   const hashed = await mapInSlices(shards.size > 0 ? paths : [], (path) => ({ path, hash: pathHash(path) }));
   await eachOf(
@@ -65,10 +72,12 @@ export class Reservation implements AsyncDisposable {
   /** The reserved paths that cannot change without cancelling the reservation. Read their heads only afterwards. */
   async coldPaths(): Promise<FilePath[]> {
     const { volume, archive } = this.dependencies;
-    // The cached manifest is enough: any later claim cancels the reservation.
+    // Paths that a large transaction has claimed are excluded below. The cached manifest is enough for that, because
+    // any later claim cancels the reservation.
     const { manifest } = archive.manifests.known;
     const hot = await hotAmong(volume, this.paths);
-    // Otherwise a power cut could bring back a retired baton, which names a head that is gone.
+    // Make the removal of earlier batons durable. Otherwise a power cut could bring back a baton that names a revision
+    // which the caller has removed meanwhile.
     await volume.syncAll();
     return this.paths.filter((path) => !hot.has(path) && !isClaimed(manifest, path));
   }

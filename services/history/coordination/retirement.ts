@@ -1,3 +1,9 @@
+/**
+ * Each recently changed ("hot") path has a baton: a file whose name records the path's owner, its last operation and
+ * its epoch (a fencing token). A baton is "finished" when no operation is using it. This file "retires" (deletes)
+ * finished batons in rounds. Each round waits for a barrier, which flushes all journals into packs (barrier.ts).
+ */
+
 import { eachOf } from "../../model/each.js";
 import { isRedo, NO_OPERATION, partsOf } from "../../model/operation.js";
 import type { PathHash } from "../../model/path.js";
@@ -23,7 +29,7 @@ import type { HistoryDependencies } from "../dependencies.js";
 import { type Barrier, BarrierHeldError, type Goal } from "./barrier.js";
 import { isClosed } from "./members.js";
 
-/** The paths of one round. Their names are in memory until its barrier has passed. */
+/** The most paths in one round. Their baton names stay in memory until the round's barrier has passed. */
 const PATHS_MAX = 100_000;
 /** How many heartbeats a run on a full volume waits for the other replicas. */
 const BEATS_MAX = 3;
@@ -31,7 +37,7 @@ const PARALLEL = 16;
 /** A round that one replica blocks for this many times `incarnationDeadMs` is reported and restarted. */
 const HELD_FACTOR = 6;
 
-/** A directory of a hot path as it was listed before the barrier. */
+/** The baton directory of one path, as it was listed before the barrier. */
 interface Noted {
   readonly directory: string;
   /** Baton names, oldest first, so that an interrupted removal leaves the current one. */
@@ -43,11 +49,12 @@ interface Round {
   readonly barrier: number;
   readonly noted: readonly Noted[];
   readonly shards: readonly string[];
-  /** Whether it has left batons to the next round. */
+  /** Whether the round has stopped listing at PATHS_MAX, so that batons remain for the next round. */
   readonly isPartial: boolean;
   /**
-   * The checkpoints seen first, kept across runs. While replicas alternate on one path, their newest checkpoints can
-   * never all be packed: the latest covers a record whose base lies after another's (H12).
+   * How far the journals must be packed. It is fixed at the first checkpoints that acknowledge the barrier, because a
+   * goal that followed the newest checkpoints might never be reached. While replicas take turns on one path, the latest
+   * checkpoint always covers a change whose predecessor lies beyond another replica's checkpoint (H12).
    */
   goal?: Goal;
   /** What the last run had to wait for, and since when by the monotonic clock. */
@@ -55,15 +62,16 @@ interface Round {
 }
 
 /**
- * Removes the batons (ownership records) of idle paths, which makes the paths "cold".
+ * Removes the batons of idle paths, which makes the paths "cold".
  *
- * A round lists finished batons, raises `epochFloor` to their highest epoch, passes a barrier, and unlinks exactly the
- * listed names. A baton that was taken meanwhile has a new name and survives. Epochs keep growing across retirements,
- * so no fencing token or baton name is reused.
+ * A round lists finished batons, raises the manifest's `epochFloor` to their highest epoch, passes a barrier, and
+ * unlinks exactly the listed names. A baton that was taken meanwhile has a new name and survives. New batons start
+ * above `epochFloor`, so no fencing token or baton name is reused.
  *
- * After the barrier, the head tables agree with the baton. A packed head alone would not be enough: the baton may be
- * the only proof that a journaled operation was fenced, and without it a replay could commit that operation. The
- * barrier waits for its abort.
+ * After the barrier, the head tables name the same last operation as the baton. It would not be enough to check that
+ * this operation is packed. A journal may hold a record of another operation that has lost the baton, and the baton may
+ * be the only proof of that. Without the baton, crash recovery could commit that record. The barrier waits until such
+ * operations are aborted.
  */
 export class Retirement {
   /** How many batons this replica has retired. */
@@ -136,7 +144,8 @@ export class Retirement {
     const probe = async () => {
       await this.barrier.note();
       const goal = first ?? (await this.barrier.goalOf(barrier));
-      // Wait on a nearly full volume: batons, or another replica's unsealed journal, may be what fills it (I20).
+      // Wait for the other replicas only on a nearly full volume. There the round is urgent, because the batons or
+      // another replica's open journal segment may be what fills the volume (I20).
       return { goal, awaited: goal instanceof BarrierHeldError && (await reserve.isNearlyFull()) ? goal : undefined };
     };
     const retryLimits = { msMax: BEATS_MAX * limits.heartbeatMs, signal };
@@ -171,7 +180,8 @@ export class Retirement {
       highest = Math.max(highest, await this.note(names.filter(isPathHash), noted));
     }
     if (noted.length === 0) return void (await this.removeShards(shards));
-    // The next baton of such a path begins above the floor, so that no fencing token and no name comes twice.
+    // Raise `epochFloor`. The next baton of a retired path starts above it, so no fencing token or baton name is
+    // reused.
     const barrier = await this.barrier.begin((now) => ({ ...now, epochFloor: Math.max(now.epochFloor ?? 0, highest) }));
     return { barrier, noted, shards, isPartial: shards.length < all.length };
   }
@@ -194,11 +204,12 @@ export class Retirement {
     const { volume, batons, waiting } = this.dependencies;
     let names = await this.list(directory);
     let baton = newestBaton({ hash }, names);
-    // The change is published, by a reader or by a replica that then died, but the baton still says that it is waiting.
-    // Finish the baton; the next round retires it.
+    // The baton says that a committed change still has to be applied to the live file. But a reader, or a replica that
+    // then died, has applied it already. Mark the baton as finished, so that the next round retires it.
     if (baton && isWaiting(baton) && !(await volume.isThere(volume.control(committedName(baton.last)))))
       await waiting.end([baton]);
-    // An operation that died before it had a record has left its baton, and no survivor knows of that path.
+    // The baton's owner died before it wrote a journal record, so recovery never learned of this path. Release the
+    // baton here.
     if (
       baton &&
       !isFinished(baton) &&
@@ -220,8 +231,9 @@ export class Retirement {
     const before = this.retired;
     await eachOf(noted, PARALLEL, async ({ directory, names, last }) => {
       signal?.throwIfAborted();
-      // Keep a baton whose last record is lost: it is the only evidence that the head tables are stale. A pack's
-      // sequence span is no substitute for the lookup, since it also covers lost records between packed ones.
+      // Keep a baton whose last record is lost: the baton is the only evidence that the head tables are stale. This
+      // needs a real lookup. The manifest lists only a range of operations for each pack, and a lost record may lie
+      // within such a range.
       if (last !== NO_OPERATION && !(await archive.find(last).catch(ignoreDamage))) return;
       for (const name of names)
         if (!(await succeeded(volume.unlink(volume.control(`${directory}/${name}`)), GONE))) return;

@@ -1,3 +1,8 @@
+/**
+ * An index by which the delta encoder finds matching data in the base (the earlier revision). It samples the base at
+ * "anchors": positions that a rolling hash selects, so that equal data has the same anchors at any offset.
+ */
+
 import { yieldIfDue } from "../../model/event-loop.js";
 import { ANCHOR_BYTES, anchorsIn } from "../packs/chunker.js";
 

@@ -2,7 +2,7 @@ import { isPackDamage } from "../packs/failures.js";
 import type { Packs } from "../packs/packs.js";
 import type { RevisionLayout } from "../store/layouts.js";
 
-/** Tells whether all blocks of a layout are on the volume as they were written. It reads each block once. */
+/** Checks whether all pack blocks that hold a revision's bytes match their digests. It reads each block only once. */
 export class BlockVerifier {
   private readonly known = new Map<string, boolean>();
 

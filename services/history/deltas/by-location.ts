@@ -5,7 +5,7 @@ interface BaseExtent {
   readonly key: string;
   readonly offset: number;
   readonly end: number;
-  /** Where the run begins in its content. */
+  /** The offset of this extent within the content of the base revision. */
   readonly position: number;
   readonly index: number;
 }
@@ -30,7 +30,8 @@ export function deltaByLocation(
   for (const { source, offset, length } of runs)
     for (let at = offset, end = offset + length; at < end; ) {
       const has = (each: BaseExtent | undefined) => each?.key === source!.key && each.offset <= at && at < each.end;
-      // A chunk may occur many times in the base. Prefer the one after the last match, which extends the run.
+      // A deduplicated chunk may occur many times in the base. Prefer the occurrence right after the last match, so
+      // that both matches join into one reference.
       const near = [all[last + 1], all[last]].find(has);
       const others = near ? [] : (byKey.get(source!.key) ?? []);
       const found = near ?? others.find(has);

@@ -9,9 +9,15 @@ import type { DeltaBase } from "./delta-base.js";
 import { DeltaEncoder, NoDeltaError } from "./encoder.js";
 import type { OwnBytes } from "./pending-delta.js";
 
-/** Literal bytes are buffered up to this size. Beyond it, the content is read a second time. */
+/**
+ * A delta's literal bytes (those not found in its base) are buffered up to this size. If there are more, they are
+ * obtained by reading the content a second time.
+ */
 const HELD_BYTES_MAX = 8 * 1024 * 1024;
-/** What a comparison counts against the throttle. It writes nothing, and neither compresses nor reads back. */
+/**
+ * The fraction of the compared bytes that counts against the throttle. Comparing is cheaper than packing, which also
+ * compresses, writes and verifies the bytes.
+ */
 const THROTTLED_SHARE = 1 / 4;
 
 export interface ComputedDelta {

@@ -1,3 +1,8 @@
+/**
+ * Random access to the base of a delta, for the encoder that compares a new content with it. A packed base consists of
+ * "pieces", each a byte range in one compressed block. A base may also be in an "object", a separate content file.
+ */
+
 import assert from "node:assert/strict";
 import { LRUCache } from "lru-cache";
 import { type Content, sameBytes } from "../../model/content.js";
@@ -11,9 +16,9 @@ import type { Packs } from "../packs/packs.js";
 import type { Archive } from "../store/archive.js";
 import { Layouts, piecesIn } from "../store/layouts.js";
 
-/** The pieces that a thread unpacks while the one before them is compared. */
+/** How many pieces are decompressed ahead, on a worker thread, during a sequential comparison. */
 const PIECES_AHEAD = 4;
-/** Covers the block cache that `isScattered` assumes, plus the read-ahead. */
+/** The capacity of the block cache: the 16 blocks that `isScattered` (store/layouts.ts) assumes, plus read-ahead. */
 const BLOCKS_KEPT = 24;
 const PAGE_BYTES = 1024 * 1024;
 const PAGES_KEPT = 6;
@@ -58,7 +63,7 @@ export class PackedDeltaBases {
         try {
           return await placed.bytesAt(position);
         } catch (error) {
-          // A merge may replace a pack at any moment (H6).
+          // A merge may have replaced the pack (H6). If the manifest has changed, locate the revision again and retry.
           const isOutdated = (await archive.refresh()) !== placed.manifest.generation;
           const anew = isOutdated && (await archive.withManifestRetry(locationOf));
           if (!anew || !sameBytes(anew.content.sha256, first.content.sha256)) throw error;
@@ -118,7 +123,10 @@ class Blocks {
   }
 }
 
-/** A delta base in a journal record or an object. Undefined if its ranges cannot be verified separately. */
+/**
+ * Opens a content that is still in a journal record or an object as a delta base. Undefined if it is itself stored as a
+ * delta, or is large and has no block checksums with which to verify partial reads.
+ */
 export function unpackedDeltaBase(store: Store, id: RevisionId, content: Content): DeltaBase | undefined {
   const { body, sizeBytes } = content;
   const sums = "object" in body ? body.sums : undefined;

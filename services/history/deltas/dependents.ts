@@ -1,6 +1,7 @@
 /**
- * Finds the packed deltas that depend on a revision. Journals need no search: among packed revisions, their deltas
- * depend only on the newest of a path.
+ * Finds the "dependents" of a revision that is about to be removed: the packed deltas that use it as their base.
+ * Journals need no search. If a delta in a journal has a packed base, that base is the newest packed revision of its
+ * path, which retention keeps.
  */
 import { keyOf, type RevisionId, type Run } from "../../model/delta.js";
 import type { FilePath } from "../../model/path.js";
@@ -11,7 +12,7 @@ import { heldIn } from "../packs/packed-change.js";
 import { type DeltaBaseKeys, deltaBaseKeysOf, type Packs } from "../packs/packs.js";
 import { type ByteSource, Layouts } from "../store/layouts.js";
 
-/** The one or two revisions of a change. */
+/** The revisions that one change made. There are two if it also recorded a modification by an external program. */
 interface Revisions {
   readonly path: FilePath;
   readonly first: number;
@@ -69,9 +70,11 @@ export async function deltasOn(
 }
 
 /**
- * The other packed revisions that share stored bytes with `ids`, and so still hold them when those are removed:
- * transitive dependents, delta bases, and equal chunks in the same pack. Equal bytes that were stored twice do not
- * count. It reads the records of the packs in which these bytes lie. Throws pack errors.
+ * Finds the "holders" of `ids`: other packed revisions that share stored bytes with them, so that those bytes survive
+ * the removal of `ids`. A holder is a direct or indirect dependent, a delta base, or a revision with a deduplicated
+ * chunk in common. Equal bytes that were stored twice do not count.
+ *
+ * Reads all records of the packs that contain these bytes. Throws pack errors.
  */
 export async function holdersOf(packs: Packs, manifest: Manifest, ids: readonly RevisionId[]): Promise<RevisionId[]> {
   const layouts = new Layouts(packs, manifest);

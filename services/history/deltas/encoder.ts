@@ -1,4 +1,8 @@
-/** Computes the delta of a content against an earlier revision. */
+/**
+ * Computes the delta of a content against an earlier revision, its "base". A delta is a list of "runs": ranges that are
+ * either copied from the base or stored literally. Shifted data is found through "anchors": positions that a rolling
+ * hash selects, so that equal data has the same anchors at any offset.
+ */
 
 import { addRun, DELTA_CONTENT_BYTES_MIN, type Delta, type Run } from "../../model/delta.js";
 import { yieldIfDue } from "../../model/event-loop.js";
@@ -9,7 +13,10 @@ import type { DeltaBase } from "./delta-base.js";
 
 /** Input is processed in windows of this size. A match extends backwards at most to the start of its window. */
 const WINDOW_BYTES = 512 * 1024;
-/** Anchors lie about 512 bytes apart within this distance of the expected position. */
+/**
+ * The base is indexed densely within NEAR_BYTES of the position where the next match is expected. There, anchors are
+ * about 2 ** NEAR_BITS bytes apart.
+ */
 const NEAR_BYTES = 512 * 1024;
 const NEAR_BITS = 9;
 const IN_PLACE_BYTES_MAX = 32 * 1024;
@@ -17,11 +24,17 @@ const PROOF_BYTES = 4096;
 /** The whole base is indexed once this fraction of its size has gone unmatched since the last long match. */
 const MISSED_SHARE = 1 / 256;
 const LONG_BYTES = 64 * 1024;
-/** Readers hold all runs in memory. So from twice this many runs on, the minimum match doubles at each multiple. */
+/**
+ * Limits the number of runs, since readers hold all of them in memory. The minimum length of a match doubles when the
+ * delta has 2 * RUNS_STEP runs, and again after each further RUNS_STEP runs.
+ */
 const RUNS_STEP = 8 * 1024;
 /** A delta must reuse this fraction of the smaller content. Below that, chunk deduplication does better. */
 const BASE_SHARE_MIN = 1 / 4;
-/** Limits distant reads in the base. A shuffled file could otherwise cost one block read per anchor. */
+/**
+ * A "jump" is a read of the base far from the expected position. A content may take JUMPS_MIN jumps, and one more for
+ * each JUMP_BYTES of its size. Without a limit, a shuffled file could cost one block read per anchor.
+ */
 const JUMPS_MIN = 256;
 const JUMP_BYTES = 128 * 1024;
 
@@ -35,11 +48,11 @@ export type OwnSink = (bytes: Uint8Array) => Promise<void> | void;
 
 interface Window {
   readonly bytes: Uint8Array;
-  /** Set by the first search. */
+  /** The offsets of the anchors in `bytes`, computed when a search first needs them. */
   anchors?: readonly number[];
 }
 
-/** The byte at `from` of a window is the one at `position` of the delta base. */
+/** The start of an equal range: at offset `from` in the window, and at offset `position` in the base. */
 interface Match {
   readonly from: number;
   readonly position: number;
@@ -64,7 +77,10 @@ export class DeltaEncoder {
   private readonly ownBytesMax: number;
   private readonly near: Anchors;
   private far: Anchors | undefined;
-  /** Where the delta base has the next byte, if nothing was inserted or removed since the last equal range. */
+  /**
+   * The offset in the base at which the next input byte is expected, if nothing was inserted or removed since the last
+   * match.
+   */
   private position = 0;
   private ownBytes = 0;
   private reusedBytes = 0;
@@ -137,7 +153,7 @@ export class DeltaEncoder {
     if (bytes.length > 0) await this.onOwn(bytes);
   }
 
-  /** The first range of the window from `from` on that the delta base has, too. */
+  /** Finds the first range of the window, at or after `from`, that also occurs in the base. */
   private async search(window: Window, from: number): Promise<Match | undefined> {
     const { baseBytes, position } = this;
     if (!window.anchors) {
@@ -158,8 +174,8 @@ export class DeltaEncoder {
   }
 
   /**
-   * Finds where matching resumes after a short in-place edit. Databases have many such edits, and computing anchors
-   * costs ten times as much as a comparison.
+   * Finds where matching resumes after a short in-place edit, by comparing at the same alignment. This is tried first,
+   * because database files have many such edits, and computing anchors costs ten times as much as a comparison.
    */
   private async afterChangeInPlace(bytes: Uint8Array, from: number): Promise<Match | undefined> {
     const match = await this.firstMatch({ bytes: bytes.subarray(0, from + IN_PLACE_BYTES_MAX) }, from);
@@ -183,8 +199,8 @@ export class DeltaEncoder {
       if (old.length === 0 && from + shift < this.baseBytes) old = await this.bytesAt(from + shift);
       const stepBytes = Math.min(DELTA_CONTENT_BYTES_MIN, old.length || DELTA_CONTENT_BYTES_MIN, bytes.length - from);
       const proposed: Match[] = [];
-      // Propose only long equal ranges. Fixed-width records agree in most bytes, and a base lookup for each would be a
-      // hundred times slower.
+      // Propose a match at the same alignment only once enough consecutive bytes are equal. Files of fixed-width
+      // records have very many short equal ranges, and checking each as a proposal would be a hundred times slower.
       let head = 0;
       let tail = 0;
       while (head < stepBytes && old[head] === bytes[from + head]) head += 1;
@@ -240,7 +256,8 @@ export class DeltaEncoder {
         while (length < back && old[back - length - 1] === bytes[bytes.length - length - 1]) length += 1;
         if (length < back) break;
       }
-      // After a short read, shrink the step to compare the unread bytes first.
+      // The comparison goes backwards, so it needs the end of the range first. If the read has stopped before that end,
+      // shrink the step to the missing part. Otherwise double the step.
       stepBytes = missingBytes > 0 ? missingBytes : 2 * stepBytes;
     }
     return length;

@@ -50,7 +50,10 @@ export async function expiredBases(
   return { neededBases, dependentPacks };
 }
 
-/** For each expired base, the largest fraction of its literal bytes that any one of `dependents` references. */
+/**
+ * For each expired base, the largest fraction of its literal bytes that any one of `dependents` references. Literal
+ * bytes are those that the base stores itself, as opposed to those that it references in a base of its own.
+ */
 async function neededShares(
   layouts: Layouts,
   dependents: readonly RevisionId[],

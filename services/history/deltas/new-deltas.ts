@@ -1,3 +1,9 @@
+/**
+ * Decides which contents compaction stores as deltas when it packs a batch of journal records. A journal has two kinds
+ * of deltas. An "inline" delta has only its new (literal) bytes, inside the record. The other kind has the whole
+ * content in an object file, and the record says which ranges equal the base.
+ */
+
 import { type Content, sameBytes } from "../../model/content.js";
 import { type Delta, inPlace, isFromBase, keyOf, lengthOf, type RevisionId } from "../../model/delta.js";
 import { changeOf, contentAt, type OperationRecord } from "../../model/record.js";
@@ -14,10 +20,16 @@ import { computeDelta } from "./computed-delta.js";
 import { type DeltaBase, PackedDeltaBases, unpackedDeltaBase } from "./delta-base.js";
 import { type OwnBytes, PendingDelta } from "./pending-delta.js";
 
-/** Up to this size, whole versions in one pack are stored adjacently and compress better than deltas. */
+/**
+ * Up to this size, no delta is computed against a version that the same pack stores whole. The pack places such
+ * versions next to each other, and compression then saves more than a delta would.
+ */
 const CHUNKED_BYTES_MAX = 4 * 1024 * 1024;
 
-/** The latest content of a path added to this pack, ignoring deltas that exist only inside a journal record. */
+/**
+ * The content that was last added to the pack, as a candidate base for the path's next revision. Inline deltas are not
+ * candidates.
+ */
 interface Last {
   readonly id: RevisionId;
   readonly content: Content;
@@ -26,11 +38,11 @@ interface Last {
 
 /** Packs contents of one batch as deltas: those journaled as deltas, and those similar to the previous revision. */
 export class NewDeltas {
-  /** The contents of the batch that are the base of another of its contents. */
+  /** The contents in this batch that a delta in this batch uses as its base. */
   private readonly inBatch = new Map<string, Content | undefined>();
   private readonly deltaBases: PackedDeltaBases;
   private last: Last | undefined;
-  /** The base of the current path's first delta that exists only inside a journal record. */
+  /** The base of the current path's first inline delta. It is the preferred base if `last` is of another path. */
   private firstBase: { readonly path: string; readonly deltaBase: RevisionId } | undefined;
 
   constructor(
@@ -91,14 +103,14 @@ export class NewDeltas {
     return added;
   }
 
-  /** Notes a content that the pack has got whole. */
+  /** Records that a content was added to the pack whole, so that the path's next revision can use it as a base. */
   noteWhole(id: RevisionId, content: Content): void {
     if (content.sizeBytes > WHOLE_BYTES_MAX && !("own" in content.body)) this.last = { id, content, isWhole: true };
   }
 
   /**
-   * The packed head of the path, or the revision before that: many programs remove or empty a file before they write
-   * it.
+   * Chooses a base in the existing packs, normally the path's newest packed revision. If that is empty or a deletion,
+   * it takes the revision before: many programs remove or truncate a file before they rewrite it.
    */
   private async packedBefore({ path }: RevisionId, record: OperationRecord): Promise<DeltaBase | undefined> {
     const { archive } = this.dependencies;
@@ -114,7 +126,10 @@ export class NewDeltas {
       : undefined;
   }
 
-  /** Accepts a damaged base if the content has no full copy: repairing the base then repairs the delta too. */
+  /**
+   * Adds the delta to the pack; undefined if the content should be stored whole instead. An inline delta is added even
+   * if its base is damaged, since no full copy exists. A later repair of the base then makes it readable again.
+   */
   private async addDelta(
     id: RevisionId,
     content: Content,

@@ -1,15 +1,16 @@
 /**
- * When a repair finds no copy of a damaged content, it keeps the intact blocks, which may be all that dependent deltas
- * need. This partial content is stored as a delta whose damaged ranges refer to a nonexistent base. So it reads as
- * lost, and so do exactly the dependents that need those ranges.
+ * When a repair finds no copy of a damaged content, it keeps the intact blocks, because deltas against that content may
+ * need only those. The partial content is itself stored as a delta, in which the damaged ranges refer to a base that
+ * does not exist. A read of the content then reports it as lost. A dependent delta is lost only if it needs a damaged
+ * range.
  */
 import { addRun, isFromBase, type Run } from "../../model/delta.js";
 import type { ByteSource } from "../store/layouts.js";
 import type { BlockVerifier } from "./block-verifier.js";
 
 /**
- * Replaces the damaged runs by references to the base. Undefined if all runs are damaged, or if none is, so that the
- * damage cannot be located.
+ * Replaces the damaged runs (byte ranges) by references to the nonexistent base. Undefined if all runs are damaged.
+ * Also undefined if no run fails its check, since it is then unknown which bytes are wrong.
  */
 export async function partialContentOf(
   runs: readonly Run<ByteSource>[],

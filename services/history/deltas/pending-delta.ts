@@ -1,3 +1,8 @@
+/**
+ * A delta is a list of "runs": byte ranges that are either copied from its base or stored literally. The base may be a
+ * delta too, which forms a chain. The "weight" of a delta is its approximate stored size (`weightOf`).
+ */
+
 import { ByteReader } from "../../model/byte-reader.js";
 import { type Content, sameBytes } from "../../model/content.js";
 import {
@@ -16,11 +21,14 @@ import type { AddedBody } from "../packs/writer.js";
 import { type ByteSource, isScattered, type Layouts, piecesIn, type RevisionLayout } from "../store/layouts.js";
 import type { NewPack } from "../writers/new-pack.js";
 
-/** Maximum delta chain length; a read looks up every base. Matters only where new packs outpace merges. */
+/**
+ * The maximum length of a delta chain, since a read looks up every base in it. Merges of packs shorten chains, so the
+ * limit is reached only if new packs are written faster than they are merged.
+ */
 const HOPS_MAX = 32;
 /** The cost of one run in `weightOf`, in addition to its literal bytes. */
 const RUN_BYTES = 32;
-/** Stands for the new bytes of a content. */
+/** A placeholder source for the new delta's literal bytes, which have no location in a pack yet. */
 const NEW: ByteSource = { key: "new", pack: undefined, block: 0 };
 
 /** Yields a delta's literal bytes, from the start at each call. */
@@ -35,11 +43,14 @@ interface Shortcut {
 /**
  * A delta against a packed revision, about to be added to a pack.
  *
- * Keeps reads fast without relying on merges. If the chain would be too long or fragmented, the delta takes a
- * "shortcut": it copies the bytes that it needs from its nearest bases, in file order, and references an older
- * ancestor. It absorbs each base that weighs at most twice the total so far, so a byte is copied about log n times in n
- * changes. If no shortcut helps, the content is stored whole. That takes about 100,000 edited ranges, or one in every 2
- * KiB.
+ * This class keeps reads fast without relying on merges. If the chain would be too long or too fragmented, the delta
+ * takes a "shortcut": it references an older ancestor, and copies what it needs from the skipped bases, in file order.
+ *
+ * A shortcut keeps skipping while the next base weighs at most twice as much as the delta and the skipped bases
+ * together. As in size-tiered compaction, a byte is then copied about log n times in n changes.
+ *
+ * If no shortcut helps, the content is stored whole. That happens at about 100,000 edited ranges, or at one edit in
+ * every 2 KiB.
  */
 export class PendingDelta {
   private constructor(
@@ -69,12 +80,13 @@ export class PendingDelta {
     return this.shortcut?.deltaBase;
   }
 
-  /** Returns the error if the literal bytes are damaged. */
+  /** Adds the delta to `pack`. If its literal bytes are damaged, the error is returned instead of thrown. */
   async addTo(pack: NewPack, id: RevisionId, content: Content, own: OwnBytes): Promise<AddedBody | Error> {
     const { delta, shortcut } = this;
     const added =
       shortcut && (await pack.addDelta(id, content, shortcut.deltaBase, shortcut.runs, this.copied(shortcut, own)));
-    // If the copy met damage, store the original delta: a later repair of its bases then repairs it too.
+    // Store the original delta if there is no shortcut, or if the bytes to copy were damaged. In the second case, a
+    // later repair of the bases makes this revision readable too.
     return added && !(added instanceof Error)
       ? added
       : await pack.addDelta(id, content, delta.deltaBase, delta.runs, own());

@@ -13,8 +13,8 @@ import { deltaByLocation } from "./by-location.js";
 import { partialContentOf } from "./partial-content.js";
 
 /**
- * Stores a content whole from `bytes`, which verifies the digest itself, or else from another copy. `bytes` is
- * undefined for a content that was already lost.
+ * Stores a content whole, not as a delta. It reads `bytes`, which must verify the digest, and looks for another copy if
+ * that fails. `bytes` is undefined for a content that was already lost.
  */
 export type AddWhole = (content: Content, path: FilePath, bytes: Bytes | undefined) => Promise<AddedBody | "lost">;
 
@@ -42,7 +42,7 @@ interface BaseCandidate {
  */
 export class DeltaRebaser {
   private before: RevisionId | undefined;
-  /** In a repair: the revisions that read back from the new pack. */
+  /** In a repair: the revisions that were added to the new pack intact. */
   private readonly sound = new Set<string>();
   private readonly verifier: BlockVerifier;
 
@@ -106,7 +106,10 @@ export class DeltaRebaser {
     return added;
   }
 
-  /** The candidate that shares most bytes with `id`, if any. All are older than `id`, so deltas never form a cycle. */
+  /**
+   * Chooses the retained revision that shares the most bytes with `id` as its new base, if there is one. All candidates
+   * are older than `id`, so deltas never form a cycle.
+   */
   private async bestBase(id: RevisionId, body: DeltaBody, layout: RevisionLayout): Promise<BaseCandidate | undefined> {
     const { isGoing } = this.options;
     let best: BaseCandidate | undefined;
@@ -125,7 +128,7 @@ export class DeltaRebaser {
     return best;
   }
 
-  /** The newest revision of the path before this one that stays, in any pack. */
+  /** The newest earlier revision of the same path that is not being removed. Searches all packs. */
   private async keptBefore({ path, revision: limit }: RevisionId): Promise<RevisionId | undefined> {
     const { packs, manifest } = this.layouts;
     let kept: RevisionId | undefined;

@@ -7,7 +7,9 @@ import type { RevisionContents } from "../../storage/objects/chain.js";
 import { ContentCorruptError } from "../../storage/objects/store.js";
 import { isDamage } from "../../storage/protocol/heads.js";
 
-/** Finds delta bases for the store. */
+/**
+ * Looks up the content of a revision in packs and journals. The content store uses it to resolve the base of a delta.
+ */
 export class RecordedContents implements RevisionContents {
   constructor(private readonly journals: Journals) {}
 

@@ -1,4 +1,7 @@
-/** A Bloom filter over the keys of a section. Its bits are part of the storage format, so its hash never changes. */
+/**
+ * The Bloom filter over the paths in one section of a head table (section.ts). The filter is stored on disk, so its
+ * hash function must never change.
+ */
 
 /** These give a false-positive rate of about 1 in 300. */
 const BITS_PER_KEY = 12;

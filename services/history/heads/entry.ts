@@ -1,4 +1,8 @@
-/** The entries of head tables. docs/internals/head-tables.md has their bytes. */
+/**
+ * Encodes the entries of head tables, the sorted tables that map each path to its newest packed change. The type
+ * "nothing" is a deleted path, and "forgotten" is a path whose whole history was removed. docs/internals/head-tables.md
+ * has the byte layout.
+ */
 import { entriesOf } from "../../index/redis/entries.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
@@ -7,7 +11,7 @@ import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 
 /** The stored number of a type is its index here. */
 const TYPES = ["forgotten", "nothing", "file", "directory", "link"] as const;
-/** Bits beside the type. Only with the feature `exact-trees`. */
+/** Flag bits in the type byte. They are set only on volumes with the format feature `exact-trees`. */
 const CHANGING = 0x20;
 const LINKED = 0x40;
 const UNSTEADY = 0x80;
@@ -84,9 +88,10 @@ export function fromRow({ key, value }: HeadRow): HeadEntry {
 }
 
 /**
- * Writes seconds and nanoseconds separately, since file times can overflow 64 bits of nanoseconds. `isMarked` encodes a
- * flag by moving one second into the nanoseconds. Version 0.4.0 rejects unknown flag bits, but reads this as the same
- * time, and writes it back unmarked.
+ * Writes seconds and nanoseconds separately, since file times can overflow 64 bits of nanoseconds.
+ *
+ * `isMarked` stores one extra flag, by moving one second into the nanoseconds field. A new flag bit could not be used,
+ * because version 0.4.0 rejects unknown bits. That version reads a marked time correctly, and writes it back unmarked.
  */
 function writeTime(value: Buffer, timeNs: bigint, at: number, isMarked = false): void {
   const seconds = timeNs / NS - (isMarked ? 1n : 0n);
@@ -98,8 +103,8 @@ const readTime = (value: Buffer, at: number): bigint =>
   value.readBigInt64LE(at) * NS + BigInt(value.readInt32LE(at + 8));
 
 /**
- * The entry for a record with one change. It is due for retention at once, unless the path has only the two revisions
- * that are always kept (H3).
+ * The entry for a record with one change. `dueMs` is the time of the path's next retention check. That is at once, or
+ * never if the path has at most two revisions, since retention always keeps two (H3).
  */
 export function entryOf(record: OperationRecord): HeadEntry {
   const change = record.changes[0] as PathChange;

@@ -5,10 +5,10 @@ import type { PackRef } from "../packs/pack.js";
 import type { Packs, ScanOptions } from "../packs/packs.js";
 import { byKey, entryOf, fromRow, type HeadRow, headKeyOf, laterOf, toRow } from "./entry.js";
 
-/** One pass over all packs brings this many heads. */
+/** The batch size of `rowsInPacks`: about how many heads it collects in one pass over all packs. */
 const ROWS_MAX = 100_000;
 
-/** Asks every pack, so it fails if any of them is damaged where this path would be. */
+/** Finds the head of `path` by searching every pack. Throws if any block that could hold the path is damaged. */
 export async function headInPacks(packs: Packs, refs: readonly PackRef[], path: FilePath) {
   let newest: { ref: PackRef; revision: number } | undefined;
   for (const ref of refs)
@@ -29,8 +29,8 @@ export const laterRow = (kept: HeadRow, other: HeadRow): HeadRow => {
 };
 
 /**
- * The heads of a tree from `fromKey` on, in order. Packs may be sorted by hash, so each yielded batch rereads all of
- * them.
+ * The heads of a tree from `fromKey` on, in path order. Packs may be sorted by path hash instead, so all packs are read
+ * again for each batch.
  */
 export async function* rowsInPacks(packs: Packs, refs: readonly PackRef[], tree: string, fromKey: string) {
   for (let from: string | undefined = fromKey; from !== undefined; ) {

@@ -34,7 +34,7 @@ export class HeadTables {
     this.reader = new TableReader(packs);
   }
 
-  /** Undefined for a path of which nothing is packed, or that is forgotten. */
+  /** The newest packed change of `path`. Undefined if it has none, or is "forgotten": its whole history was removed. */
   async find(manifest: Manifest, path: FilePath): Promise<HeadEntry | undefined> {
     const key = headKeyOf(path);
     let asksPacks = !manifest.heads;
@@ -64,7 +64,8 @@ export class HeadTables {
   async *rowsWithin(manifest: Manifest, tree: string, after = "", scan: TableScan = {}): AsyncGenerator<HeadRow[]> {
     const treeKey = headKeyOf(tree);
     const afterKey = headKeyOf(after);
-    // Names such as `tree.old` sort between a tree and its files.
+    // Look up the entry of `tree` itself separately. It is not adjacent to the range `tree/…`, because names such as
+    // `tree.old` sort in between.
     const own = treeKey > afterKey && (await this.find(manifest, tree as FilePath));
     if (own) yield [toRow(own)];
     const [firstKey, toKey] = tree === "" ? ["", END_KEY] : [`${treeKey}/`, `${treeKey}0`];
@@ -108,8 +109,8 @@ export class HeadTables {
   }
 
   /**
-   * Remembers a damaged table for maintenance. Throws any other error, and that of a table that is no longer in the
-   * manifest.
+   * Remembers that a table is damaged, so that maintenance rebuilds it. Rethrows `error` if it is not about table
+   * damage, or if the table is no longer in the manifest.
    */
   async note(error: unknown): Promise<void> {
     if (!isTableDamage(error)) throw error;

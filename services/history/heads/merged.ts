@@ -7,8 +7,8 @@ interface Cursor {
 }
 
 /**
- * Merges sorted sources, oldest first, into one. `pick` chooses between two rows of one key. It holds one list of each
- * source in memory.
+ * Merges sorted streams of rows into one. `sources` must be ordered oldest first. `pick` chooses between two rows with
+ * the same key. Only one batch of each source is in memory at a time.
  */
 export async function* mergeSorted(
   sources: readonly AsyncIterable<readonly HeadRow[]>[],

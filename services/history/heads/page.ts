@@ -1,5 +1,6 @@
 /**
- * The raw bytes of a block of a head table: rows sorted by key. A path is too long for the tables of packs.
+ * The raw bytes of a block of a head table: rows sorted by key. The row format of packs (packs/table.ts) is not used,
+ * because it limits keys to 255 bytes, and here a key is a whole path. Each row is:
  *
  *     0  u16  number of key bytes
  *     2  u16  number of value bytes

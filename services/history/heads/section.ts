@@ -1,6 +1,9 @@
 /**
- * A section lists consecutive leaves, by their last keys. Its first row has the empty key, and the Bloom filter of all
- * their entries. The directory of a table lists only sections, so a reader never holds the location of every leaf.
+ * A head table (a sorted map from paths to their newest changes) has a two-level index. Its entries are in "leaf"
+ * blocks. A "section" is an index block with one row for each of several consecutive leaves, keyed by the leaf's last
+ * key. Before those comes a row with the empty key, which holds a Bloom filter of all entries in these leaves.
+ *
+ * The table's top-level directory lists only sections, so a reader never holds the location of every leaf.
  */
 import { type Block, BlockKind } from "../packs/block.js";
 import type { HeadRow } from "./entry.js";

@@ -1,3 +1,8 @@
+/**
+ * A head table maps paths to their newest changes. Its rows are in sorted "leaf" blocks. A "section" is an index block
+ * that lists consecutive leaves, with a Bloom filter of their keys.
+ */
+
 import { Cache } from "../../memory/cache.js";
 import { type Block, BlockKind } from "../packs/block.js";
 import { PackDamagedError, type PackRef } from "../packs/pack.js";
@@ -9,15 +14,15 @@ import type { HeadRow } from "./entry.js";
 import { TablePage } from "./page.js";
 import { leafBlockOf } from "./section.js";
 
-/** A scan reads one leaf, then twice as many each time up to this. So a short one reads little. */
+/** The most leaves that a scan reads at once. It starts with one and doubles, so that a short scan reads little. */
 const LEAVES_AHEAD_MAX = 32;
 
-/** No byte of UTF-8 is this high. */
+/** A key that sorts after every path, since the byte 0xff never occurs in UTF-8. */
 export const END_KEY = "\xff";
 
 export interface TableScan extends ScanOptions {
   readonly fromKey?: string;
-  /** The first key that is left out. */
+  /** The exclusive upper bound of the scan. */
   readonly toKey?: string;
   /** Filters sections and leaves before they are read. */
   readonly wants?: (block: Block) => boolean;
@@ -42,7 +47,7 @@ export class TableReader {
     return row.key === key ? row : undefined;
   }
 
-  /** The rows of a range, in order. No list is empty. */
+  /** Yields the rows of a key range in order, in non-empty batches. */
   async *scan(table: PackRef, scan: TableScan = {}): AsyncGenerator<HeadRow[]> {
     const { fromKey = "", toKey = END_KEY, wants = () => true, throttle, onDamage } = scan;
     const file = await this.packs.file(table);
@@ -92,7 +97,7 @@ function leavesIn(section: TablePage, fromKey: string, toKey: string): Block[] {
   return leaves;
 }
 
-/** Takes the first leaves off the list, as far as they lie side by side. */
+/** Removes and returns up to `countMax` leaves from the front of `leaves`, as long as they are adjacent in the file. */
 function takeRun(leaves: Block[], countMax: number): Block[] {
   let count = 1;
   while (count < countMax && leaves[count]?.number === leaves[0]!.number + count) count += 1;

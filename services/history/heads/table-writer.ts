@@ -1,3 +1,8 @@
+/**
+ * Writes a head table, which maps paths to their newest changes. Its rows are in sorted "leaf" blocks. A "section" is
+ * an index block that lists consecutive leaves, with a Bloom filter of their keys.
+ */
+
 import assert from "node:assert/strict";
 import { NEVER_MS } from "../../storage/journal/packed.js";
 import type { ListedTable } from "../manifest/manifest.js";
@@ -12,14 +17,17 @@ import { bytesOfRow, encodePage } from "./page.js";
 import { leafRow } from "./section.js";
 import { TableReader } from "./table-reader.js";
 
-/** A lookup reads one leaf. Smaller ones compress badly, and save little beside the cost of opening the file. */
+/**
+ * The uncompressed size of a leaf. A lookup reads one leaf. Smaller leaves would compress badly, and would hardly speed
+ * up a lookup, which also has to open the file.
+ */
 const LEAF_BYTES = 8 * 1024;
-/** A section then covers about 6,000 paths in 20 KiB. */
+/** The most leaves per section. A full section covers about 6,000 paths, and takes 20 KiB. */
 const LEAVES_MAX = 128;
 const LEVEL = 3;
 
 export interface TableOptions extends Pick<BlockOptions, "volumeId" | "operation"> {
-  /** In `history/packs/`. */
+  /** The table's file name in `history/packs/`. */
   readonly name: string;
   readonly throttle: Throttle;
 }

@@ -5,18 +5,25 @@ import { forgetMsOf } from "./deleted.js";
 import type { Manifest } from "./manifest.js";
 import { NEWEST_KEPT, type Policy } from "./policy.js";
 
-/** Above this many due trees, the whole volume is marked instead. Every manifest update writes the list. */
+/**
+ * The most entries in the manifest's `dueTrees`, the trees that need a full check. A longer list is replaced by one
+ * entry for the whole volume, since every manifest update writes the list.
+ */
 const TREES_MAX = 100;
 
-/** False if nothing of a path with this head can expire until it changes. Its packs need not be read then. */
+/**
+ * Whether any revision of a path can expire before the path changes again, judging only by its head (the entry for its
+ * newest change). If not, retention need not read the path's packs.
+ */
 export const mayExpire = (policy: Policy | undefined, { revision }: HeadEntry): policy is Policy =>
   policy !== undefined &&
   !policy.keepAll &&
   revision > (policy.bytesMax > 0 ? NEWEST_KEPT : Math.max(NEWEST_KEPT, policy.last));
 
 /**
- * A lower bound on the next expiry in a path, from head entries alone. `step` has the entry before a compaction and
- * those that it adds, or is false if their revisions are not consecutive.
+ * The earliest time at which anything of a path can expire, computed during compaction without reading packs. `step`
+ * has the path's previous head and the entries for the newly packed changes. It is false if revisions are missing
+ * between those.
  */
 export const dueMsAfter = (policy: Policy | undefined, head: HeadEntry, step: Step): number =>
   Math.min(forgetMsOf(policy, head), expiryMsAfter(policy, head, step));
@@ -25,9 +32,10 @@ type Step = false | { readonly before: HeadEntry | undefined; readonly added: re
 
 function expiryMsAfter(policy: Policy | undefined, head: HeadEntry, step: Step): number {
   if (!mayExpire(policy, head)) return NEVER_MS;
-  // These rules let a new change push out one of any age.
+  // Due at once: under a limit on bytes or on the number of revisions, a new change can expire a revision of any age.
   if (!step || policy.bytesMax > 0 || policy.last > NEWEST_KEPT) return 0;
-  // A change that drops out of the newest two was superseded by the old head, or by one of the added changes.
+  // A change is kept for at least `withinMs` after it was superseded. Each change that now drops out of the newest two
+  // was superseded by the old head or by an added change, so the earliest of their times gives the bound.
   const { before, added } = step;
   let endedMs = before && before.revision > 1 ? before.firstTimeMs : NEVER_MS;
   for (const { firstTimeMs } of added) endedMs = Math.min(endedMs, firstTimeMs);

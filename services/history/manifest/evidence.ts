@@ -14,9 +14,13 @@ const list = async (volume: Volume, directory: string): Promise<string[]> =>
 const highest = (names: readonly string[]): number =>
   names.reduce((most, name) => (PACK.test(name) ? Math.max(most, numberOf(name)) : most), 0);
 
-/** Lower bounds for the current manifest's epoch and generation. */
+/**
+ * Lower bounds for the two counters of the current manifest. Its epoch grows with every update, and its generation
+ * whenever the packs change.
+ */
 export async function leastOf(volume: Volume): Promise<{ epoch: number; generation: number }> {
-  // An uncommitted manifest file is at most one epoch ahead. A pack is named after an existing generation.
+  // A manifest file may be written but not committed, so it proves only the epoch before its own. A pack's name begins
+  // with a generation that was already committed.
   const written = highest((await list(volume, MANIFESTS)).map((name) => name.replace(/\.copy$/, "")));
   const epoch = Math.max(await new Witness(volume).epoch(), written - 1);
   return { epoch, generation: highest(await list(volume, PACKS_DIRECTORY)) };
@@ -25,7 +29,8 @@ export async function leastOf(volume: Volume): Promise<{ epoch: number; generati
 /** Throws ManifestLostError if the manifest is missing or out of date. `manifests` then refuses it from there on. */
 export async function assertCurrent(volume: Volume, manifests: Manifests): Promise<void> {
   if (volume.roots) await new Witness(volume).assertTreeIsCurrent();
-  // The evidence comes first: another replica may replace the manifest meanwhile.
+  // Collect the evidence before reading the manifest. In the opposite order, an update by another replica in between
+  // would make the manifest look out of date.
   const least = await leastOf(volume);
   const wasServed = !manifests.known.name && (await hadManifest(volume));
   const { name, manifest } = await manifests.current();

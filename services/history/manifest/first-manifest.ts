@@ -6,7 +6,10 @@ import { EMPTY } from "./manifest.js";
 import type { Manifests } from "./manifests.js";
 import { DEFAULT_POLICY } from "./policy.js";
 
-/** Gives a new volume its first manifest. That comes before its first journal. */
+/**
+ * Creates the first manifest of a new volume. This must precede the first journal, because a journal without a manifest
+ * is taken as evidence that the manifest was lost.
+ */
 export async function beginHistory(volume: Volume, manifests: Manifests): Promise<void> {
   if ((await manifests.current()).name || !formatAllows(await openFormat(volume), "manifestFirst")) return;
   await assertCurrent(volume, manifests);

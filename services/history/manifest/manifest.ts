@@ -1,3 +1,9 @@
+/**
+ * The schema of the manifest, the file that lists the live packs and head tables (the index of each path's newest
+ * change). A pack holds changes by path, and a "receipt" (a summary record) for each operation. An "incarnation" is one
+ * run of a replica, and has its own journal. A "baton" is the file that records which operation owns a path.
+ */
+
 import { z } from "zod";
 import type { CapturedTree } from "../../model/captured-state.js";
 import { checkedText, withChecksum } from "../../model/checksummed.js";
@@ -9,7 +15,10 @@ import { TreeClaim } from "./tree-claim.js";
 
 const whole = z.number().int().nonnegative();
 
-/** What went into a pack from one journal: the sequences of the operations' ids, and that of the last record. */
+/**
+ * What a pack has from one journal. `first` and `last` bound the sequence numbers in the operation ids. `record` is the
+ * journal's own sequence number of the last record in the pack.
+ */
 const Span = z.object({ first: whole, last: whole, record: whole });
 export type Span = z.infer<typeof Span>;
 
@@ -23,7 +32,10 @@ export const joinedSpan = (span: Span, other = span): Span => ({
 const PackTally = z.object({ changes: whole, sizeBytes: whole, atMs: z.number() });
 export type PackTally = z.infer<typeof PackTally>;
 
-/** A pack's revisions and paths. A path is counted only in the pack that covers its revision 1, even if removed. */
+/**
+ * The numbers of paths and revisions in a pack. So that sums over packs are right, a path counts only in the pack that
+ * holds its revision 1, or records the removal of that revision.
+ */
 const PackCounts = z.object({ paths: whole, revisions: whole });
 export type PackCounts = z.infer<typeof PackCounts>;
 
@@ -50,7 +62,7 @@ const ListedPack = z.object({
   /** As `requestMs`, for the receipts of large transactions; undefined if it has none. Only in format 3. */
   largeMs: z.number().optional(),
   hasGaps: z.boolean(),
-  /** The sizes of the contents that it has left in their objects (loose.ts). Only in format 3. */
+  /** The total size of the contents that are stored outside the pack, in object files (loose.ts). Only in format 3. */
   looseBytes: whole.optional(),
   /** Whether the pack has deltas. If false, retention need not open its delta table. Only in format 3. */
   hasLoans: z.boolean().optional(),
@@ -58,10 +70,12 @@ const ListedPack = z.object({
   counts: PackCounts.optional(),
   /** The time range of its receipts, by which the log of a tree can skip the pack. Only in format 3. */
   times: Times.optional(),
-  /** Repeats the flag in its header, so that maintenance opens no pack to choose its work. */
+  /**
+   * Set if the pack is sorted by path, not by path hash. Copied from its header, so that maintenance need not open it.
+   */
   isInPathOrder: z.literal(true).optional(),
   expired: PackTally.optional(),
-  /** By incarnation. */
+  /** The operations in the pack, by the incarnation that made them. */
   spans: z.record(z.string(), Span),
 });
 export type ListedPack = z.infer<typeof ListedPack>;
@@ -73,7 +87,10 @@ const ListedTable = z.object({
   entries: whole,
   /** No entry is due for retention before this time, except those superseded by a newer table. */
   dueMs: z.number(),
-  /** How many entries retention has reread because superseded ones still appear due. A high count triggers a merge. */
+  /**
+   * How many entries retention scans have read again in vain. Tables are immutable, so an entry that a newer table has
+   * superseded still appears due. A high count triggers a merge, which drops such entries.
+   */
   rereads: whole.optional(),
 });
 export type ListedTable = z.infer<typeof ListedTable>;
@@ -136,9 +153,11 @@ const StoredCaptures = z.strictObject({
     .readonly(),
 }) satisfies z.ZodType<CapturedTree>;
 
-/** Strict, because a replica that dropped an unknown field would write the next manifest without it. */
+/** The schema rejects unknown fields. A replica that ignored one would write the next manifest without it. */
 const Manifest = z.strictObject({
-  /** Set once no older version can run. Those refuse a manifest with this field, or with any other optional one. */
+  /**
+   * Set once no version from before format 3 can run. Those versions refuse this field, and all other optional ones.
+   */
   format: z.literal(3).optional(),
   /** Set once the volume has the feature `exact-trees`, and no version without it can run. */
   exactTrees: z.literal(true).optional(),
@@ -154,7 +173,7 @@ const Manifest = z.strictObject({
   heads: z.array(ListedTable).optional(),
   /** The trees in which retention must check every path (due.ts). */
   dueTrees: z.array(z.object({ path: z.string(), mark: whole })).optional(),
-  /** By incarnation. */
+  /** How far each journal is packed, by incarnation. */
   journals: z.record(z.string(), PackedJournal),
   /** Journals of format 1 that are not packed yet. Their records may name the objects of other operations. */
   sharing: z.array(z.string()),
@@ -162,17 +181,20 @@ const Manifest = z.strictObject({
   keptForRepair: z.array(z.string()),
   /** The number of the newest barrier (barrier.ts). */
   barrier: whole.optional(),
-  /** The number of a barrier during which no baton may be taken, so that the upgrade can change their layout. */
+  /** Set while the upgrade to format 3 pauses all writes to change the layout of batons: the number of its barrier. */
   paused: whole.optional(),
-  /** No retired baton had a higher epoch. Undefined while every path has a baton of format 2. */
+  /**
+   * An upper bound on the epochs (fencing tokens) of all deleted batons. New batons start above it. Undefined until the
+   * upgrade to format 3 is complete.
+   */
   epochFloor: whole.optional(),
   /** The optimistic reservation of cold paths, as prefixes of their hashes (coordination/reservation.ts). */
   offer: z.object({ id: z.string(), paths: z.array(z.string()) }).optional(),
   /** The large transactions under way. Only in format 3. */
   claims: z.array(TreeClaim).optional(),
   /**
-   * Counts the manifest updates that have forgotten paths or purged revisions. A replica empties its caches when it
-   * changes.
+   * Counts the manifest updates that have purged revisions, or "forgotten" paths by removing their whole history. A
+   * replica empties its caches when the count changes.
    */
   erasures: whole.optional(),
   /** Superseded packs that contain forgotten paths. Sweep and repair must not treat their revisions as lost data. */
@@ -218,15 +240,18 @@ export const EMPTY: Manifest = {
   holds: [],
 };
 
-/** A line with the SHA-256 of the rest, then JSON. It holds its own name, so that a swapped file shows. */
+/**
+ * Encodes a manifest as JSON, after a line with the JSON's SHA-256. The JSON includes the file's name, so that a reader
+ * notices if another manifest was copied over the file.
+ */
 export function encodeManifest(name: string, manifest: Manifest): Buffer {
   const inHex = (file: ListedPack | ListedTable) => ({ ...file, sha256: Buffer.from(file.sha256).toString("hex") });
   const { packs, heads } = manifest;
   const fields = { ...manifest, packs: packs.map(inHex), ...(heads && { heads: heads.map(inHex) }) };
   // Validate before writing: an unparsable manifest would make the whole history unreadable.
   Manifest.parse(fields);
-  // Deduplicate lists only with `pathOrder`, which excludes version 0.4.0. That version could remove a snapshot whose
-  // list others refer to.
+  // Snapshots can share one stored copy of a long list. That is done only with `pathOrder`, which keeps version 0.4.0
+  // off the volume. That version could remove the snapshot that holds the shared copy.
   const stored = manifest.pathOrder ? withSharedLists(fields) : fields;
   const json = `${JSON.stringify({ name, ...stored })}\n`;
   return Buffer.from(withChecksum(json));
@@ -245,8 +270,9 @@ export function packsOf({ packs }: Pick<Manifest, "packs">, operation: Operation
 }
 
 /**
- * Sorts packs by their newest change. `writtenMs` is unsuitable, since rewrites put old changes into new packs. Uses
- * `requestMs` for recent packs, and otherwise incarnation ids, which sort by time.
+ * Sorts packs by their newest change, newest first. The key is `requestMs`. That is 0 once a pack's request ids have
+ * expired, so ties are broken by incarnation ids, which sort by time. `writtenMs` would be wrong, since rewrites put
+ * old changes into new packs.
  */
 export function newestPackFirst(packs: readonly ListedPack[]): readonly ListedPack[] {
   const dated = packs.map((pack) => {

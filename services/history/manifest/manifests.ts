@@ -16,22 +16,28 @@ import { ManifestLostError, Witness } from "./witness.js";
 export const HISTORY = "history";
 export const MANIFESTS = `${HISTORY}/manifests`;
 export const BATON = "baton.";
-/** Never read. It keeps the file non-empty, since cleanup tools delete empty files. */
+/**
+ * The content of the "baton", the pointer file whose name says which manifest is current. The text is never read. It
+ * only keeps the file non-empty, since cleanup tools delete empty files.
+ */
 const BATON_TEXT = "The name of this file says which manifest counts.\n";
 /**
- * A listing concurrent with a rename may miss the baton, and a manifest may be removed between the listing and the
- * read.
+ * How often loading the manifest is tried. A listing may miss the baton while it is being renamed, and a manifest may
+ * be removed between the listing and the read.
  */
 const READS_MAX = 20;
 const ATTEMPTS_MAX = 100;
 /**
- * How long an update waits before it invalidates a snapshot's consistent cut. Doubles with each invalidated attempt, so
- * that snapshots do not starve.
+ * How long an update waits for a snapshot in progress, if it would invalidate the snapshot's consistent cut. The wait
+ * doubles each time that the snapshot has had to restart, so that snapshots do not starve.
  */
 const CUT_WAIT_MS = 2_000;
 const CUT_WAIT_MS_MAX = 32_000;
 
-/** A manifest, and its name: `<epoch>.<operation>`, or "" on a volume that has none yet. */
+/**
+ * A manifest and its name, `<epoch>.<operation>`. The epoch grows with each update. The name is "" on a volume that has
+ * no manifest yet.
+ */
 export interface Current {
   readonly name: string;
   readonly manifest: Manifest;
@@ -133,7 +139,7 @@ export class Manifests {
   async create(manifest: Manifest): Promise<void> {
     const { volume } = this;
     const operation = this.nextOperation();
-    // If this replica dies here, the end of its incarnation removes the draft.
+    // Build the directory under `fenced/`. If this replica dies, recovery removes what it has left there.
     const draft = inHistory(volume, `fenced/${operation}.history`);
     const name = `1.${operation}`;
     try {
@@ -191,7 +197,8 @@ export class Manifests {
           changed &&
           withDue(invalidates ? { ...changed, instant: undefined } : changed, treesFreed(seen.manifest, changed));
         if (next && this.volume.roots) await new Witness(this.volume).assertTreeIsCurrent();
-        // Sync the pointer first. After a power cut, a manifest two epochs ahead of it would look like a rollback.
+        // Make the current pointer durable before writing the next manifest. Otherwise a power cut could leave a
+        // manifest file two epochs ahead of the pointer, which would be taken as evidence of a rollback.
         if (next && seen.name !== this.synced) await this.sync(HISTORY, ".");
         if (next && !(await orFromReserve(() => this.replace(seen.name, next)))) continue;
         const { name } = this.seen;
@@ -205,7 +212,10 @@ export class Manifests {
     });
   }
 
-  /** Returns the copies of the manifest that were damaged or missing. With `renews`, a new one replaces them. */
+  /**
+   * Returns the names of the manifest's copies that are damaged or missing. With `renews`, it repairs them by writing
+   * the manifest again.
+   */
   async check(renews = true): Promise<string[]> {
     const { name } = await this.current();
     const bad: string[] = [];
@@ -223,7 +233,8 @@ export class Manifests {
       await this.remove(name);
       throw error;
     }
-    // After ENOENT the files stay: the rename may have been carried out, and only its reply lost.
+    // After ENOENT, do not delete the new manifest's files. On a network volume the rename may have succeeded, with
+    // only its reply lost, and the new manifest is then current.
     if (!(await succeeded(this.volume.rename(this.baton(seen), this.baton(name)), ["ENOENT"]))) return false;
     this.see({ name, manifest });
     return true;
@@ -257,7 +268,7 @@ export class Manifests {
     await this.sync(directory);
   }
 
-  /** What stays after a failure is removed by the next sweep. */
+  /** Deletes both copies of a manifest. Failures are ignored, since the next garbage collection removes leftovers. */
   private async remove(name: string): Promise<void> {
     for (const copy of copiesOf(name)) await this.volume.unlink(this.volume.control(copy)).catch(() => undefined);
   }

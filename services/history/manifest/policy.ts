@@ -10,17 +10,25 @@ export const Policy = z.object({
   path: z.string(),
   keepAll: z.boolean(),
   last: count,
-  /** What each file held at the start of that many of the last hours, in UTC. Likewise below; weeks start on Monday. */
+  /**
+   * Keeps the revision that each file had at the start of each of the last `hourly` hours, in UTC. The next four rules
+   * do the same for their periods. Weeks start on Monday.
+   */
   hourly: count,
   daily: count,
   weekly: count,
   monthly: count,
   yearly: count,
-  /** All that a file has held within this time. */
+  /** Keeps every revision that was current at some point in the last `withinMs` milliseconds. */
   withinMs: count,
-  /** Limits what the other rules keep of one file: the oldest revisions go first. Alone, it keeps all that fit. */
+  /**
+   * Limits the bytes that the other rules keep of one file, by removing the oldest revisions first. If it is the only
+   * rule, all revisions that fit are kept.
+   */
   bytesMax: count,
-  /** A deleted path is forgotten after this time, whatever the other rules keep. Only in format 3. */
+  /**
+   * This long after a path was deleted, its whole history is removed, whatever the other rules keep. Only in format 3.
+   */
   deletedMs: count.optional(),
   /** For a policy created by a move: the path of the policy that it was copied from. */
   movedFrom: z.string().optional(),
@@ -48,8 +56,11 @@ const deepestOf = (policies: readonly Policy[], path: string): Policy | undefine
   policies.filter((each) => isWithin(path, each.path)).sort((left, right) => right.path.length - left.path.length)[0];
 
 /**
- * The policy of the deepest tree that holds `path`; undefined for none, and then everything stays. A release also keeps
- * what the policy of its deployed path keeps, unless an administrator has given it one that is as specific.
+ * The policy of the deepest tree that contains `path`. Undefined if there is none, in which case everything is kept.
+ *
+ * A file in a release of a deployed tree has a second path, under which users see it (`shownOf`). Such a file gets the
+ * union of the policies of both paths. The exception is a policy that an administrator has set on the release itself:
+ * if that is at least as specific, it applies alone.
  */
 export function policyOf(policies: readonly Policy[], path: string): Policy | undefined {
   const own = deepestOf(policies, path);
@@ -77,31 +88,33 @@ export function unionOf(own: Policy, other: Policy | undefined): Policy {
   // Keep a byte limit only if the other rules are equal: one policy's revisions could use up the other's budget.
   const isBounded = own.bytesMax > 0 && other?.bytesMax && COUNTS.every((rule) => own[rule] === other[rule]);
   const bytesMax = isBounded ? most("bytesMax") : 0;
-  // A limit of bytes alone keeps revisions of any age.
+  // Whether a policy keeps revisions of any age. That includes a policy whose only rule is `bytesMax`.
   const isOfAnyAge = (policy: Policy): boolean => policy.keepAll || COUNTS.every((rule) => policy[rule] === 0);
   if (!other || isOfAnyAge(own) || isOfAnyAge(other)) return { ...kept, keepAll: bytesMax === 0, bytesMax };
   const counts = Object.fromEntries(COUNTS.map((rule) => [rule, most(rule)]));
-  // `own.last` adds nothing up to NEWEST_KEPT, which every policy keeps anyway.
+  // Ignore `own.last` if it is at most NEWEST_KEPT, since every policy keeps that many changes anyway.
   const last = own.last > NEWEST_KEPT ? most("last") : other.last;
   return { ...kept, ...counts, last, keepAll: false, bytesMax };
 }
 
-/** Numbers the periods of each rule. */
+/**
+ * For each periodic rule, a function that maps a time to the consecutive number of its hour, day, week, month or year.
+ */
 const PERIODS = Object.entries({
   hourly: (ms: number) => Math.floor(ms / HOUR_MS),
   daily: (ms: number) => Math.floor(ms / DAY_MS),
-  // 1970 began on a Thursday.
+  // 1970 began on a Thursday, so adding three days makes weeks start on Monday.
   weekly: (ms: number) => Math.floor((ms + 3 * DAY_MS) / (7 * DAY_MS)),
   monthly: (ms: number) => 12 * new Date(ms).getUTCFullYear() + new Date(ms).getUTCMonth(),
   yearly: (ms: number) => new Date(ms).getUTCFullYear(),
 }) as ["hourly" | "daily" | "weekly" | "monthly" | "yearly", (ms: number) => number][];
 
-/** When the period of a number begins. */
+/** The inverse of PERIODS: maps the number of a period to its start time. */
 const STARTS = {
   hourly: (period: number) => period * HOUR_MS,
   daily: (period: number) => period * DAY_MS,
   weekly: (period: number) => (7 * period - 3) * DAY_MS,
-  // A date beyond the calendar is NaN.
+  // `Date.UTC` returns NaN for a date that is out of range. Such a period never starts.
   monthly: (period: number) => Date.UTC(1970, period - 12 * 1970) || Number.POSITIVE_INFINITY,
   yearly: (period: number) => Date.UTC(1970, 12 * (period - 1970)) || Number.POSITIVE_INFINITY,
 };
@@ -116,7 +129,10 @@ export interface Lifetime {
   readonly sizeBytes: number;
 }
 
-/** A baton names the newest change of its path, and an undo needs the one before it (H3). */
+/**
+ * How many of a path's newest changes every policy keeps. The next write builds on the newest change, and an undo needs
+ * the one before it (H3).
+ */
 export const NEWEST_KEPT = 2;
 
 /** The changes of one path that `policy` does not keep. Both lists are newest first. */

@@ -1,4 +1,7 @@
-/** What snapshots need of the manifest and of retention. */
+/**
+ * Decides which changes retention must keep for snapshots. A snapshot is a tree and a generation (version number) of
+ * the manifest. For each path in the tree, it contains the change that was the newest in that generation.
+ */
 import { isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import type { Manifest } from "./manifest.js";
@@ -22,15 +25,20 @@ const holds = (
 export const snapshotsWith = ({ snapshots = [] }: Manifest, change: GenerationRange): Snapshot[] =>
   snapshots.filter((snapshot) => holds(snapshot, change));
 
-/** Whether a snapshot has the change, or a restore or export still reads from one that had it. */
+/**
+ * Whether a snapshot contains the change. That includes a deleted snapshot that a restore or export is still reading.
+ */
 export const isInSnapshot = (manifest: Manifest, change: GenerationRange): boolean =>
   manifest.snapshots?.some((each) => holds(each, change)) || manifest.holds.some((each) => holds(each, change));
 
-/** Whether a snapshot needs a deleted path that has these changes. One that has only the deletion does not. */
+/**
+ * Whether a snapshot needs the history of a deleted path, given all its `changes`. A snapshot that contains only the
+ * final deletion does not need it.
+ */
 export const needsDeleted = (manifest: Manifest, changes: readonly GenerationRange[]): boolean =>
   changes.some((change) => Number.isFinite(change.untilGeneration) && isInSnapshot(manifest, change));
 
-/** The manifest without the snapshots for which `isGone` is true. Without any, it lacks the field. */
+/** Removes the snapshots that `isGone` selects. If none remains, the field `snapshots` is unset. */
 function withoutSnapshots(manifest: Manifest, isGone: (snapshot: Snapshot) => boolean): Manifest {
   if (!manifest.snapshots?.some(isGone)) return manifest;
   const kept = manifest.snapshots.filter((each) => !isGone(each));
@@ -41,8 +49,9 @@ export const withoutExpired = (manifest: Manifest, nowMs: number): Manifest =>
   withoutSnapshots(manifest, ({ expireMs }) => expireMs !== undefined && expireMs <= nowMs);
 
 /**
- * Whether an update adds changes that bypass the journals (a capture or large transaction) while a snapshot's
- * consistent cut is marked. Such changes cannot be ordered relative to the cut.
+ * Whether a manifest update invalidates the snapshot in progress. Its consistent cut (`instant`) is a position in each
+ * journal. Captures and large transactions add changes without a journal, so once the cut is fixed (`struck`), their
+ * changes cannot be ordered relative to it.
  */
 export function invalidatesCut(before: Manifest, after: Manifest): boolean {
   if (!after.instant?.struck || changesIn(after) <= changesIn(before)) return false;

@@ -1,10 +1,16 @@
+/**
+ * A large transaction "claims" whole trees in the manifest. After its commit it is "published": a stored plan of
+ * renames moves its files into the live tree. An ordinary writer instead takes a "baton", an ownership file for one
+ * path. A path without a baton is "cold".
+ */
+
 import { z } from "zod";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import { isWithin } from "../../model/path.js";
 
 const whole = z.number().int().nonnegative();
 
-/** How many pages each phase of a publication has. */
+/** How many pages (files) the plan has for each of its phases (claims/work-dir.ts). */
 export const Pages = z.object({ clear: whole, put: whole, gone: whole, rights: whole });
 export type Pages = z.infer<typeof Pages>;
 
@@ -49,7 +55,8 @@ export const isClaimed = (manifest: Claiming, path: string): boolean => claimAt(
 export const isPackOf = (operation: OperationId, pack: string): boolean => pack.includes(`.${operation}.`);
 
 /**
- * Whether a file of `history/packs/` belongs to a transaction that has not committed. No other file has its changes.
+ * Whether a file of `history/packs/` belongs to a transaction that has not committed. Such a pack may be deleted
+ * although no other file has its changes.
  */
 export function isUncommitted(manifest: Claiming, pack: string): boolean {
   const state = claimOf(manifest, pack.split(".").slice(1, 3).join("."))?.state;
@@ -57,8 +64,9 @@ export function isUncommitted(manifest: Claiming, pack: string): boolean {
 }
 
 /**
- * Replaces the claim of `operation` by `next`, or removes it. `next` is put first, ahead of any blocked claim that it
- * has bypassed: readers, and writers of older versions, honour only the first claim that covers a path.
+ * Replaces the claim of `operation` by `next`, or removes the claim. Claims can overlap, because a transaction may
+ * bypass another whose publication is blocked. `next` is put first, since readers, and writers of older versions,
+ * honour only the first claim that covers a path.
  */
 export function withClaim<Manifest extends Claiming>(
   manifest: Manifest,

@@ -1,14 +1,19 @@
+/**
+ * Detects that the manifest is lost or rolled back, by "witness" files that record its epoch (its update count). The
+ * history is stored in `.safefile` within the served tree, or in a separate directory, the "history root".
+ */
+
 import { VolumeUnavailableError } from "../../errors/index.js";
 import { isFull } from "../../volume/reserve-use.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 
 const WITNESS = /^witness\.(\d{1,15})$/;
-/** A listing concurrent with a rename may show only an older witness. */
+/** How often the witnesses are listed before a rollback is reported. A listing may miss one that is being renamed. */
 const READS_MAX = 5;
 
 /**
- * The manifest is missing, or older than other files prove it to be. Unlike other damage this is fatal, since
- * continuing would give paths wrong heads and the volume a wrong policy (I19).
+ * The manifest is missing, or other files prove that a newer one has existed. Unlike other damage this is fatal: the
+ * service would take outdated revisions for the newest, and apply outdated retention policies (I19).
  */
 export class ManifestLostError extends VolumeUnavailableError {
   constructor(why: string) {
@@ -17,7 +22,7 @@ export class ManifestLostError extends VolumeUnavailableError {
   }
 }
 
-/** `.safefile` was rolled back relative to the history root. Its batons and journals would yield wrong heads (I19). */
+/** `.safefile` is older than the history root, so its files would name outdated revisions as the newest (I19). */
 export class OutdatedTreeError extends VolumeUnavailableError {
   constructor() {
     const advice = "stop all replicas and start one, which names the command that brings the volume back";
@@ -84,7 +89,9 @@ async function raise(volume: Volume, epoch: number): Promise<void> {
   for (const each of older) await succeeded(volume.unlink(nameOf(each)), ["ENOENT"]);
 }
 
-/** Highest first. There are several after two replicas have raised it at once. */
+/**
+ * The epochs of all witness files, highest first. There are several if two replicas have raised the witness at once.
+ */
 async function epochsIn(volume: Volume): Promise<number[]> {
   const names = (await volume.list(volume.control("."))) ?? [];
   return names.flatMap((name) => WITNESS.exec(name)?.slice(1).map(Number) ?? []).sort((left, right) => right - left);

@@ -1,4 +1,7 @@
-/** Opens a pack whose header, directory or trailer is damaged, by what its other parts tell (I18). */
+/**
+ * A pack consists of a header, blocks, a directory that lists the blocks, and a trailer. These functions reconstruct a
+ * damaged header or directory from the other parts, so that the pack stays readable (I18).
+ */
 import { crc32c } from "@node-rs/crc32";
 import { yieldIfDue } from "../../model/event-loop.js";
 import { incarnationOf, isOperationId, type OperationId, operationId, partsOf } from "../../model/operation.js";
@@ -12,12 +15,12 @@ import { BY_HASH, BY_PATH } from "./key-order.js";
 import { PACKS_DIRECTORY } from "./pack.js";
 import { entriesInBlock } from "./table.js";
 
-/** In the order of the file. */
+/** The kinds of tables in a pack, in the order in which the file has them. */
 const TABLES = [BlockKind.revisions, BlockKind.receipts, BlockKind.loans];
 const NEIGHBOURS_MAX = 16;
 /**
- * How many operation ids are tried when guessing the header of a transaction's pack. Each hashes the directory several
- * times.
+ * How many operation ids are tried when guessing the header of a large transaction's pack. The number is limited
+ * because checking one id hashes the directory several times.
  */
 const SEQUENCES_MAX = 4_096;
 /** Sorts after every key. */
@@ -83,9 +86,11 @@ async function idsBeside(volume: Volume, name: string): Promise<string[]> {
 }
 
 /**
- * Lists the blocks of a pack by their checksums, up to the first that is damaged. `directoryAt` is known if the trailer
- * is sound. A possibly truncated table gets an unreadable sentinel block, so that lookups report damage instead of
- * absence.
+ * Lists the blocks of a pack without its directory, by reading them in sequence until a checksum fails. `directoryAt`
+ * is the directory's offset, which is known if the trailer is intact.
+ *
+ * If the walk ends early, each table that may be incomplete gets an unreadable sentinel block for its remaining keys. A
+ * lookup of such a key then reports damage instead of absence.
  */
 export async function walkBlocks(handle: Handle, key: Uint8Array | undefined, directoryAt?: number): Promise<Block[]> {
   const { sizeBytes } = await handle.stat();
@@ -96,7 +101,7 @@ export async function walkBlocks(handle: Handle, key: Uint8Array | undefined, di
     const stored = offset === directoryAt ? undefined : await soundAt(handle, offset, sizeBytes);
     const kind = stored?.readUInt8(12) ?? 0;
     const sha256 = stored && sha256Of(stored);
-    // Parity comes after all tables.
+    // Parity blocks and the directory follow all tables, so reaching either means that no table block was missed.
     isWhole = offset === directoryAt || kind === BlockKind.directory || kind === BlockKind.parity;
     if (isWhole || !stored || !sha256 || !(kind in BlockKind)) break;
     const block = { number: blocks.length, kind, offset, length: stored.length, sha256, dueMs: 0 };

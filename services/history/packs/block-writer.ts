@@ -1,3 +1,8 @@
+/**
+ * Writes the blocks of a pack or head table, followed by a "directory" that lists them, and a trailer. To "seal" a
+ * block is to compress, encrypt and checksum it.
+ */
+
 import { create, toBinary } from "@bufbuild/protobuf";
 import { type PackBlock, PackBlockSchema, PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
 import type { OperationId } from "../../model/operation.js";
@@ -14,34 +19,41 @@ import type { PackRef } from "./pack.js";
 import type { KeyRange } from "./table.js";
 import { giveUp, inline, type Work } from "./work.js";
 
-/** Half of this takes up to a fifth more space; twice this saves a tenth, and each read takes longer. */
+/**
+ * The uncompressed size limit of a content block. With half this size, packs are up to a fifth larger. With twice this
+ * size they are a tenth smaller, but each read takes longer.
+ */
 export const CONTENTS_BYTES_MAX = 512 * 1024;
-/** Flushes come this often, so that the flush of a caller's record never waits behind gigabytes. */
+/** The file is fsynced after this many bytes, so that the fsync of a journal never waits behind gigabytes of a pack. */
 const UNSYNCED_BYTES_MAX = 32 * 1024 * 1024;
-/** Small blocks are written together. */
+/** Blocks are buffered up to this size, so that small blocks share one write call. */
 const UNWRITTEN_BYTES_MAX = 256 * 1024;
-/** A block up to this size is compressed in less time than a round trip to a thread takes. */
+/** Blocks up to this size are compressed on the event loop, which is faster than a round trip to a worker thread. */
 const INLINE_BYTES_MAX = 32 * 1024;
 /** How many content blocks worker threads may compress while the event loop fills the next one. */
 const SEALING_MAX = 4;
 /**
- * The blocks that the directory does not list are numbered from here, so that no two blocks of a file share a nonce.
+ * The first number for blocks that the directory does not list. A block's number is its encryption nonce, so these
+ * numbers must not overlap those of listed blocks.
  */
 const FIRST_UNLISTED = 2 ** 31;
-/** This many blocks share one block of parity. A second copy of each would double the largest part of the metadata. */
+/**
+ * How many blocks of the revision table share one XOR parity block. That table is most of the metadata, so a full
+ * second copy would be too large.
+ */
 const PARITY_BLOCKS_MAX = 8;
 
 const NO_KEYS: KeyRange = { firstKey: "", lastKey: "" };
 
 export interface BlockOptions {
   readonly volumeId: string;
-  /** Never used for another file, not even after a failure: the file's key is derived from it. */
+  /** The id from which the file's encryption key is derived. It must never be reused, not even after a failure. */
   readonly operation: OperationId;
   /** The zstd compression level. */
   readonly level: number;
   /** Adds parity for the blocks of revisions. Only format 3 does. */
   readonly hasParity?: boolean;
-  /** Of the table of revisions; by hash if undefined. */
+  /** The sort order of the revision table. The default is by path hash. */
   readonly order?: KeyOrder | undefined;
 }
 
@@ -51,14 +63,14 @@ export class BlockWriter {
   private readonly blocks: PackBlock[] = [];
   /** The blocks whose parity is pending. Parity is written last, physically apart from the blocks that it protects. */
   private readonly guarded: { readonly block: PackBlock; readonly stored: Uint8Array }[] = [];
-  /** Full blocks of contents, which follow `blocks` in this order. */
+  /** The content blocks that are being sealed. They will be appended to `blocks` in this order. */
   private readonly sealing: Promise<Sealed>[] = [];
   private chunks: Buffer | undefined;
   private chunksBytes = 0;
   private sizeBytes = 0;
   private syncedBytes = 0;
   private unwritten: Uint8Array[] = [];
-  /** Blocks of contents that nothing needs after the next write. */
+  /** The buffers of sealed content blocks, to be freed after the next write. */
   private readonly spent: Uint8Array[] = [];
   private writtenBytes = 0;
   private unlisted = FIRST_UNLISTED;
@@ -76,7 +88,7 @@ export class BlockWriter {
     this.key = key && keyOfPack(key, this.header);
   }
 
-  /** Copies the bytes. */
+  /** Copies a chunk into the open content block, and returns its location. */
   async addChunk(bytes: Uint8Array): Promise<PackLocation> {
     if (this.chunksBytes + bytes.length > CONTENTS_BYTES_MAX) await this.endContents(SEALING_MAX);
     const location = {
@@ -118,7 +130,10 @@ export class BlockWriter {
     return { sizeBytes: this.sizeBytes, sha256: sha256Of(trailer) };
   }
 
-  /** Interleaves the stripes, since damage often hits adjacent blocks. */
+  /**
+   * Writes the parity blocks. Adjacent blocks go to different parity groups, because damage often hits neighbours, and
+   * each group can recover only one block.
+   */
   private async addParity(): Promise<void> {
     const count = Math.ceil(this.guarded.length / PARITY_BLOCKS_MAX);
     for (const stripe of Map.groupBy(this.guarded.splice(0), (_, at) => at % count).values()) {
@@ -127,7 +142,7 @@ export class BlockWriter {
     }
   }
 
-  /** Ends the open block, and waits until all but `leftMax` of the full ones are listed. */
+  /** Starts sealing the open content block, then appends sealed blocks until at most `leftMax` are pending. */
   private async endContents(leftMax = 0): Promise<void> {
     const raw = this.chunks?.subarray(0, this.chunksBytes);
     [this.chunks, this.chunksBytes] = [undefined, 0];
@@ -139,7 +154,7 @@ export class BlockWriter {
   }
 
   private enqueue(sealed: Promise<Sealed>): void {
-    // `endContents` reports a failure.
+    // Avoid an unhandled rejection. `endContents` awaits this promise later, and throws its error.
     sealed.catch(() => undefined);
     this.sealing.push(sealed);
   }
@@ -161,7 +176,7 @@ export class BlockWriter {
     if (kind === BlockKind.contents) this.spent.push(stored);
   }
 
-  /** Adds a block that only another block names. */
+  /** Adds a block that the directory does not list. The caller stores its location in another block. */
   async addUnlisted(kind: BlockKind, raw: Uint8Array): Promise<Omit<Block, keyof KeyRange | "dueMs">> {
     const number = this.unlisted++;
     const { stored, sha256 } = await this.seal(kind, raw, number);

@@ -13,7 +13,7 @@ export enum BlockKind {
   receipts = 3,
   directory = 4,
   loans = 9,
-  /** Of head tables: a leaf, and a list of leaves. */
+  /** The two kinds in head tables: a data block, and an index block that lists data blocks. */
   heads = 5,
   section = 6,
   /** The XOR of several stored revision blocks, from which any one of them can be reconstructed. */
@@ -77,7 +77,10 @@ const inflate = (bytes: Uint8Array, rawBytes: number): Buffer =>
 export const decompress = ({ bytes, rawBytes }: Compressed): Buffer =>
   bytes.length < rawBytes ? inflate(bytes, rawBytes) : concatenated([bytes]);
 
-/** Compresses and verifies the round trip, for blocks that the pack writer's read-back does not decompress. */
+/**
+ * Compresses, and checks that the result decompresses to `raw`. This is for blocks that the verification of a new pack
+ * checks only by their digest.
+ */
 export function compressChecked(raw: Uint8Array, level: number): Compressed {
   const compressed = compress(raw, level);
   if (compressed.bytes === raw) return compressed;
@@ -155,7 +158,7 @@ export interface Block extends KeyRange {
   readonly offset: number;
   readonly length: number;
   readonly sha256: Uint8Array;
-  /** In a head table: the earliest `dueMs` of its entries. */
+  /** In a head table: the earliest time at which any path in this block is due for a retention check. */
   readonly dueMs: number;
   /** The number of its block of parity; 0 or undefined for none. */
   readonly parity?: number;

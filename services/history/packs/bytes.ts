@@ -5,7 +5,10 @@ export const sha256Of = (bytes: Uint8Array): Buffer => hash("sha256", bytes, "bu
 
 export const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
-/** Copies `parts` into memory of its own. A view would keep its whole buffer alive, and send all of it to a thread. */
+/**
+ * Concatenates `parts` into a buffer that shares no memory. A view of a larger buffer would keep that whole buffer
+ * alive, and posting the view to a thread would copy the whole buffer.
+ */
 export function concatenated(parts: readonly Uint8Array[]): Buffer {
   const all = Buffer.allocUnsafeSlow(parts.reduce((sum, part) => sum + part.length, 0));
   let at = 0;
@@ -16,7 +19,7 @@ export function concatenated(parts: readonly Uint8Array[]): Buffer {
   return all;
 }
 
-/** Fewer bytes than `length` where the file ends. */
+/** Reads `length` bytes at `position`, or fewer if the file ends first. */
 export async function readAt(handle: Handle, position: number, length: number): Promise<Buffer> {
   const bytes = Buffer.allocUnsafeSlow(length);
   return bytes.subarray(0, await handle.read(bytes, position));

@@ -4,10 +4,13 @@ import { freeBuffer } from "../../model/spent-buffers.js";
 /** Contents up to this size are one chunk. */
 export const WHOLE_BYTES_MAX = 64 * 1024;
 
-/** Holds two of the largest chunks. */
+/** The size of the chunker's input buffer: twice the maximum size of a chunk. */
 const PENDING_BYTES = 512 * 1024;
 
-/** Splits one content of `sizeBytes` as its parts arrive. A chunk is valid until the next one is asked for. */
+/**
+ * Streaming content-defined chunking of one content of `sizeBytes`. A yielded chunk is a view of an internal buffer,
+ * and is valid only until the next chunk is requested.
+ */
 export class Chunker implements Disposable {
   private readonly bits: number;
   private readonly pending: Buffer;
@@ -18,7 +21,7 @@ export class Chunker implements Disposable {
     this.pending = Buffer.allocUnsafeSlow(Math.min(sizeBytes, PENDING_BYTES));
   }
 
-  /** Yields the chunks that no later part can change. */
+  /** Takes the next part of the content, and yields chunks whose boundaries are final. */
   *add(part: Uint8Array): Generator<Uint8Array> {
     for (let at = 0; at < part.length; ) {
       if (this.pendingBytes === this.pending.length) yield* this.split(false);
@@ -29,7 +32,7 @@ export class Chunker implements Disposable {
     }
   }
 
-  /** Yields the other chunks. */
+  /** Yields the remaining chunks. Call it after the last part. */
   end(): Generator<Uint8Array> {
     return this.split(true);
   }
@@ -54,8 +57,9 @@ export class Chunker implements Disposable {
 export const ANCHOR_BYTES = 32;
 
 /**
- * Where ranges of ANCHOR_BYTES begin whose rolling hash starts with `bits` zeros, about one in 2 ** `bits`. Unlike the
- * end of a chunk, an anchor does not depend on the one before it, so a search may begin anywhere.
+ * Returns the offsets of "anchors", the sample points by which the delta encoder finds matches. An anchor is a range of
+ * ANCHOR_BYTES whose rolling hash starts with `bits` zero bits, so there is about one in 2 ** `bits` bytes. Unlike
+ * chunking, the search for anchors need not start at the beginning of the content.
  */
 export function anchorsIn(bytes: Uint8Array, bits: number): number[] {
   const anchors: number[] = [];

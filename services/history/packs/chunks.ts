@@ -3,7 +3,7 @@ import { freeBuffer } from "../../model/spent-buffers.js";
 import type { BlockWriter } from "./block-writer.js";
 import type { PackLocation } from "./entries.js";
 
-/** A path's new chunks are buffered up to this size for sorting. */
+/** How many bytes of one path's new chunks are buffered, so that they can be reordered (see `Chunks`). */
 const WINDOW_BYTES_MAX = 32 * 1024 * 1024;
 /** The size of each buffer: four times the largest chunk. */
 const SLAB_BYTES = 1024 * 1024;
@@ -20,7 +20,7 @@ export interface Chunk {
  * same region thus become adjacent in a block, and zstd stores little more than their differences.
  */
 export class Chunks {
-  /** Set while a path has a single content. Its chunks come in their order, and need not wait. */
+  /** Set while the current path has only one content. There is nothing to reorder then, so chunks are not buffered. */
   areInOrder = false;
   private readonly known = new Map<string, Chunk>();
   private window: { chunk: Chunk; bytes: Uint8Array }[] = [];

@@ -4,22 +4,25 @@ import { type Block, BlockKind } from "./block.js";
 import { PackDamagedError, type Piece } from "./pack.js";
 import type { PackFile } from "./pack-file.js";
 
-/** How far the read-ahead goes in one pack. */
+/** How many blocks of a pack are read ahead. */
 const AHEAD_BLOCKS = 6;
-/** Blocks that were read ahead and are not used yet, of all readers together. They take at most 3/8 of the cache. */
+/** The most blocks that may be read ahead and still unused, over all readers. That is at most 3/8 of the cache. */
 const UNUSED_BLOCKS_MAX = 12;
 
-/** Keyed by offset: in a salvaged pack, an unreadable sentinel block may have the number of an intact one. */
+/**
+ * The cache key of a block. It uses the offset, because block numbers can be ambiguous: when a damaged pack is opened,
+ * a placeholder for its unreadable part may get the number of a real block.
+ */
 const keyOf = ({ ref }: PackFile, { offset, length }: Block): string => `${ref.name}/${offset}/${length}`;
 
 /**
- * The cache of unpacked blocks of contents, with read-ahead.
+ * The cache of decompressed content blocks, with read-ahead.
  *
- * No view of a block leaves this class. So a block is freed as soon as the cache drops it. Otherwise each block would
- * reach V8's old generation, and to collect them would take longer than to digest them.
+ * Callers get only copies, never views of a block, so a block can be freed as soon as it is evicted. If blocks were
+ * left to V8, they would reach its old generation, and collecting them would cost more than hashing them.
  *
- * A pack has the contents of a tree in the order of their paths. A reader that comes from the two blocks before this
- * one is taken to be sequential, and the threads unpack the next blocks meanwhile, whichever files those belong to.
+ * A pack stores the contents of a tree in path order. If the two blocks before a requested block are cached, the reader
+ * is assumed to be sequential. Worker threads then decompress the following blocks, even those of other files.
  */
 export class ContentBlocks {
   private readonly unused = new Set<string>();
@@ -35,7 +38,7 @@ export class ContentBlocks {
     this.cache.clear();
   }
 
-  /** Copies a piece from its byte `at` on, as far as `into` has room. Returns how many bytes. */
+  /** Copies `piece`, a byte range of one block, from its offset `at` until `into` is full. Returns the byte count. */
   async copy(file: PackFile, piece: Piece, at: number, into: Uint8Array, readsAhead = false): Promise<number> {
     const outside = () => new PackDamagedError(file.ref.name, 0, "a piece lies outside its block");
     const block = file.blocks[piece.block];
@@ -46,7 +49,7 @@ export class ContentBlocks {
     const loading = raw ?? this.load(file, block);
     if (readsAhead && isFirstUse) this.readAhead(file, block);
     raw ??= await loading;
-    // The cache may have dropped the block before this call has resumed.
+    // The cache may have evicted and freed the block during the await. If so, read it again.
     if ((raw.buffer as ArrayBuffer).detached) raw = await file.read(block);
     if (piece.offset + piece.length > raw.length) throw outside();
     return raw.copy(into, 0, piece.offset + at, piece.offset + piece.length);
@@ -64,7 +67,7 @@ export class ContentBlocks {
       if (isCached(block)) continue;
       const key = keyOf(file, block);
       this.unused.add(key);
-      // A failure concerns only a reader that needs this block, and that one meets it again (I18).
+      // Ignore a failed read-ahead. A reader that needs this block loads it again, and gets the error then (I18).
       this.load(file, block).catch(() => this.unused.delete(key));
     }
   }

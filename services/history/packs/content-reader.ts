@@ -8,7 +8,10 @@ import type { PackFile } from "./pack-file.js";
 /** The most that `read` yields at once. */
 const YIELD_BYTES = 256 * 1024;
 
-/** Joins the pieces of packed contents. It throws what `Packs` throws. */
+/**
+ * Reads a packed content by concatenating its "pieces", which are byte ranges in pack blocks or in separate object
+ * files. Throws the same errors as `Packs`.
+ */
 export class ContentReader {
   private readonly blocks = new ContentBlocks();
 
@@ -19,8 +22,9 @@ export class ContentReader {
   }
 
   /**
-   * The bytes of a content from `offset` on, `limit` at most, each part in a buffer of its own. Every block is checked
-   * before it is used. `digest` is compared before the last part. By default a read of all bytes has one.
+   * Yields up to `limit` bytes of a content from `offset`, each part in its own buffer. Every block is verified before
+   * use. `digest` checks the SHA-256 of the whole content before the last part is yielded. By default, that check is
+   * made only if the whole content is read.
    */
   async *read(
     content: { readonly sha256?: Uint8Array; readonly sizeBytes: number },
@@ -56,7 +60,10 @@ export class ContentReader {
     }
   }
 
-  /** Verifies a whole loose content (one left in an object file). It has no block digests to verify a partial read. */
+  /**
+   * Verifies a "loose" content, which is stored in an object file, by reading all of it. Such a content has no block
+   * digests, so a partial read cannot be verified in any other way.
+   */
   async checkLoose(piece: Omit<Piece, "offset" | "length">, content: NonNullable<Piece["deltaBase"]>): Promise<void> {
     for await (const _part of this.read(content, [{ ...piece, offset: 0, length: content.sizeBytes }]));
   }

@@ -24,16 +24,18 @@ import type { Throttle } from "./throttle.js";
 const PART_BYTES = 64 * 1024;
 
 /**
- * Writes the deltas of one pack. Their literal bytes are appended to blocks without chunking.
+ * Writes the deltas of one pack. A delta is a list of "runs": byte ranges that are either copied from its base or
+ * stored literally. Literal bytes are appended to blocks without chunking.
  *
- * To bound chain length, a delta absorbs the runs of a base in the same pack while that base has at most twice as many
- * runs. So the run count at least doubles with each hop: n edits give at most log n hops and about n log n runs in all.
- * Each revision of an append-only log has about two runs.
+ * To keep chains short, a delta "absorbs" a base that is a delta in the same pack: it takes over the runs that it
+ * needs, and refers to that base's own base. This repeats while the base has at most twice as many runs as the delta.
+ * So the run count at least doubles with each hop of a chain, and n edits give at most log n hops and about n log n
+ * runs in all. Each revision of an append-only log has about two runs.
  */
 export class DeltaWriter {
   /** The delta table, sorted by base and then by dependent. */
   readonly table = new TableBuilder();
-  /** All literal bytes, in the order of the pack, to read them back. */
+  /** The locations of all literal bytes, in pack order, for verifying the finished pack. */
   private readonly locations: Run<number>[] = [];
   private crc = 0;
   private readonly added = new Map<string, StoredDelta>();
@@ -52,7 +54,9 @@ export class DeltaWriter {
   ): Promise<StoredDelta> {
     const locations = await this.place(own);
     let ownBytes = 0;
-    // `compose` resolves the runs without a source. To resolve the literal runs, give base runs the dummy source -1.
+    // Map the literal runs to their locations in the pack with `compose`. That function maps the runs that have no
+    // source, which are normally those copied from the base. So swap the roles for this call: literal runs get no
+    // source, and base runs get the dummy source -1.
     const swapped = given.map((run) => {
       if (isFromBase(run)) return { source: -1, offset: run.offset, length: run.length };
       ownBytes += run.length;
@@ -75,7 +79,7 @@ export class DeltaWriter {
     return delta;
   }
 
-  /** The literal bytes of all deltas, as one content. */
+  /** The checksum and locations of the literal bytes of all deltas, so that they can be verified like one content. */
   written(): WrittenBytes {
     const locations = this.locations.map(({ source, offset, length }) => ({ block: source!, offset, length }));
     return { crc: this.crc, locations };

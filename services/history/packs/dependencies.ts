@@ -5,7 +5,7 @@ import type { Work } from "./work.js";
 
 export interface PackDependencies {
   readonly volume: Volume;
-  /** The first encrypts new packs. */
+  /** The keys with which packs can be decrypted. New packs are encrypted with the first key. */
   readonly keys: readonly PackKey[];
   readonly work: Work;
   /** Called for damage that has caused no data loss so far. */

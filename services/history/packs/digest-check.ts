@@ -1,14 +1,19 @@
 import { createHash, type Hash } from "node:crypto";
 import { sha256Of } from "./bytes.js";
 
-/** Compares the parts of a whole content with its SHA-256. It outlives a read that has to resume in another pack. */
+/**
+ * Verifies the SHA-256 of a content that is read in parts. It is a separate object so that its state survives when a
+ * pack is replaced during the read, and the read resumes in the new pack.
+ */
 export class DigestCheck {
-  /** Undefined for a content of one part, for which a Hash object costs more than the hashing. */
+  /** Created at the first `add`. A content of one part is hashed in one call, which is cheaper than creating a Hash. */
   private hash: Hash | undefined;
 
   private constructor(private readonly sha256: Uint8Array) {}
 
-  /** Undefined for a range, and for bytes without a digest. */
+  /**
+   * A check for a read from `from` to `to`. Undefined if that is not the whole content, or the content has no digest.
+   */
   static of(content: { readonly sha256?: Uint8Array; readonly sizeBytes: number }, from: number, to: number) {
     return content.sha256 && from === 0 && to >= content.sizeBytes ? new DigestCheck(content.sha256) : undefined;
   }

@@ -12,7 +12,10 @@ import { decodeRevisionId, encodeRevisionId } from "../../storage/journal/stored
 import type { DeltaBody, PackedBody, PackedChange, PackedPath, PackRef, Piece } from "./pack.js";
 import { stamped, stampOf } from "./stamp.js";
 
-/** The parts of one receipt sort consecutively. */
+/**
+ * The key of a receipt, the record that a pack keeps of each operation. A large transaction's receipt has several
+ * parts, whose keys sort consecutively.
+ */
 export const receiptKey = (operation: OperationId, part = 0): string =>
   part === 0 ? operation : `${operation}/${String(part).padStart(6, "0")}`;
 
@@ -129,6 +132,9 @@ export function decodeChange(value: Uint8Array, pack: PackRef): PackedChange {
   };
 }
 
-/** Bytes that each encoded record of `operation` contains: its field `operation_id`. */
+/**
+ * The protobuf encoding of the field `operation_id`. Every record of `operation` contains these bytes, so a search can
+ * skip other records without decoding them.
+ */
 export const operationMarkerOf = (operation: OperationId): Buffer =>
   Buffer.from(`\n${String.fromCharCode(operation.length)}${operation}`, "latin1");

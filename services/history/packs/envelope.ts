@@ -33,7 +33,7 @@ export function encodePackHeader(
   header.writeUInt16LE(VERSION, 8);
   header.writeUInt16LE((key ? ENCRYPTED : 0) | (order === BY_PATH ? IN_PATH_ORDER : 0), 10);
   header.writeUInt32LE(key?.id ?? 0, 12);
-  // A volume's id is a ULID, too.
+  // A volume id is a ULID, like the id of an incarnation (a run of a replica), so the same encoder serves both.
   header.set(incarnationBytes(volumeId as IncarnationId), 16);
   header.set(incarnationBytes(incarnation), 32);
   header.writeBigUInt64LE(BigInt(sequence), 48);
@@ -54,7 +54,7 @@ export function keyIdOf(header: Buffer): number | undefined {
   return (header.readUInt16LE(10) & ENCRYPTED) === 0 ? undefined : header.readUInt32LE(12);
 }
 
-/** For a sound header. */
+/** The sort order of the pack's revision table. The header must have been verified. */
 export const orderOf = (header: Buffer): KeyOrder => (header.readUInt16LE(10) & IN_PATH_ORDER ? BY_PATH : BY_HASH);
 
 /** The key of the pack with this sound header; undefined for a plain pack. Throws PackRefusedError. */
@@ -68,11 +68,11 @@ export function openHeader(pack: string, header: Buffer, keys: readonly PackKey[
   return keyOfPack(key, header);
 }
 
-/** Where the directory is. */
+/** The end of a pack. It locates the directory, the block that lists all other blocks. */
 export interface Trailer {
   readonly offset: number;
   readonly length: number;
-  /** The directory's number, which is the count of all other blocks. */
+  /** The block number of the directory, which equals the number of blocks that it lists. */
   readonly block: number;
   /** SHA-256 of the pack's header followed by the directory block. */
   readonly sha256: Uint8Array;

@@ -6,7 +6,10 @@ import { PackDamagedError, PackMissingError, PackRefusedError } from "./pack.js"
 export const isPackDamage = (error: unknown): error is PackDamagedError | PackMissingError =>
   error instanceof PackDamagedError || error instanceof PackMissingError;
 
-/** Maps a failure of a pack that the manifest names to the error for the rest of the service. */
+/**
+ * Converts a pack error into the error that the rest of the service handles. Use it only for packs in the current
+ * manifest, since it treats a missing pack as damage.
+ */
 export function fromPack(error: unknown): unknown {
   if (isPackDamage(error)) return new HistoryDamagedError(error.message, { cause: error });
   if (!(error instanceof PackRefusedError)) return error;
@@ -19,7 +22,7 @@ export function ignorePackDamage(error: unknown): undefined {
   return undefined;
 }
 
-/** The first answer of any pack. A pack that fails matters only if no other has the answer. */
+/** Calls `ask` for each pack, and returns the first result. An error is thrown only if no other pack has a result. */
 export async function firstOf<Pack, T>(packs: readonly Pack[], ask: (pack: Pack) => Promise<T | undefined>) {
   const failures: unknown[] = [];
   for (const pack of packs) {

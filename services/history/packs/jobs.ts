@@ -1,6 +1,6 @@
 import { compressChecked, decompress, isBlockIntact, seal, sealCompressed, sumRanges, unseal } from "./block.js";
 
-/** The steps that take processor time. They are pure functions, so any thread can run them. */
+/** The CPU-heavy operations on pack blocks. They are pure functions, so any thread can run them. */
 const JOBS = { seal, sealCompressed, isSound: isBlockIntact, unseal, sumRanges, compressChecked, decompress };
 export type PackJobs = typeof JOBS;
 
@@ -11,7 +11,7 @@ export interface PackJob {
 
 export const runJob = ({ name, values }: PackJob): unknown => Reflect.apply(JOBS[name], undefined, values);
 
-/** The buffers of a value or a result of a job: its own, or those of its fields. */
+/** The buffers in an argument or a result of a job, which is either a byte array or an object with such fields. */
 export function buffersIn(value: unknown): ArrayBuffer[] {
   const views = value instanceof Uint8Array ? [value] : Object.values(value ?? {});
   return views.flatMap((each) => (each instanceof Uint8Array ? (each.buffer as ArrayBuffer) : []));

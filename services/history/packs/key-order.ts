@@ -8,13 +8,16 @@ const KEY_BYTES_MAX = 255;
 const PATH_BYTES_MAX = KEY_BYTES_MAX - HASH_BYTES - REVISION_BYTES;
 
 /**
- * How a pack sorts its table of revisions. A key is a prefix that stands for the path, and then the revision. No prefix
- * is the beginning of another one, so the entries of a path are adjacent, and sorted by revision.
+ * How a pack sorts its table of revisions: by path, or by the hash of the path. A key is a prefix that stands for the
+ * path, and then the revision. No prefix is the beginning of another, so the entries of a path are adjacent, and sorted
+ * by revision.
  *
- * Walks of live trees and head tables go by path. In path order, such a pass moves through each pack from front to end,
- * so with one cached block for each pack it unpacks each block once, however the paths are spread over the packs. In
- * hash order it needs whole tables in the cache. Sorting the lookups in batches does not replace that: after many small
- * captures each pack has paths from the whole tree, and each batch meets nearly all blocks.
+ * Path order is faster for tree walks, which visit paths in sorted order. A walk then reads each pack from front to
+ * end, and with one cached block per pack it decompresses each block once. In hash order the reads are random, so whole
+ * tables must fit into the cache.
+ *
+ * Sorting each batch of lookups by hash would not solve that. After many small captures, each pack has paths from all
+ * over the tree, and each batch touches nearly all blocks.
  */
 export interface KeyOrder {
   prefixOf(path: FilePath): string;
@@ -26,7 +29,10 @@ export const BY_HASH: KeyOrder = {
   prefixIn: (key) => key.slice(0, HASH_BYTES),
 };
 
-/** Needs the feature `path-order`. No path has a zero byte. A long path is cut, and its hash tells it from others. */
+/**
+ * Path order, which needs the format feature `path-order`. The prefix is the path and a zero byte, which no path
+ * contains. A path that is too long is truncated, and its hash is appended to keep the prefix unique.
+ */
 export const BY_PATH: KeyOrder = {
   prefixOf(path) {
     const bytes = Buffer.byteLength(path) === path.length ? path : Buffer.from(path).toString("latin1");
@@ -40,7 +46,7 @@ export const BY_PATH: KeyOrder = {
 
 const scratch = Buffer.alloc(KEY_BYTES_MAX);
 
-/** The key of a change in the table of revisions. Revision 0 is the entry of the path itself. */
+/** The key of a change in the table of revisions. Revision 0 is the key of the path's own metadata entry. */
 export function revisionKey(prefix: string, revision: number): string {
   const at = scratch.write(prefix, "latin1");
   scratch.writeUInt32BE(Math.floor(revision / 2 ** 32), at);
@@ -55,6 +61,6 @@ export function keysOf(order: KeyOrder, path: FilePath, first: number, last = Nu
 
 export const isPathKey = (key: string): boolean => key.endsWith("\0\0\0\0\0\0\0\0");
 
-/** For a key of the delta table, which is in hash order in every pack. */
+/** Extracts the base's revision number from a key of a pack's delta table. That table is always in hash order. */
 export const deltaBaseRevisionIn = (key: string): number =>
   Number(Buffer.from(key, "latin1").readBigUInt64BE(HASH_BYTES));

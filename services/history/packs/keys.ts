@@ -20,6 +20,9 @@ export function parseKeys(text: string): PackKey[] {
   return keys;
 }
 
-/** The key of one pack. Its header names an operation that is used once, so no two packs share a key. */
+/**
+ * Derives the encryption key of one pack from its header. The header contains an operation id that is never reused, so
+ * no two packs share a key.
+ */
 export const keyOfPack = ({ secret }: PackKey, header: Uint8Array): Uint8Array =>
   new Uint8Array(hkdfSync("sha256", secret, header.subarray(16, 56), "safefile pack 1", 32));

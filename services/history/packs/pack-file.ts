@@ -22,12 +22,15 @@ import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, type PackRef } fro
 import { asKey } from "./table.js";
 import { giveUp, inline } from "./work.js";
 
-/** A block up to this size is decompressed in less time than a round trip to a thread takes. */
+/** Blocks up to this size are decompressed on the event loop, which is faster than a round trip to a worker thread. */
 const INLINE_BYTES_MAX = 96 * 1024;
-/** The blocks of tables are no larger than this when they are stored. */
+/** Stored blocks up to this size are read with a single `readPiece` call. The size is chosen to cover table blocks. */
 const PIECE_BYTES_MAX = 32 * 1024;
 
-/** A pack whose directory was read and checked. It keeps no descriptor, so a removed pack frees its space at once. */
+/**
+ * A pack whose directory (its list of blocks) was read and verified. It keeps no file descriptor open, so deleting the
+ * pack frees its space at once.
+ */
 export class PackFile {
   private readonly byKind: Map<BlockKind, Block[]>;
 
@@ -41,7 +44,10 @@ export class PackFile {
     this.byKind = Map.groupBy(this.blocks, ({ kind }) => kind);
   }
 
-  /** Follows the digests from `ref` over the trailer to header and directory. It trusts no byte before its digest. */
+  /**
+   * Opens a pack, and verifies each part before using it. `ref` has the digest of the trailer, and the trailer has the
+   * digest of the header and the directory.
+   */
   static open(dependencies: PackDependencies, ref: PackRef): Promise<PackFile> {
     return withFile(dependencies.volume, ref, async (handle) => {
       const trailerAt = ref.sizeBytes - TRAILER_BYTES;
@@ -59,8 +65,9 @@ export class PackFile {
   }
 
   /**
-   * Opens a pack that `open` refuses. A damaged header is made again, and blocks are found without a directory. It
-   * needs no `ref.sha256`. Throws PackDamagedError if the header is damaged together with directory or trailer.
+   * Opens a pack that `open` refuses. It reconstructs a damaged header, or finds the blocks by scanning if the
+   * directory or trailer is damaged. The scan works without a valid `ref.sha256`. Throws PackDamagedError if both kinds
+   * of damage occur together.
    */
   static salvage(dependencies: PackDependencies, ref: PackRef): Promise<PackFile> {
     return withFile(dependencies.volume, ref, async (handle) => {
@@ -87,7 +94,9 @@ export class PackFile {
     return this.byKind.get(kind) ?? [];
   }
 
-  /** The raw bytes of a block, from the volume; a damaged one is made from its parity, if it has any. */
+  /**
+   * Reads, decrypts and decompresses a block. A damaged block is reconstructed from its parity block, if it has one.
+   */
   async read(block: Block): Promise<Buffer> {
     try {
       const stored = await this.stored(block);
@@ -160,7 +169,8 @@ export class PackFile {
 
   private stored({ offset, length }: Block): Promise<Buffer> {
     const { volume } = this.dependencies;
-    // One call instead of open, read and close, which dominate a lookup. On a network volume it would bypass caches.
+    // `readPiece` is one call instead of three (open, read and close), whose overhead dominates a lookup. It is not
+    // used on a network volume, where it would bypass the client's caches.
     if (historyOf(volume).kind === "local" && length <= PIECE_BYTES_MAX)
       return onFile(volume, this.ref, async (file) => asBuffer(await volume.readPiece(file, length, offset)));
     return withFile(volume, this.ref, (handle) => readAt(handle, offset, length));
@@ -184,7 +194,10 @@ function blocksIn({ name }: PackRef, stored: Buffer, trailer: Trailer, key: Uint
   });
 }
 
-/** Builds a reference to an unlisted pack from its own trailer. Only its content digests can authenticate it. */
+/**
+ * Builds a reference to a pack that the manifest does not list, from the pack's own trailer. No outside digest confirms
+ * that this is the right file, so callers must rely on the digests of its contents.
+ */
 export function refOf(volume: Volume, name: string): Promise<PackRef> {
   return withFile(volume, { name }, async (handle) => {
     const { sizeBytes } = await handle.stat();
@@ -203,7 +216,7 @@ function withFile<T>(volume: Volume, ref: Pick<PackRef, "name">, use: (handle: H
 }
 
 async function onFile<T>(volume: Volume, { name }: Pick<PackRef, "name">, use: (file: Name) => Promise<T>): Promise<T> {
-  // A repair also reads packs in `found/`.
+  // A name with a slash is a path below `.safefile/`. A repair uses that to read quarantined packs in `found/`.
   const file = volume.control(name.includes("/") ? name : `${PACKS_DIRECTORY}/${name}`);
   try {
     // Retry on a stale handle: a repair may replace a pack under the same name.

@@ -7,16 +7,16 @@ import type { PackFile } from "./pack-file.js";
 const RECENT_MAX = 4;
 
 /**
- * What earlier reads have shown of where paths lie. A capture or a transaction of a large tree has hundreds of packs,
- * each with one range of paths, and a lookup must not ask them all. The manifest cannot list these ranges, because it
- * is not encrypted.
+ * Remembers which range of paths each opened pack covers, and which packs had the latest hits. Storing a large tree
+ * produces hundreds of packs with one range each, and a lookup should not search them all. The ranges cannot be kept in
+ * the manifest, because that is not encrypted and would reveal path names.
  */
 export class PackHints {
-  /** The prefixes of the first and the last key of each opened pack in path order. */
+  /** The first and the last path, as key prefixes, of each opened pack that is sorted by path. */
   private readonly ranges = new WeakMap<PackRef, { readonly first: string; readonly last: string }>();
   private recent: readonly string[] = [];
 
-  /** `file` must have a sound directory. */
+  /** Records the path range of a pack. `file` must not be a salvaged pack, whose list of blocks may be incomplete. */
   noteOpened(ref: PackRef, file: PackFile): void {
     if (file.order !== BY_PATH || this.ranges.has(ref)) return;
     const blocks = file.blocksOf(BlockKind.revisions);

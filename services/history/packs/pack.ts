@@ -5,9 +5,14 @@ import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { RevisionPeriod } from "../../storage/journal/packed.js";
 
-/** Identifies a pack. Its digest covers every byte, through the trailer and the directory. */
+/**
+ * Identifies a pack. `sha256` covers the whole file indirectly: the trailer has the digest of the header and the block
+ * directory, and the directory has the digest of each block.
+ */
 export interface PackRef {
-  /** Its name in `history/packs/`. The pack does not contain it, so a link under another name reads the same. */
+  /**
+   * The file name in `history/packs/`. The name is not stored inside the pack, so the file can be renamed or linked.
+   */
   readonly name: string;
   readonly sizeBytes: number;
   /** SHA-256 of its trailer. */
@@ -25,13 +30,16 @@ export interface Piece {
   readonly block: number;
   readonly offset: number;
   readonly length: number;
-  /** The bytes lie in this object instead, and `block` means nothing (history/writers/loose.ts). */
+  /** Set if the bytes are in this separate content file. `block` is then unused (history/writers/loose.ts). */
   readonly object?: string;
   /** The digest and size of that object's content, set when a delta references the piece. */
   readonly deltaBase?: { readonly sha256: Uint8Array; readonly sizeBytes: number };
 }
 
-/** A body stored as a delta. The source of a literal run is a block of `pack`. `Layouts` resolves it into pieces. */
+/**
+ * A content that is stored as a delta. Each run is a byte range, either of the base or of the block of `pack` whose
+ * number is the run's `source`. `Layouts` resolves the runs into pieces.
+ */
 export interface DeltaBody {
   readonly pack: PackRef;
   readonly deltaBase: RevisionId;
@@ -53,13 +61,18 @@ export interface CoveredRange {
   readonly baseOperation: OperationId;
   /** Retention has removed these revisions. */
   readonly isRemoved?: boolean;
-  /** For removed revisions: the generation in which `first` was packed. Snapshots since then may refer to the range. */
+  /**
+   * For removed revisions: the manifest generation in which `first` was packed. A read of a snapshot uses it to tell
+   * whether the snapshot's revision may be among the removed ones.
+   */
   readonly firstGeneration?: number | undefined;
 }
 
-/** The change of one path: one revision, or two with an external change. */
+/** The change of one path. It makes one revision, or two if it also records an earlier write by an external program. */
 export interface PackedChange<Body = PackedBody> {
-  /** Has exactly one change. A pack stores its contents without their bodies, as `withoutBytes` does. */
+  /**
+   * The operation's record, reduced to this one change. It describes the contents, but does not contain their bytes.
+   */
   readonly record: OperationRecord;
   /** The body of the change's own revision; empty if it has no content. */
   readonly body: Body;

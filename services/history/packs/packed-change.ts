@@ -1,15 +1,20 @@
+/** Helpers for the changes in a pack. The bytes of a packed content are a list of "pieces": byte ranges in blocks. */
+
 import type { Content } from "../../model/content.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
 import { isDelta, type PackedBody, type PackedChange, type Piece } from "./pack.js";
 
 /**
- * Only short piece lists are remembered, since record caches do not budget for them. For larger contents, a second
- * lookup is negligible next to reading the data.
+ * The most pieces that `locations` remembers for one content, since no cache accounts for that memory. The pieces of a
+ * larger content are looked up again, which is negligible next to reading its data.
  */
 const PIECES_KEPT_MAX = 8;
 
-/** Keyed by `ObjectBody.packed`. Kept outside `Content`, so that a revision compares equal whichever pack held it. */
+/**
+ * The pieces of the contents that `recordOf` has returned, keyed by their `body.packed` object. They are kept outside
+ * `Content`, so that a revision compares equal whichever pack it came from.
+ */
 const locations = new WeakMap<object, readonly Piece[]>();
 
 /**
@@ -18,14 +23,14 @@ const locations = new WeakMap<object, readonly Piece[]>();
 export const piecesSeenOf = ({ body }: Content): readonly Piece[] | undefined =>
   "object" in body && body.packed ? locations.get(body.packed) : undefined;
 
-/** A pack holds each change of an operation as a record of its own. */
+/** The only change in a packed record. A pack stores each change of an operation as a separate record. */
 export const changeIn = ({ record }: { readonly record: OperationRecord }): PathChange =>
   record.changes[0] as PathChange;
 
 export const externalOf = ({ external }: PathChange): Content | undefined =>
   external?.deleted === false ? external.content : undefined;
 
-/** The record of a packed change, with bodies that the store can read. */
+/** The record of a packed change. Each content gets a `body` that tells the content store to read it from the packs. */
 export function recordOf({ record, body: own, externalBody }: PackedChange): OperationRecord {
   const change = changeIn({ record });
   const { path, revision, content, external } = change;

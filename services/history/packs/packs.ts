@@ -1,3 +1,9 @@
+/**
+ * A pack has content blocks and three sorted tables. The revision table has each path's changes. The receipt table has
+ * one record ("receipt") for each operation. The delta table maps each delta base to the revisions that depend on it.
+ * The pack's "directory" lists all its blocks.
+ */
+
 import { fromBinary } from "@bufbuild/protobuf";
 import { LRUCache } from "lru-cache";
 import { RevisionIdSchema } from "../../gen/safefile/storage/v1/storage_pb.js";
@@ -30,7 +36,10 @@ import { inThread, type Work } from "./work.js";
 
 const DIRECTORIES_BYTES_MAX = CACHES.packDirectories.limit;
 const DIRECTORY_ENTRY_BYTES = 200;
-/** Minimum cache charge per directory, so that those of small, merged-away packs do not pile up. */
+/**
+ * A fixed size that the cache adds for each directory. It limits the number of entries, so that the tiny directories of
+ * packs that were merged long ago do not pile up.
+ */
 const DIRECTORY_BYTES_MIN = 128 * 1024;
 
 /** The cache of decoded receipts: its capacity, and how many changes a receipt needs to be cached. */
@@ -43,7 +52,7 @@ export interface DeltaBaseKeys extends KeyRange {
 }
 
 export interface ScanOptions {
-  /** With it, damaged blocks are skipped. A damaged directory is thrown all the same. */
+  /** If set, damaged blocks are reported here and skipped. A damaged directory still throws. */
   readonly onDamage?: ((error: PackDamagedError) => void) | undefined;
   readonly throttle?: Throttle | undefined;
 }
@@ -59,15 +68,18 @@ export class Packs implements PackDependencies {
   readonly contents: ContentReader = new ContentReader(this);
   private readonly tables = new Cache<string, Buffer>("packTables", { unitsOf: ({ buffer }) => buffer.byteLength });
   /**
-   * The sweep asks for the receipt of each object, and one move may have a thousand. Held weakly, so they need no
-   * budget.
+   * A cache of large decoded receipts. Garbage collection looks up a receipt once for each content file of its
+   * operation, and one move may have a thousand. The references are weak, so the cache needs no memory budget.
    */
   private readonly decoded = new LRUCache<string, WeakRef<OperationRecord>>({ max: DECODED_MAX });
 
   constructor(
     readonly volume: Volume,
     options: { readonly keys?: readonly PackKey[] | undefined; readonly work?: Work | undefined } = {},
-    /** With it, a pack whose header, directory or trailer is damaged is opened from its other parts (I18). */
+    /**
+     * If set, a damaged header, directory or trailer is reported here, and the pack is opened from its other parts
+     * (I18).
+     */
     readonly onDamage?: ((error: PackDamagedError) => void) | undefined,
   ) {
     this.keys = options.keys ?? [];
@@ -84,7 +96,9 @@ export class Packs implements PackDependencies {
     for (const cache of [this.files, this.contents, this.tables]) cache.clear();
   }
 
-  /** Drops the blocks of contents. Those of replaced packs may have purged bytes. */
+  /**
+   * Empties the cache of content blocks. After a purge, cached blocks of replaced packs may still hold purged bytes.
+   */
   emptyCaches(): void {
     this.contents.clear();
   }
@@ -96,22 +110,23 @@ export class Packs implements PackDependencies {
       this.hints.noteOpened(ref, file);
       return file;
     } catch (error) {
-      // A head table is built again instead.
+      // A damaged head table (`.heads`) is not salvaged, since it can be rebuilt from the packs.
       if (!this.onDamage || !(error instanceof PackDamagedError) || ref.name.endsWith(".heads")) throw error;
       this.onDamage(error);
-      // Under another key, so that the next call notices when the file is back from a backup.
+      // Cache the salvaged pack under a different key. The next call then tries a normal open again, and notices if the
+      // file was restored from a backup.
       return await this.files.load(`${ref.name} salvaged`, () => PackFile.salvage(this, ref));
     }
   }
 
-  /** The change of `path` that made a revision, its own or an external one, or that an operation made. */
+  /** Finds a change of `path` by a revision that it has recorded, by the operation that made it, or by both. */
   async find(
     ref: PackRef,
     path: FilePath,
     { revision, operation }: { readonly revision?: number | undefined; readonly operation?: OperationId | undefined },
   ): Promise<PackedChange | undefined> {
     const file = await this.file(ref);
-    // An external revision is in the entry of the revision after it.
+    // A revision that an external program made is stored in the entry of the next revision, so search that key too.
     const keys =
       revision === undefined
         ? keysOf(file.order, path, 1)
@@ -124,7 +139,8 @@ export class Packs implements PackDependencies {
       for (const { key, value } of entriesInBlock(raw, keys.firstKey)) {
         if (key > keys.lastKey) break;
         if (signature && !value.includes(signature)) continue;
-        // A copy: the record points into its bytes, and in a cache it would keep the whole block.
+        // Decode from a copy. The record keeps views of its input, so caching it would otherwise keep the whole block
+        // alive.
         const found = decodeChange(concatenated([value]), ref);
         const change = found.record.changes[0]!;
         if (operation !== undefined && found.record.operation !== operation) continue;
@@ -169,8 +185,8 @@ export class Packs implements PackDependencies {
   }
 
   /**
-   * All paths, in key order. A path with entries in a skipped block reports no ranges, so that its lost revisions are
-   * not mistaken for removed ones.
+   * Yields all paths in key order. If a damaged block had entries of a path, that path's `ranges` (its summary of held
+   * and removed revisions) is empty, so that lost revisions are not mistaken for removed ones.
    */
   async *paths(ref: PackRef, scan: ScanOptions = {}): AsyncGenerator<PackedPath> {
     for await (const stored of this.storedPaths(ref, scan)) yield stored.decode();
@@ -241,7 +257,7 @@ export class Packs implements PackDependencies {
       yield stamped(decodeOperation(Buffer.from(value)), ref);
   }
 
-  /** All receipts, by their operation ids as text. */
+  /** Yields all receipts, in the lexicographic order of their operation ids. */
   async *receipts(ref: PackRef, scan: ScanOptions = {}): AsyncGenerator<OperationRecord> {
     const file = await this.file(ref);
     for (const block of file.blocksOf(BlockKind.receipts)) {
@@ -254,7 +270,7 @@ export class Packs implements PackDependencies {
     return this.contents.read(...range);
   }
 
-  /** The entry of the path itself. */
+  /** The path's metadata entry in the revision table, which is stored as revision 0. */
   private async entryOf(ref: PackRef, path: FilePath): Promise<TableEntry | undefined> {
     const file = await this.file(ref);
     const keys = keysOf(file.order, path, 0, 0);
@@ -280,7 +296,8 @@ export class Packs implements PackDependencies {
   }
 
   private cached(file: PackFile, block: Block): Promise<Buffer> {
-    // Keyed by offset: in a salvaged pack, an unreadable sentinel block may have the number of an intact one.
+    // The key uses the offset, because block numbers can be ambiguous. In a salvaged pack, the placeholder for an
+    // unreadable part may have the number of a real block.
     const key = cacheKeyOf(block, () => `${file.ref.name}/${block.offset}/${block.length}`);
     return this.tables.load(key, () => file.read(block));
   }
@@ -301,7 +318,8 @@ function cacheKeyOf(of: PackRef | Block, make: () => string): string {
 export function deltaBaseKeysOf(
   deltaBases: readonly { path: FilePath; first: number; last: number }[],
 ): DeltaBaseKeys[] {
-  // Delta keys have the dependent as a suffix, so all those of `last` sort before the bare key of `last + 1`.
+  // A key in the delta table is the base's key followed by the dependent's key. So the entries for the base `last` sort
+  // after its plain key, and the range must extend to the key of `last + 1`.
   const keys = deltaBases.map(({ path, first, last }) => ({ path, ...keysOf(BY_HASH, path, first, last + 1) }));
   return keys.sort((left, right) => (left.firstKey < right.firstKey ? -1 : 1));
 }

@@ -6,7 +6,7 @@ import { PackDamagedError } from "./pack.js";
 import type { PackFile } from "./pack-file.js";
 import type { Throttle } from "./throttle.js";
 
-/** Blocks that are read while the thread decompresses another. */
+/** How many blocks are verified concurrently, so that reading overlaps with decompression. */
 const PARALLEL = 4;
 
 /** Bytes that a writer has taken, and where it has put them. */
@@ -17,8 +17,9 @@ export interface WrittenBytes {
 }
 
 /**
- * Compares each block on the volume with its SHA-256, and the pieces of each content, joined, with its checksum. Each
- * block is decompressed once, however the contents share it. Throws PackDamagedError.
+ * Verifies each block on the volume against its SHA-256, and each content against its CRC-32C. A content's CRC is
+ * combined from the CRCs of its byte ranges, so a block is decompressed only once, even if many contents share it.
+ * Throws PackDamagedError.
  */
 export async function readBack(
   file: PackFile,
@@ -35,7 +36,7 @@ export async function readBack(
   await eachOf(file.blocks, PARALLEL, async (block) => {
     const own = ranges.get(block.number);
     if (own) sums.set(block.number, (await file.sumRanges(block, own)).reverse());
-    // `read` would mask damage by reconstructing the block from parity.
+    // A block with parity needs `check`, because `read` alone would hide damage by reconstructing the block.
     else if (block.kind === BlockKind.contents || block.parity) await file.check(block);
     if (block.kind !== BlockKind.contents) await file.read(block);
     await throttle.spend(block.length);
@@ -62,7 +63,7 @@ function times(left: number, right: number): number {
 const SHIFTS = [1 << 23];
 while (SHIFTS.length < 32) SHIFTS.push(times(SHIFTS.at(-1)!, SHIFTS.at(-1)!));
 
-/** The CRC-32C of two runs of bytes, one after the other, from that of each. */
+/** Computes the CRC-32C of the concatenation of two byte strings from their separate CRCs. */
 function joinedCrc(first: number, second: number, secondBytes: number): number {
   let shifted = first;
   for (let bit = 0; secondBytes >>> bit !== 0; bit++)

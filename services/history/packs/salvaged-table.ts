@@ -12,10 +12,12 @@ const contentsOf = ({ content, external }: PathChange) =>
   [content, external?.deleted === false ? external.content : undefined] as const;
 
 /**
- * Reconstructs lost entries of a pack's revision table (I18). Records come from receipts, which are complete until
- * their request id expires. Contents are stored back to back, so contiguous ones can be located by their digests.
+ * Reconstructs lost entries of a pack's revision table (I18). The records come from the pack's receipts, which are full
+ * copies of each operation's record until its request id expires. Receipts do not say where a content is stored. But
+ * contents lie back to back in the blocks, so an unfragmented one can be found by its size and digest.
  *
- * `sound` is the readable part of the table. The result has no ranges, and a content that was not found is "lost".
+ * `sound` is the readable part of the table. In the result, `ranges` is empty, and the body of a content that was not
+ * found is "lost".
  */
 export async function salvageTable(
   packs: Packs,
@@ -44,7 +46,8 @@ export async function salvageTable(
   for (const { record, change } of lost) {
     const body = bodyOf(contentsOf(change)[0]);
     const externalBody = bodyOf(contentsOf(change)[1]);
-    // A receipt outlives the revisions that retention has removed. Their bytes are gone, and they must not come back.
+    // A receipt also lists revisions that retention has removed, and those must not come back. So if the pack has any
+    // removed revisions (`hasGaps`), recover only the changes whose bytes were found.
     if (ref.hasGaps && (body === "lost" || body.length === 0)) continue;
     changes.set(change.path, [
       ...(changes.get(change.path) ?? []),
@@ -54,7 +57,10 @@ export async function salvageTable(
   return [...changes].map(([path, some]) => ({ path, ranges: [], changes: some }));
 }
 
-/** The pieces of the `wanted` contents and of those that are `kept`, by their digests. */
+/**
+ * Scans the content blocks for the `wanted` contents. Returns locations by digest, including the already known
+ * locations of the contents of `kept`.
+ */
 async function search(
   packs: Packs,
   ref: PackRef,

@@ -5,13 +5,17 @@ import type { PackedChange, PackedPath, PackRef } from "./pack.js";
 
 type RecordFilter = ReturnType<typeof recordFilterOf>;
 
-/** A filter for `mayMatch`. Encoded records contain digests verbatim, so three bytes rule out nearly all others. */
+/**
+ * Builds the filter for `StoredPath.mayMatch`. It has the key prefix of each path, and the first three bytes of each
+ * digest. Encoded records contain their digests verbatim, so a search for those bytes rules out most records without
+ * decoding them.
+ */
 export const recordFilterOf = (paths: Iterable<FilePath>, digests: Iterable<string>) => ({
   prefixes: new Set([...paths].flatMap((path) => [BY_HASH.prefixOf(path), BY_PATH.prefixOf(path)])),
   starts: new Set(Array.from(digests, (digest) => Buffer.from(digest, "latin1").readUIntBE(0, 3))),
 });
 
-/** The entries of a path as its pack stores them. Decoded, they take several times the memory. */
+/** The still encoded table entries of one path in a pack. Decoding is deferred, since it multiplies their memory. */
 export class StoredPath {
   constructor(
     private readonly pack: PackRef,

@@ -27,7 +27,7 @@ export interface KeyRange {
 
 export const asKey = (bytes: Uint8Array): string => asBuffer(bytes).toString("latin1");
 
-/** Where the entries begin in the blocks that were searched. */
+/** A cache of the entry offsets in each block that was searched, for binary search. */
 const starts = new WeakMap<Buffer, readonly number[]>();
 
 const valueAt = (raw: Buffer, at: number): number => at + ENTRY_HEADER_BYTES + raw.readUInt8(at);
@@ -64,8 +64,9 @@ export function blocksWith<Block extends KeyRange>(blocks: readonly Block[], wan
 /** Collects entries in any order. */
 export class TableBuilder {
   /**
-   * By the first byte of the key, so that each sort of hashes is short; paths arrive nearly sorted. Values are strings,
-   * which cost less than buffers.
+   * The entries, bucketed by the first byte of the key. For hashed keys, that splits one long sort into 256 short ones.
+   * Keys that are paths share few buckets, but arrive nearly sorted. Values are kept as strings, which cost less than
+   * buffers.
    */
   private readonly buckets = Array.from({ length: 256 }, () => new Map<string, string>());
 

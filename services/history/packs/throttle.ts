@@ -1,14 +1,14 @@
 import { yieldIfDue } from "../../model/event-loop.js";
 import { giveWayIfPausable } from "../../scheduler/waits.js";
 
-/** Timers are no more exact than this, so a shorter wait is added to the next one. */
+/** The shortest wait. Timers are not more precise than this, so a shorter wait is carried over to the next call. */
 const WAIT_MS_MIN = 2;
 /** Unused rate accumulates for at most this long, which limits the burst after a pause. */
 const CREDIT_MS = 100;
-/** A wait checks the signal this often. */
+/** The longest single sleep. A longer wait is split, so that it notices an abort. */
 const WAIT_MS_MAX = 100;
 
-/** Limits background work to `bytesPerSecond`; 0 is no limit. It also gives the event loop its turns. */
+/** Limits background work to `bytesPerSecond`; 0 is no limit. `spend` also yields to the event loop regularly. */
 export class Throttle {
   private paidUntilMs = performance.now();
 

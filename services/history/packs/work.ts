@@ -3,7 +3,7 @@ import { memory } from "../../memory/budget.js";
 import { Threads } from "../../model/threads.js";
 import { buffersIn, type PackJobs, runJob } from "./jobs.js";
 
-/** Runs compression or encryption somewhere. */
+/** Runs a CPU-heavy job on a pack block, such as compression or encryption. See `inline` and `inThread`. */
 export type Work = <Name extends keyof PackJobs>(
   name: Name,
   ...values: Parameters<PackJobs[Name]>
@@ -17,14 +17,14 @@ export function giveUp<Bytes extends Uint8Array>(bytes: Bytes): Bytes {
   return bytes;
 }
 
-/** On the event loop: for small jobs, and for simulations, whose order of steps must not depend on a thread. */
+/** Runs the job on the event loop. This is for small jobs, and for simulation tests, which must be deterministic. */
 export const inline: Work = async (name, ...values) => runJob({ name, values }) as never;
 
-/** Jobs that a thread has at once, so that it does not wait for the event loop between two of them. */
+/** How many jobs are sent to a thread in advance, so that it need not wait for the event loop between jobs. */
 const JOBS_AHEAD_MAX = 64;
 /**
- * The second thread costs about 20 MiB, so it is used only when the first has this many more jobs queued, and memory is
- * not tight.
+ * There are two worker threads. The second costs about 20 MiB, so it gets a job only if the first has at least this
+ * many more jobs queued, and memory is not short.
  */
 const BACKLOG_MIN = availableParallelism() > 1 ? 2 : Number.POSITIVE_INFINITY;
 
@@ -36,7 +36,10 @@ const options = {
 const first = { thread: new Threads(options), jobs: 0 };
 const second = { thread: new Threads(options), jobs: 0 };
 
-/** On threads of their own, not on Node's pool: the flushes of callers must not wait behind compression. */
+/**
+ * Runs the job on a dedicated worker thread. Node's own thread pool is avoided, because the fsyncs of client requests
+ * run there, and must not wait behind compression.
+ */
 export const inThread: Work = async (name, ...values) => {
   const transferList = values.flatMap(buffersIn).filter((buffer) => given.has(buffer));
   const chosen = first.jobs - second.jobs >= BACKLOG_MIN && !memory.isTight ? second : first;

@@ -1,13 +1,15 @@
-/** A thread behind `inThread`. Tinypool calls the default export for each job. */
+/**
+ * The worker thread of `inThread` (work.ts), which compresses and encrypts blocks. Tinypool calls `run` for each job.
+ */
 import { Tinypool } from "tinypool";
 import { buffersIn, type PackJob, runJob } from "./jobs.js";
 
-/** Smaller buffers may be parts of Node's shared pool, and are copied. */
+/** Whether a buffer may be transferred or freed. A smaller one may be Node's shared buffer pool, and must be copied. */
 const isLarge = ({ byteLength }: ArrayBuffer): boolean => byteLength > Buffer.poolSize;
 
 /**
- * A job leaves about a megabyte outside the heap, and hardly anything in it, so V8 sees no reason to collect. So the
- * result is transferred without a copy, and the job's arguments are freed at once.
+ * Runs a job, transfers its result without a copy, and frees its arguments at once. Garbage collection would free them
+ * too late: a job allocates about a megabyte outside the heap and almost nothing inside, so V8 rarely collects.
  */
 export default function run(job: PackJob): unknown {
   const result = runJob(job);

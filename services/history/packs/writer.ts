@@ -23,13 +23,13 @@ import { asKey, TableBuilder } from "./table.js";
 import { Throttle } from "./throttle.js";
 
 /**
- * Small, since each write to a cold path reads one block to find its newest revision. Blocks of four times the size
- * would save only a few bytes per path.
+ * The block size of the revision table. It is small, because a write to a path that has been idle reads one such block
+ * to find the newest revision. Blocks of four times the size would save only a few bytes per path.
  */
 const REVISIONS_BLOCK_BYTES = 16 * 1024;
 
 export interface PackOptions extends BlockOptions {
-  /** In `history/packs/`, which must exist. */
+  /** The pack's file name in `history/packs/`. That directory must exist. */
   readonly name: string;
   readonly throttle?: Throttle | undefined;
 }
@@ -39,7 +39,7 @@ export interface AddedContent {
   readonly digest: string;
   readonly sizeBytes: number;
   readonly chunks: readonly Chunk[];
-  /** The object that has its bytes instead of any chunk. */
+  /** Set if the bytes stay outside the pack, in the object file of this name. `chunks` is then empty. */
   readonly object?: string;
 }
 
@@ -84,19 +84,20 @@ export class PackWriter implements AsyncDisposable {
     return new PackWriter(packs, options, name, await packs.volume.create(name));
   }
 
-  /** Call this before the contents of a path, if their number is known. A single one is stored with less copying. */
+  /** Announces how many contents the next path has. Optional: with exactly one, its chunks need not be buffered. */
   expect(contents: number): void {
     this.chunks.areInOrder = contents === 1;
   }
 
   /**
-   * Takes a content; one that the pack has already is not read. Throws what `read` throws, or ContentMismatchError. The
-   * writer can go on after those, but not after a failure of its own file.
+   * Adds a content. If the pack already has it, `read` is not called. Throws what `read` throws, or
+   * ContentMismatchError. The writer stays usable after those errors, but not after a failure to write the pack.
    *
-   * `isDigested` says that `read` itself fails unless its bytes have the digest of the content.
+   * `isDigested` says that `read` verifies the content's digest itself.
    *
-   * With the `list` of a content above WHOLE_BYTES_MAX, the writer computes no digest. It must not go on after a
-   * mismatch then, since it may have stored a chunk under the digest of other bytes.
+   * `list` has precomputed chunk boundaries and digests, for a content above WHOLE_BYTES_MAX. The writer then checks
+   * only a CRC. After a mismatch with `list`, the writer must be discarded, since it may have stored a chunk under a
+   * wrong digest.
    */
   async addContent(
     { sha256, sizeBytes }: Pick<Content, "sha256" | "sizeBytes">,
@@ -109,7 +110,7 @@ export class PackWriter implements AsyncDisposable {
     if (known?.sizeBytes === sizeBytes) return known;
     const cutter = list && new ChunkCutter(list);
     using chunker = sizeBytes > WHOLE_BYTES_MAX && !cutter ? new Chunker(sizeBytes) : undefined;
-    // For a small content, a Hash object costs more than the hashing.
+    // Only large contents are hashed incrementally. A small one is hashed in one call below, which is cheaper.
     const found = chunker && !isDigested ? createHash("sha256") : undefined;
     const chunks: Chunk[] = [];
     const parts: Uint8Array[] = [];
@@ -150,7 +151,7 @@ export class PackWriter implements AsyncDisposable {
     return delta;
   }
 
-  /** Takes a block whose contents the caller has placed and checked itself, and returns its number. */
+  /** Adds a content block that the caller has assembled, compressed and verified. Returns the block's number. */
   async addBlock(block: Compressed): Promise<number> {
     await this.throttle.spend(block.bytes.length);
     return await this.blocks.addContents(block);

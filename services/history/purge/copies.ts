@@ -1,3 +1,8 @@
+/**
+ * After a purge, other revisions may still contain the purged content. This file finds those "holders", so that the
+ * purge can report them. Its collections "spill": they move to disk when they outgrow memory.
+ */
+
 import { byText } from "../../model/event-loop.js";
 import type { FilePath } from "../../model/path.js";
 import { contentAt } from "../../model/record.js";
@@ -12,9 +17,12 @@ import { asKey } from "../packs/table.js";
 import type { Archive } from "../store/archive.js";
 import { byRevision, type Named, type Numbered, sortKeyOf } from "./selection.js";
 
-/** Each pass reads the records of all packs. More indirect copies are found when the reported ones are purged. */
+/**
+ * The most passes of a search. Each reads the records of all packs, and finds copies of the copies found so far. Any
+ * copies beyond that are found when the user purges the reported ones.
+ */
 const PASSES_MAX = 4;
-/** With more digests and paths, the record filter would let most records pass. */
+/** The most digests and paths for which records are filtered before decoding. With more, most records would match. */
 const FILTERED_MAX = 50_000;
 
 interface Seen extends Numbered {
@@ -30,12 +38,13 @@ interface Holder extends Numbered {
 }
 
 /**
- * Finds the packed revisions that have the content of a purged one, or were made of it by appends and patches. Only a
- * large edit is stored as a delta, so the tables of deltas miss some.
+ * Finds the packed revisions that have the content of a purged revision, or were derived from it by appends and
+ * patches. Following stored deltas would not be enough, since not every edit is stored as a delta.
  *
- * It computes a closure: a revision is a holder if it has the digest of a holder, or is an edit that follows one. Each
- * pass joins all packed records with the digests and paths of the holders so far. Neither side need fit into memory:
- * a Bloom filter selects candidates, which are sorted, so that the exact lookups read each spilled page once.
+ * It computes a closure: a revision is a holder if it has the digest of a holder, or is an edit of a holder. Each pass
+ * joins all packed records with the digests and paths of the holders so far. Neither side of the join has to fit into
+ * memory. A Bloom filter selects candidates, and those are sorted, so that the exact lookups read each spilled page
+ * once.
  */
 export class CopySearch {
   /** Whether a damaged pack may hide more copies. */
@@ -91,7 +100,8 @@ export class CopySearch {
       await giveWay();
       for (const seen of !recordFilter || stored.mayMatch(recordFilter) ? revisionsIn(stored.decode()) : []) {
         if (seen.digest && mayHold(filter, bloomHashOf(seen.digest))) await byDigest.push(seen);
-        // `addEdits` needs all revisions of a path, which `recordFilter` guarantees only for members of `paths`.
+        // `addEdits` must get all revisions of a path or none. `recordFilter` may have dropped some revisions of a path
+        // that is not in `paths`, so false positives of the Bloom filter are excluded here.
         if (mayHold(filter, bloomHashOf(seen.path)) && (!recordFilter || (await paths.has(seen.path))))
           await byPath.push(seen.isEdit ? seen : { ...seen, digest: undefined });
       }

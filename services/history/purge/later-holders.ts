@@ -1,3 +1,5 @@
+/** When a single revision is purged, searches the later revisions of the same file for the purged bytes. */
+
 import type { RevisionId } from "../../model/delta.js";
 import { contentAt } from "../../model/record.js";
 import { type Items, mapped } from "../../model/sequences.js";
@@ -9,11 +11,14 @@ import type { HistoryDependencies } from "../dependencies.js";
 import { changeIn } from "../packs/packed-change.js";
 import { byRevision, type Named } from "./selection.js";
 
-/** Of a larger content, only the beginning is searched for. */
+/** The longest search pattern. If the purged content is larger, only this many of its first bytes are searched for. */
 const SEARCHED_BYTES_MAX = 64 * 1024;
-/** Shorter contents occur in many files by chance, so they match only at the start of a file. */
+/**
+ * The shortest pattern that may match at any offset. A shorter one would often match by chance, so it counts only at
+ * the start of a file.
+ */
 const ANYWHERE_BYTES_MIN = 8;
-/** A purge holds up compaction while it reads. */
+/** The most bytes that one search reads. There is a limit because the purge blocks compaction meanwhile. */
 const READ_BYTES_MAX = 1024 ** 3;
 
 type Parts = Pick<HistoryDependencies, "archive" | "store">;
@@ -25,8 +30,9 @@ export interface LaterHolders {
 }
 
 /**
- * Finds the later revisions of a file that contain the content of `purged`. Metadata does not reveal that after an
- * external append or a full overwrite. So this reads the contents, and must run before the removal.
+ * Finds the later revisions of a file that contain the content of `purged`. It has to read their bytes: if an external
+ * program has appended to the file, or a caller has rewritten it whole, no metadata links the revisions. So it must run
+ * before `purged` is removed.
  */
 export async function laterHoldersOf(
   parts: Parts,
@@ -60,7 +66,7 @@ async function beginningOf(parts: Parts, id: RevisionId): Promise<Buffer | undef
   return bytes.length > 0 ? bytes.subarray(0, SEARCHED_BYTES_MAX) : undefined;
 }
 
-/** Undefined once the budget is spent. */
+/** Whether the stream contains `wanted`. Undefined if the read budget runs out first. */
 async function contains(chunks: AsyncIterable<Uint8Array>, wanted: Buffer, budget: { leftBytes: number }) {
   if (budget.leftBytes <= 0) return undefined;
   let window = Buffer.alloc(0);

@@ -8,12 +8,13 @@ import { isInSnapshot } from "../manifest/snapshot-retention.js";
 import { lackingAlso, withUncaptured } from "../snapshots/captured-states.js";
 
 /**
- * Returns a predicate: whether a snapshot or hold needs any of the given changes at or below `top`. Unlike retention,
- * it ignores snapshots that exclude the path. Otherwise scheduled snapshots would keep a mistakenly captured file
- * forever.
+ * Returns a predicate: whether a snapshot, or the hold of a running restore, needs any of the given changes at or below
+ * `top`. Unlike retention, it ignores snapshots whose exclude patterns cover the path. Otherwise a file that was
+ * captured by mistake could never be purged, because each new scheduled snapshot would protect it.
  */
 export async function needsBelow({ snapshots = [] }: Manifest, top: string): Promise<Needs> {
-  // The pattern `name/` excludes all below `name`, and not a file of that name.
+  // The snapshots that exclude `top` itself, and those that exclude everything below it. The sets can differ: the
+  // pattern `name/` excludes all below `name`, but not a file of that name.
   const withoutTop = new Set<number>();
   const withoutBelow = new Set<number>();
   for (const snapshot of snapshots) {
@@ -31,9 +32,10 @@ export async function needsBelow({ snapshots = [] }: Manifest, top: string): Pro
 }
 
 /**
- * Runs `forget`, and marks `top` as uncaptured in the captured states and in snapshots made meanwhile. Otherwise a
- * restore would infer from the missing revisions that the files did not exist, and could delete them. Later snapshots
- * inherit the mark from the captured states.
+ * Runs `forget`, which removes the history of `top`. It also adds `top` to the `uncaptured` paths of the completed
+ * captures in the manifest, and of snapshots made meanwhile. Later snapshots inherit that mark from the captures.
+ * Without the mark, a restore would infer from the missing revisions that the files did not exist, and could delete
+ * them.
  */
 export async function asUncaptured({ archive }: HistoryDependencies, top: string, forget: () => Promise<void>) {
   const { manifests } = archive;
@@ -49,6 +51,6 @@ export async function asUncaptured({ archive }: HistoryDependencies, top: string
     });
   await mark();
   await forget();
-  // A capture, and a snapshot based on it, may have completed meanwhile.
+  // Mark again: a capture, and a snapshot based on it, may have completed during `forget`.
   await mark();
 }

@@ -23,13 +23,16 @@ export async function* purgePartsOf<Item>(items: Items<Item>, revisionsOf = (_: 
 
 /** The reservation of one purge in the memory budget. */
 export class PurgeMemory implements Disposable {
-  /** Once set, the purge may exceed the budget: a retry could no longer find the copies of removed revisions. */
+  /**
+   * Set when the purge begins to remove revisions. From then on it may exceed the budget instead of failing, because a
+   * second attempt could not report the copies of revisions that are already removed.
+   */
   isRemoving = false;
   private readonly admitted = drawFor(OWN_WORK, "purges");
   private admittedBytes = 0;
   private readonly further = memory.draw("purges", 0);
 
-  /** Called with the memory use of the purge's spill. Also charges for one array of `purgePartsOf`. */
+  /** Resizes the reservation to the memory that the purge's spill uses, plus one array from `purgePartsOf`. */
   readonly onHeld = (spillBytes: number): void => {
     const heldBytes = spillBytes + Math.min(spillBytes, SPILL_LIMITS.residentBytes);
     if (!this.isRemoving) {

@@ -1,3 +1,9 @@
+/**
+ * Terms: a path's "head" is its newest change. To "forget" a path is to remove its whole history, including the head.
+ * That requires "retiring" (deleting) its baton, the ownership file that each recently changed path has. A "barrier"
+ * flushes the journals of all replicas into packs.
+ */
+
 import { ArgumentInvalidError, PathNotFoundError, SafeOperationError } from "../../errors/index.js";
 import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
 import { type Items, mapped } from "../../model/sequences.js";
@@ -20,19 +26,19 @@ import { type Named, type PurgeHead, PurgeSelection, type PurgeTarget, sortKeyOf
 import { PurgeSurvey } from "./survey.js";
 import { keptForPeople, leftoversOf, suspectsOf, transfersOf } from "./traces.js";
 
-/** Enough to show where a moved tree came from. */
+/** The most entries in `Purged.formerPaths`. A few are enough to show where a moved tree came from. */
 const FORMER_PATHS_MAX = 10;
 
 export interface Purged {
   readonly removed: Removals;
-  /** By path and revision. */
+  /** The revisions that still hold purged content, sorted by path and revision. */
   readonly remaining: readonly Remaining[];
-  /** Whether `remaining` has only the first ones. */
+  /** Whether `remaining` is truncated. */
   readonly hasMoreRemaining: boolean;
   /** Names below `.safefile/` that may still hold the content. */
   readonly unreached: readonly string[];
   readonly warnings: readonly string[];
-  /** Earlier names of the files that still have revisions. */
+  /** Paths from which the purged files were moved, and under which revisions still exist. */
   readonly formerPaths: readonly FilePath[];
 }
 
@@ -113,7 +119,8 @@ export class Purge implements AsyncDisposable {
     const { dependencies, run, steps } = this;
     await steps.settle();
     const heads = await this.heads();
-    // This barrier begins after those heads have committed, so that no journal builds on a revision before them (H11).
+    // The second barrier, unless `retire` has passed one. It begins after `heads` were read, so afterwards no journal
+    // record builds on a revision older than those heads (H11).
     if (!(await this.retire(heads))) await steps.settle();
     const survey = await this.survey(heads);
     this.memory.isRemoving = true;
@@ -122,7 +129,8 @@ export class Purge implements AsyncDisposable {
     await run.withRetries(() => run.maintainTables(true));
     const { generation } = await run.manifest();
     const suspects = await suspectsOf(dependencies, survey.going);
-    // Each replica empties its caches when it reads the manifest. A copy that was made meanwhile gets into a pack.
+    // The third barrier. It makes each replica read the new manifest, and so empty its caches. It also packs any copy
+    // of the content that was made meanwhile, so that the report finds that copy.
     await steps.settle();
     const { left, isDoubtful } = await this.findLeft(heads);
     const gone = mapped(survey.named, async (each) => ((await left.has(sortKeyOf(each))) ? undefined : each));
@@ -152,7 +160,8 @@ export class Purge implements AsyncDisposable {
   /** Removes the revisions before the heads. */
   private async erase(heads: Items<PurgeHead>, { deleted }: PurgeSurvey): Promise<void> {
     const { dependencies, run, target } = this;
-    // Leave these paths to `forget`: a snapshot that excludes a path still protects its individual revisions.
+    // With `keepsLive`, skip the paths that `forget` will remove whole. `forget` ignores snapshots that exclude a path,
+    // whereas the removal of single revisions here would be blocked by those snapshots.
     using whole = await this.spill.setOf(target.keepsLive ? deleted : [], ({ path }) => [path]);
     const others = mapped(heads, async (head) => ((await whole.has(head.path)) ? undefined : head));
     await run.erasing.remove(async (manifest) =>
@@ -184,7 +193,8 @@ export class Purge implements AsyncDisposable {
       const left = this.spill.set();
       for await (const each of named) {
         await left.add(sortKeyOf(each));
-        // An unprotected revision survives if its path had a baton, or was briefly pinned.
+        // IN_USE is for a revision that has survived although nothing protects it now: during the removal, its path had
+        // a baton or the revision was pinned.
         await this.remaining.add(each, each.reason ?? "IN_USE", each.snapshots);
       }
       return { left, isDoubtful: selection.isDoubtful };
@@ -205,7 +215,10 @@ export class Purge implements AsyncDisposable {
     });
   }
 
-  /** Must precede the removal: after the rewrite, it is no longer visible which revisions shared the purged bytes. */
+  /**
+   * Collects the target revisions, and the revisions that share bytes with them. This must precede the removal, since
+   * the rewritten packs no longer show which bytes were shared.
+   */
   private survey(heads: Items<PurgeHead>): Promise<PurgeSurvey> {
     return this.run.withManifestRetry(async (manifest) => {
       using onFailure = new DisposableStack();
@@ -221,7 +234,9 @@ export class Purge implements AsyncDisposable {
     const { removed, gone, leftovers } = result;
     const copies = new CopySearch(dependencies.archive, this.spill);
     for await (const copy of copies.run(named, later.found)) await remaining.add(copy, copy.reason);
-    // Add copies first, since the first entry wins: a new file at a forgotten path reuses removed revision numbers.
+    // Keep removed revisions out of the list. This comes after the copies were added, since the first entry for a
+    // revision wins. A copy at a forgotten path may have the same revision number as a removed revision, and must still
+    // be listed.
     if (sharers.length > 0) for await (const each of gone) await remaining.exclude(each);
     for await (const each of sharers) await remaining.add(each, "SHARED_BYTES");
     const isDoubtful = result.isDoubtful || copies.isDoubtful;
@@ -229,7 +244,8 @@ export class Purge implements AsyncDisposable {
     const warnings = await transfersOf(dependencies);
     if (this.target.keepsLive)
       warnings.push("The live files stay, unprotected. Exclude them, or the next capture stores them again.");
-    // The gaps may come from an interrupted purge that the client has silently retried.
+    // Warn if some target revisions were removed earlier. An interrupted attempt of this same purge may have done that,
+    // which the user does not know if the client has retried automatically.
     if (selection.hasGaps)
       warnings.push("Retention or another purge has removed some revisions before. Their copies were not looked for.");
     const { unsearched } = later;

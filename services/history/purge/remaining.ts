@@ -1,7 +1,7 @@
 import type { Spill, SpillList } from "../../volume/spill/spill.js";
 import { byRevision, type Named, type Numbered } from "./selection.js";
 
-/** About as many entries as fit into a response. */
+/** The most revisions that `list` returns: about as many as fit into a response. */
 const LISTED_MAX = 100_000;
 
 export interface Remaining extends Numbered {
@@ -22,12 +22,12 @@ export class RemainingList {
     await this.notes.push({ path, revision, reason, snapshots });
   }
 
-  /** Notes that a revision is removed, or would be. */
+  /** Keeps a revision out of the list, because the purge has removed it, or would in a dry run. */
   async exclude({ path, revision }: Numbered): Promise<void> {
     await this.notes.push({ path, revision });
   }
 
-  /** The first ones by path and revision. */
+  /** The remaining revisions, sorted by path and revision, up to LISTED_MAX. */
   async list(): Promise<{ remaining: Remaining[]; hasMoreRemaining: boolean }> {
     const remaining: Remaining[] = [];
     let last: Numbered | undefined;

@@ -1,3 +1,8 @@
+/**
+ * Selects the revisions that a purge removes. A path's "head" is its newest revision. The head can be removed only by
+ * "forgetting" the path, which removes its whole history.
+ */
+
 import { ArgumentInvalidError, LimitExceededError } from "../../errors/index.js";
 import type { RevisionId } from "../../model/delta.js";
 import { byText } from "../../model/event-loop.js";
@@ -16,21 +21,24 @@ import type { Throttle } from "../packs/throttle.js";
 import { type ExpiredChange, lifetimesOf, packedPath, protectionOf } from "../retention/retention.js";
 import { needsBelow } from "./live-paths.js";
 
-/** Bounded because a purge cannot spill on a full volume, and then holds all its revisions in memory, compressed. */
+/**
+ * The most revisions in one purge. A purge normally spills its lists to disk, but on a full volume it must hold them in
+ * memory, compressed.
+ */
 const REVISIONS_MAX = 1_000_000;
 
 export interface PurgeTarget {
   readonly path: FilePath;
-  /** 0 for all. */
+  /** The revision to purge, or 0 for all revisions. */
   readonly revision: number;
   readonly isRecursive: boolean;
-  /** Live paths are forgotten like deleted ones. */
+  /** Also forget paths whose files still exist. The files themselves stay. */
   readonly keepsLive?: boolean | undefined;
 }
 
-/** A packed revision that a purge targets. `first` and `last` are its number. */
+/** A packed revision that a purge targets. The inherited fields `first` and `last` both equal `revision`. */
 export interface Named extends ExpiredChange, RevisionId {
-  /** Undefined without content, and for an empty file, which holds nothing. */
+  /** The content's SHA-256. Undefined if there is no content or it is empty, so that no copies are searched for. */
   readonly digest: string | undefined;
   /** Why it must be kept; undefined if it can be removed. */
   readonly reason: "NEWEST" | "PINNED" | "SNAPSHOT" | "HELD" | undefined;
@@ -112,7 +120,8 @@ export class PurgeSelection {
     for await (const head of heads) {
       const { path } = head;
       const newest = await tables.find(manifest, path);
-      // The path is forgotten by now, and may have a new file. Without a head, every pack would be asked for it.
+      // Skip a path that was forgotten since `heads` were read, and perhaps recreated. This also saves time: without a
+      // head, `packedPath` would search every pack.
       if (!newest || newest.revision < head.revision) continue;
       const { ranges, holders, isWhole } = await packedPath(dependencies, manifest, path, newest, throttle);
       this.isDoubtful ||= !isWhole;
@@ -134,7 +143,8 @@ export class PurgeSelection {
             // Skip a retained directory or tombstone: it has no content to report.
             if ((only > 0 && revision !== only) || ((isHead || keepsLive) && !content && !isGoing)) continue;
             const one = { ...lifetime, first: revision, last: revision, sizeBytes: content?.sizeBytes ?? 0 };
-            // An external revision is superseded by the same change that recorded it.
+            // If a change has two revisions, the first is the state that an external program had left. The change
+            // itself superseded that state, so the first revision's lifetime ends at the time of the change.
             const held =
               revision < lifetime.last ? { ...one, untilMs: record.timeMs, untilGeneration: one.generation } : one;
             const snapshots = snapshotsWith(manifest, held).map(({ name }) => name);
@@ -145,7 +155,8 @@ export class PurgeSelection {
                 : isProtected(held)
                   ? "HELD"
                   : undefined;
-            // With `keepsLive`, the head can be removed only with the whole path, so any protected revision keeps it.
+            // Why the head stays if the path is not forgotten. With `keepsLive`, any protected revision prevents the
+            // forgetting, so even an unprotected head stays, with the reason NEWEST.
             const ofHead = keepsLive ? (protection ?? "NEWEST") : content && "NEWEST";
             const reason = isGoing && keepsLive ? undefined : isHead ? ofHead : protection;
             const digest = content?.sizeBytes ? asKey(content.sha256) : undefined;

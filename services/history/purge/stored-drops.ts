@@ -1,3 +1,9 @@
+/**
+ * `restore --make-room` frees disk space by purging stored revisions that the restore chooses. Terms: a "hold" protects
+ * the revisions that a running restore needs, a "barrier" flushes all journals into packs, and a path's "head" is its
+ * newest revision.
+ */
+
 import { drawFor } from "../../access/call-memory.js";
 import { OWN_WORK } from "../../access/shares.js";
 import { keyOf, type RevisionId } from "../../model/delta.js";
@@ -15,12 +21,16 @@ import { sharesOf } from "../store/pack-shares.js";
 import { REVISION_BYTES } from "./purge-memory.js";
 import { type Named, PurgeSelection } from "./selection.js";
 
-/** Subtracted from the freed bytes: the marker of a removed revision is about as large as its record. */
+/**
+ * The approximate size of a revision's record. It does not count as freed, because a marker of about the same size
+ * replaces the record.
+ */
 const RECORD_BYTES = 256;
 
 /**
- * Whether a snapshot may lose revisions. Automatic snapshots may, since they can hold the damage being undone. The
- * exception is the good state of an alarm.
+ * Whether revisions may be dropped although this snapshot contains them. That is so for automatic snapshots (those with
+ * a `role`), which may hold the very damage that the restore undoes. The exception is the snapshot that an alarm keeps
+ * as the last good state before the damage.
  */
 const givesWay = ({ role }: Snapshot): boolean => role !== undefined && !(role.is === "good state" && role.finding);
 
@@ -47,7 +57,7 @@ export class StoredDrops {
       const free = await this.unprotected(manifest, heads, wanted);
       const byKey = new Map(free.map((each) => [keyOf(each), each]));
       const isFree = memberOf(free);
-      // The bytes of a delta base would only move to the revision that depends on them.
+      // Omit the base of a delta that stays. Removing the base would free nothing: its bytes would move into the delta.
       for (const { deltaBase, dependent } of await deltasOn(packs, manifest, free))
         if (!isFree(dependent)) byKey.delete(keyOf(deltaBase));
       const namedIn = (packed: Parameters<typeof changeIn>[0]) => {
@@ -72,7 +82,7 @@ export class StoredDrops {
   async erase(wanted: readonly Wanted[]): Promise<void> {
     await this.settle();
     const heads = await this.headsOf(wanted);
-    // This barrier begins after those heads have committed, so that no journal builds on a revision before them (H11).
+    // Pass a second barrier after reading the heads. Then no journal record builds on a revision older than them (H11).
     await this.settle();
     await this.run.erasing.remove(async (manifest) => {
       const going = (await this.unprotected(manifest, heads, wanted)).filter(({ isLast }) => !isLast);
@@ -91,7 +101,7 @@ export class StoredDrops {
   private async unprotected(manifest: Manifest, heads: readonly HeadEntry[], wanted: readonly Wanted[]) {
     const operations = new Map(wanted.map((each) => [keyOf(each), each.operation]));
     const isProtected = protectionOf(this.keepers(manifest));
-    // Omit the pins, which `isProtected` checks: the selection would reindex them for each path.
+    // Pass no pins, for speed: `selection.of` would build a set of all pins for each path. `isProtected` checks them.
     const selection = new PurgeSelection(this.dependencies, { ...manifest, pins: [] }, this.run.throttle);
     using drawn = drawFor(OWN_WORK, "purges");
     const found: Named[] = [];

@@ -17,12 +17,15 @@ import {
   type PurgeTarget,
 } from "./selection.js";
 
-/** `holdersOf` keeps each chunk's location. For this much content, that costs about the memory of one revision. */
+/**
+ * For sizing the batches of `holdersOf`, which keeps the location of every chunk in memory. The locations for this many
+ * bytes of content take about as much memory as one revision's record.
+ */
 const LOCATED_BYTES = 128 * 1024;
 
 /** What a purge has to find out before it removes anything. */
 export class PurgeSurvey implements Disposable {
-  /** The revisions that the purge targets, in the order of the heads. */
+  /** The revisions that the purge targets, grouped by path. */
   readonly named: SpillList<Named>;
   readonly deleted: SpillList<PurgedPath>;
   /** Revisions that share stored bytes with purged ones. May include duplicates and purged revisions. */
@@ -48,7 +51,8 @@ export class PurgeSurvey implements Disposable {
 
   async run(target: PurgeTarget, heads: Items<PurgeHead>): Promise<void> {
     await this.named.pushAll(this.selection.of(target, heads, this.deleted));
-    // Only a single-revision purge searches later revisions. A full purge reports each survivor anyway.
+    // If a single revision is purged, search the file's later revisions for its content. A purge of all revisions needs
+    // no such search, since it reports every revision that stays.
     const [only] = target.revision > 0 ? await Array.fromAsync(this.named) : [];
     if (only?.digest) {
       const all = new PurgeSelection(this.dependencies, this.manifest, this.throttle).of(
@@ -69,7 +73,8 @@ export class PurgeSurvey implements Disposable {
     const { packs } = this.dependencies.archive;
     let hasLoans = false;
     for (const pack of manifest.packs) hasLoans ||= pack.hasLoans ?? (await packs.hasDeltas(pack).catch(() => true));
-    // Without deltas, a small content can be shared only as a whole, which the search by digest finds.
+    // If no pack has deltas, skip small contents. They are a single chunk, so only an identical content can share their
+    // bytes, and `CopySearch` finds those by digest.
     const shared = mapped(this.going, (each) =>
       each.digest && (hasLoans || each.sizeBytes > WHOLE_BYTES_MAX) ? each : undefined,
     );

@@ -1,4 +1,7 @@
-/** Where the contents of purged revisions may still be. */
+/**
+ * Finds files outside the live packs that may still hold purged content, so that the purge can report them. An "object"
+ * is a file with the content of one change. The "sweep" is the store's garbage collection.
+ */
 import { isIncarnationId } from "../../model/operation.js";
 import type { Items } from "../../model/sequences.js";
 import { segmentName, segmentOf } from "../../storage/journal/position.js";
@@ -35,8 +38,8 @@ async function objectsOf({ volume }: HistoryDependencies): Promise<{ name: strin
 }
 
 /**
- * Finds objects with the size of a purged content. One that survives a barrier was leaked by a failed change, and is
- * not swept while its replica runs.
+ * Finds the objects that have the same size as a purged content. If such an object still exists after all journals were
+ * packed, a failed change has leaked it. The sweep does not remove it while the replica that wrote it runs.
  */
 export async function suspectsOf(dependencies: HistoryDependencies, named: Items<Named>): Promise<Set<string>> {
   const { volume } = dependencies;
@@ -54,8 +57,9 @@ export async function suspectsOf(dependencies: HistoryDependencies, named: Items
 }
 
 /**
- * The files that a sweep should have removed with these revisions. A full volume may have kept a replica from beginning
- * a new segment, and a client of NFS keeps a file while it is open. `generation` is that after their removal.
+ * Finds the old packs, objects and journal segments that the sweep should have removed with the purged revisions. A
+ * segment stays if a full volume has kept its replica from starting a new one, and on NFS any file stays while it is
+ * open. `generation` is the manifest's generation after the revisions were removed.
  */
 export async function leftoversOf(
   dependencies: HistoryDependencies,

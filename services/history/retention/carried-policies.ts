@@ -3,17 +3,21 @@ import type { Move } from "../../model/move.js";
 import { isWithin, treesAbove } from "../../model/path.js";
 import { hasSameRules, type Policy, unionOf } from "../manifest/policy.js";
 
-/** A separate limit for policies created by moves. Every manifest update writes all policies. */
+/**
+ * The most carried policies on a volume, counted separately from those that administrators set. There is a limit
+ * because every manifest update writes all policies.
+ */
 export const CARRIED_MAX = 1000;
 
 export const isCarried = ({ movedFrom }: Policy): boolean => movedFrom !== undefined;
 
 /**
- * The policies after `moves`; the same array if nothing changes. Source policies stay, for the old revisions there.
+ * The policies after `moves`; the same array if nothing changes. The source keeps its policy, which still governs the
+ * old revisions there.
  *
- * A target normally gets the union of both policies, so that no caller can shorten retention by a move: others may
- * write to that name later. `mayKeepLess` allows the exception, where an administrator has made the move and the target
- * has no other history.
+ * The target normally gets the union of the source's policy and its own. Otherwise a caller could use a move to shorten
+ * retention for whatever others later write at the target. If `mayKeepLess` is true for a target, it may get exactly
+ * the source's policy. That is for a move by an administrator to a target without other history.
  */
 export function carriedPolicies(
   policies: readonly Policy[],
@@ -41,17 +45,21 @@ class PolicyTable {
     for (const policy of policies) this.add(policy);
   }
 
-  /** Carries an inherited policy, if the move leaves that policy's tree without entering another policy's tree. */
+  /**
+   * Carries the policy that the source inherits from an ancestor. This applies only if the target's policy also covers
+   * the source, as in a move from a subtree with its own policy out into the enclosing tree.
+   */
   carryInherited({ source, target }: Move): void {
     const left = this.above(source);
     const found = this.at(target);
-    // A policy that forgets deleted paths is one for temporary names. What is moved out of there is not temporary.
+    // Do not carry a policy with `deletedMs`, which discards the history of deleted files. Such a policy is meant for
+    // temporary files, and a file that is moved out of its tree is no longer temporary.
     if (!left || !found || left.deletedMs || this.byPath.has(source) || !isWithin(source, found.path)) return;
     const union = unionOf(left, found);
     if (!hasSameRules(union, found)) this.set(target, union, left.path);
   }
 
-  /** For the policies of the source itself and of the paths below it. */
+  /** Carries the policies that are set on the source itself or on paths below it. */
   carryOwn({ source, target }: Move, mayKeepLess: boolean): void {
     if (!this.holders.has(source)) return;
     const own = [...this.byPath.values()].filter(({ path }) => isWithin(path, source));
@@ -60,7 +68,8 @@ class PolicyTable {
       const there = this.byPath.get(path);
       const found = this.at(path);
       if (there && !isCarried(there)) continue;
-      // A plain rename keeps the exact policy: it overrides the same inherited rules, and affects no other file.
+      // Copy the policy unchanged, without a union, if the move is a plain rename. That is the case if the target has
+      // no policy or other history, and inherits the same rules as the source.
       const isRenamed = mayKeepLess && !there && hasSameRules(this.above(policy.path), found);
       const rules = isRenamed ? policy : unionOf(policy, found);
       if (!there || !hasSameRules(rules, there)) this.set(path, rules, policy.path);

@@ -1,6 +1,7 @@
 /**
- * Minor changes and fuzzy reads (files that changed while being captured) must not push other revisions out of
- * retention. So a policy also keeps whatever it would keep if those changes did not exist.
+ * A change is "minor" here if it alters only the mtime or the hard links, or is a fuzzy read (the file changed while it
+ * was captured). Such changes must not push regular revisions out of a rule such as "keep the last 10". So a policy is
+ * evaluated a second time without the minor changes, and whatever either evaluation keeps is retained.
  */
 import { expiredOf, type Lifetime, nextExpiryMsOf, type Policy } from "../manifest/policy.js";
 import type { ExpiredChange, RevisionRange } from "./retention.js";

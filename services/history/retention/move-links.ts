@@ -1,4 +1,8 @@
-/** What retention keeps so that the history of a moved file stays in one piece. */
+/**
+ * A moved file has its older revisions under its old path. The change that records the move is the only link to them.
+ * This file makes retention keep that link for as long as the older revisions are needed. The "lifetime" of a change is
+ * the time during which it was the newest of its path.
+ */
 
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
@@ -23,8 +27,9 @@ const arrivalIn = (ranges: readonly RevisionRange[], revision = Number.POSITIVE_
   );
 
 /**
- * Extends the lifetime of the newest move into a path back to the beginning of time. Periodic rules (hourly, daily and
- * so on) then keep the move while they reach back before it, and so keep the link to the old name's revisions.
+ * Extends the lifetime of the newest move into a path back to the beginning of time. A rule such as "daily for 30 days"
+ * then keeps the move as long as any of those days is before the move. A read for such a day needs the move to find the
+ * revision under the old path.
  */
 function withFormerTime(lifetimes: ExpiredChange[], ranges: readonly RevisionRange[]): ExpiredChange[] {
   const arrival = arrivalIn(ranges);
@@ -33,8 +38,8 @@ function withFormerTime(lifetimes: ExpiredChange[], ranges: readonly RevisionRan
 }
 
 /**
- * Extends lifetimes to all times at which a point-in-time read needs the change: before a move, and until the next
- * external change was detected.
+ * Extends lifetimes to all times for which a point-in-time read needs the change. A move is needed for the times before
+ * it. A change that an external program overwrote is needed until the overwrite was detected.
  */
 export function withAllTimes(lifetimes: ExpiredChange[], ranges: readonly RevisionRange[]): ExpiredChange[] {
   const former = withFormerTime(lifetimes, ranges);
@@ -42,7 +47,10 @@ export function withAllTimes(lifetimes: ExpiredChange[], ranges: readonly Revisi
   return former.map((each) => ({ ...each, untilMs: Math.max(each.untilMs, each.untilFoundMs ?? 0) }));
 }
 
-/** As `expiredOf`, but also keeps changes for their extended lifetimes, without charging those to `bytesMax`. */
+/**
+ * As `expiredOf`, but a change expires only if it does so under both its real and its extended lifetime. With two
+ * separate evaluations, a change that only the extension keeps cannot push another out of `bytesMax`.
+ */
 export function expiredWithMove(
   policy: Policy,
   lifetimes: ExpiredChange[],
@@ -115,7 +123,7 @@ export async function livesOn({ archive }: HistoryDependencies, head: HeadEntry)
       target !== undefined && (await changeAt(manifest, target.path, target.revision, head.operation)) !== undefined
     );
   } catch (error) {
-    // The pack is damaged or was replaced. The path is due again later.
+    // If the pack is damaged or was replaced, keep the path for now. Retention checks it again later.
     if (!isPackDamage(error)) throw error;
     return true;
   }

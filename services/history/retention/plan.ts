@@ -1,3 +1,9 @@
+/**
+ * Terms: a path's "head" is the index entry for its newest change, and is a tombstone if the path is deleted. When a
+ * tombstone expires, the path is "forgotten": its whole history is removed. `dueMs` is the time at which retention must
+ * check a path again.
+ */
+
 import { type FilePath, isWithin } from "../../model/path.js";
 import { allows } from "../../old-formats/capabilities.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
@@ -26,7 +32,7 @@ const REMEMBERED_MAX = 200_000;
 /** A path with changes in a damaged pack is checked again after this time. */
 const RETRY_MS = 24 * 3_600_000;
 
-/** By the name of a pack. */
+/** The number and size of the expired changes in each pack, by pack name. */
 export type Tallies = Map<string, PackTally>;
 
 export function sumOf(tallies: readonly (PackTally | undefined)[]): PackTally | undefined {
@@ -45,7 +51,7 @@ export function addTo(tallies: Tallies, { pack, sizeBytes }: ExpiredChange, atMs
 interface Verdict {
   readonly expired: readonly ExpiredChange[];
   readonly dueMs: number;
-  /** The revisions that the packs have. */
+  /** How many revisions of the path the packs hold. */
   readonly revisions: number;
 }
 
@@ -80,7 +86,10 @@ export class RetentionPlan {
     this.hasTombstoneExpired = tombstoneExpiryOf(manifest, nowMs);
   }
 
-  /** Evaluates every path of the tree through the head tables. A whole volume in hash order is read from its packs. */
+  /**
+   * Evaluates every path of the tree, and fills `tallies`. It normally iterates over the heads. For a whole volume
+   * whose packs are sorted by path hash, it scans the packs instead, which avoids random reads.
+   */
   async survey(onExpired?: (change: ExpiredChange) => void): Promise<void> {
     const { dependencies, manifest, tree, throttle } = this;
     const count = ({ expired, revisions }: Verdict): void => {
@@ -92,7 +101,8 @@ export class RetentionPlan {
     };
     if (allows(manifest, "pathOrder") || (manifest.heads && tree !== "")) {
       const isCounted = tree === "" && manifest.packs.every(({ counts }) => counts);
-      // Retention always keeps two revisions, so a head's revision number up to 2 is also the path's revision count.
+      // Up to revision 2, the head's number equals the path's revision count, since retention always keeps two. Above
+      // that, the packs must be read to count, unless the manifest has the totals.
       for await (const head of dependencies.archive.tables.within(manifest, tree, "", { throttle }))
         count(await this.judge(head, !isCounted && head.revision > 2));
       if (isCounted) this.revisionsSeen = manifest.packs.reduce((sum, { counts }) => sum + counts!.revisions, 0);
@@ -102,7 +112,7 @@ export class RetentionPlan {
     this.isSurveyed = true;
   }
 
-  /** Reads the packs of the path only if something of it may expire, or `mustCount`. */
+  /** Evaluates one path. Its packs are read only if a revision may have expired, or if `mustCount` is set. */
   async judge(head: HeadEntry, mustCount = false, packs = this.manifest): Promise<Verdict> {
     if (!mustCount && !mayExpire(this.policyOf(head.path), head))
       return { expired: [], dueMs: NEVER_MS, revisions: head.revision };
@@ -112,8 +122,8 @@ export class RetentionPlan {
   }
 
   /**
-   * As `judge`, for a retention scan. Also covers tombstone expiry: it bounds `dueMs`, and expires all changes of the
-   * path.
+   * As `judge`, but also handles tombstones, for the background scan. A deleted path is due no later than the expiry of
+   * its tombstone. After that expiry, all its changes count as expired.
    */
   async schedule(head: HeadEntry): Promise<Omit<Verdict, "revisions">> {
     const { nowMs } = this;
@@ -121,14 +131,17 @@ export class RetentionPlan {
     const lapsed = await this.lapsedChangesOf(head);
     if (!lapsed) {
       const { expired, dueMs } = await this.judge(head);
-      // A path that a pin, a hold or a snapshot needs is marked as due when that protection is removed.
+      // If `forgetMs` has passed, a pin, hold or snapshot is protecting the path. No recheck is scheduled for that,
+      // since removing the protection makes the path due.
       return { expired, dueMs: forgetMs > nowMs ? Math.min(dueMs, forgetMs) : dueMs };
     }
-    // Recheck with exponential backoff: the path stays while it has a baton, or its pack is not worth rewriting.
+    // The path may not be forgotten at once: it may have been in use recently, or its pack may not be worth rewriting.
+    // So schedule another check, with exponential backoff.
     const pauseMs = Math.min(RETRY_MS, Math.max(this.dependencies.limits.compactMs, nowMs - forgetMs));
     if (await this.isStillNeeded(head)) {
       const { expired, dueMs } = await this.judge(head);
-      // Poll: nothing makes this path due when its move target expires, or a missing pack is restored.
+      // Check again after the pause. No event makes this path due when the reason for keeping it ends, that is, when
+      // the target of its move expires or a missing pack is restored.
       return { expired, dueMs: Math.min(dueMs, nowMs + pauseMs) };
     }
     this.hasMetExpiredTombstone = true;
@@ -162,7 +175,7 @@ export class RetentionPlan {
         for await (const { path } of packs.storedPaths(source, { throttle: this.throttle }))
           if (isWithin(path, this.tree)) paths.add(path);
     const expired: ExpiredChange[] = [];
-    // In order, so that each leaf and each block is read once.
+    // Sort the paths that need a lookup, so that each block of the head tables and packs is read only once.
     for (const path of remembersAll ? paths : [...paths].sort())
       for (const change of this.remembered.get(path) ?? (await this.expiredAt(now, path)))
         if (names.has(change.pack)) expired.push(change);
@@ -187,7 +200,10 @@ export class RetentionPlan {
     return expired && expired.atMs <= this.nowMs ? expired : undefined;
   }
 
-  /** Whether this plan finds all that the estimate of a pack of `now` has counted. */
+  /**
+   * Whether this plan finds every expired change that the manifest `now` has counted in a pack's estimate. If so, the
+   * plan's result may replace that estimate.
+   */
   covers(now: Manifest, { expired }: ListedPack): boolean {
     return this.tree === "" && (expired?.atMs ?? 0) <= this.nowMs && treesFreed(this.manifest, now).length === 0;
   }

@@ -12,7 +12,10 @@ import type { Manifest } from "../manifest/manifest.js";
 import type { Manifests } from "../manifest/manifests.js";
 import { carriedPolicies, hasPolicyBelowRoot } from "./carried-policies.js";
 
-/** Limits `carriedMoves`. An evicted move has its policies carried again, which can only lengthen retention. */
+/**
+ * The most entries in the manifest's `carriedMoves`, the list of unpacked moves whose policies are already carried. A
+ * move that drops off the list has its policies carried again when it is packed, which can only lengthen retention.
+ */
 const NOTED_MAX = 200;
 
 /** Carries the policies of moves in `records` that were not handled yet. For the update that packs `records`. */
@@ -47,7 +50,8 @@ export async function carryPolicies(
   await manifests.update((now) => {
     const carried = carriedPolicies(now.policies, moves, (target) => unused.has(target));
     if (carried === now.policies) return undefined;
-    // The note keeps compaction from bringing back a policy that an administrator has removed since.
+    // Record the move as handled. Otherwise compaction would carry its policies again, and could bring back a policy
+    // that an administrator has removed meanwhile.
     const carriedMoves = [...(now.carriedMoves ?? []), operation].slice(-NOTED_MAX);
     return { ...now, policies: carried, ...(allows(now, "carriedMoves") && { carriedMoves }) };
   });

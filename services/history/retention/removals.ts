@@ -1,22 +1,24 @@
 import { byText } from "../../model/event-loop.js";
 import type { ExpiredChange } from "./retention.js";
 
-/** More runs than fit into a response. */
+/** The most ranges of removed revisions that are kept for the report. A response cannot hold even this many. */
 const RUNS_MAX = 100_000;
 
 /** Consecutive revisions of a path. */
 export type RemovedRun = Pick<ExpiredChange, "path" | "first" | "last" | "sizeBytes"> & { readonly forgotten?: true };
 
-/** Counts all that retention removes, and lists the first of it by path and revision. */
+/** Counts everything that retention removes. Also lists the removed ranges by path and revision, up to RUNS_MAX. */
 export class Removals {
   revisions = 0;
   sizeBytes = 0;
-  /** How many paths were forgotten. */
+  /** How many deleted paths were "forgotten", that is, lost their whole history. */
   paths = 0;
   private runs: RemovedRun[] = [];
   private hasDropped = false;
 
-  /** `isLast` is for the deletion with which a path is forgotten. */
+  /**
+   * Records removed revisions. `isLast` marks the newest change of a path, whose removal means that it is forgotten.
+   */
   add({ path, first, last, sizeBytes }: RemovedRun, isLast = false): void {
     this.paths += Number(isLast);
     this.revisions += last - first + 1;

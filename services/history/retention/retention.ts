@@ -1,3 +1,8 @@
+/**
+ * Reads the revisions of paths from the packs, and computes for retention how long each was current. A change makes one
+ * revision, or two if it also records an earlier write by an external program.
+ */
+
 import assert from "node:assert/strict";
 import { isBaseAtAnySize } from "../../model/delta.js";
 import { isOperationId } from "../../model/operation.js";
@@ -23,15 +28,18 @@ export interface RevisionRange
   /** The pack that has the change; undefined for removed ones. */
   readonly pack: string | undefined;
   readonly sizeBytes: number;
-  /** Whether all earlier revisions are known to be packed or lost: true for a closed cut, and for a removed range. */
+  /**
+   * Whether no earlier revision of the path can still be waiting in a journal. True for removed ranges, and for changes
+   * that were packed in format 3, which packs the changes of a path in order.
+   */
   readonly isClosed: boolean;
   /** The generation in which its first revision was packed. */
   readonly generation: number;
-  /** When the service found it, if it begins with a change of another program. */
+  /** If an external program made the first revision: when the service detected that. */
   readonly foundMs?: number | undefined;
-  /** It is a minor change or a fuzzy read, and must not push other changes out of retention. */
+  /** Whether the change must not push other changes out of retention (see minor-changes.ts). */
   readonly isMinor?: boolean;
-  /** See `isBaseAtAnySize`. */
+  /** Whether the content can be the base of a delta however small it is (`isBaseAtAnySize`). */
   readonly mayBeDeltaBase?: boolean;
 }
 
@@ -40,7 +48,8 @@ export interface ExpiredChange extends Lifetime, GenerationRange, Pick<RevisionR
   readonly path: FilePath;
   readonly pack: string;
   /**
-   * In a captured tree: when the next, external change was detected. Point-in-time reads return this one until then.
+   * Set in a captured tree if an external program made the next change: the time at which that was detected.
+   * Point-in-time reads return this change for all times until then.
    */
   readonly untilFoundMs?: number | undefined;
 }
@@ -63,7 +72,10 @@ export function protectionOf(manifest: Manifest): (change: ExpiredChange) => boo
   };
 }
 
-/** Revalidates `expired` at commit. A pin, hold or policy added meanwhile was acknowledged, so it wins (H4). */
+/**
+ * Checks at commit time that `expired` may still be removed. Throws OvertakenError if the policies have changed, or a
+ * new pin, hold or snapshot protects a change. Its caller was already told that the protection holds (H4).
+ */
 export function assertStillExpired(
   now: Manifest,
   policies: Manifest["policies"] | undefined,
@@ -78,8 +90,10 @@ export const revisionsIn = (ranges: readonly Pick<Lifetime, "first" | "last">[])
   ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0);
 
 /**
- * The changes that retention may evaluate, newest first: those before the first revision that is not packed. So a
- * replay finds an unbroken chain from any record of a journal to the head (H11). A revision missing before a range with
+ * The changes of a path that retention may evaluate, with their lifetimes, newest first.
+ *
+ * If a revision is still in a journal, all later changes are omitted, and so are kept. Crash recovery needs an unbroken
+ * chain from any journal record to the newest change (H11). But a revision that is missing before a range with
  * `isClosed` is lost and will never be packed, so retention continues past it (I18).
  */
 export function lifetimesOf(manifest: Manifest, path: FilePath, ranges: readonly RevisionRange[]): ExpiredChange[] {
@@ -99,7 +113,8 @@ export function lifetimesOf(manifest: Manifest, path: FilePath, ranges: readonly
     (left, right) => right.first - left.first,
   )) {
     if (last > packedLast) continue;
-    // Where dates contradict the order of revisions, the later date counts: a wrong clock must not age a revision.
+    // After a clock error, the next revision may be dated before this one. `untilMs` then takes the later of both
+    // dates, so that this revision does not expire early.
     if (pack)
       lifetimes.push({
         path,
@@ -173,8 +188,9 @@ async function* pathsOf(
 }
 
 /**
- * Collects the packed revision ranges of one path. Follows base operations from `head` from pack to pack, and searches
- * all packs only if that chain breaks. Damage is reported and skipped.
+ * Collects the packed revision ranges of one path. It starts at the pack with `head`, the newest change. Each range
+ * names the operation before it, which leads to the next pack. All packs are searched only if that chain breaks. Damage
+ * is reported and skipped.
  */
 export async function packedPath(
   dependencies: HistoryDependencies,
@@ -211,7 +227,7 @@ export async function packedPath(
   return { ranges: found.flat(), holders, isWhole };
 }
 
-/** About what a packed change takes, for the throttle. */
+/** The approximate size of a packed change's record, which each read counts against the throttle. */
 const CHANGE_BYTES = 150;
 
 const revisionRangesOf = ({ ranges, changes }: PackedPath, { name }: ListedPack): RevisionRange[] => [

@@ -1,3 +1,9 @@
+/**
+ * The head tables are an LSM tree with one entry ("head") for each path. A path is "due" for a retention check once the
+ * `dueMs` of its entry has passed. Whole trees are due if the manifest lists them in `dueTrees`, for example after a
+ * policy change.
+ */
+
 import { isDeepStrictEqual } from "node:util";
 import { isBelow, isWithin } from "../../model/path.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
@@ -10,7 +16,7 @@ import { OvertakenError, successorOf } from "../writers/new-pack.js";
 import { commitPacks, newTable, rowsOf } from "../writers/new-table.js";
 import { addTo, type RetentionPlan, sumOf, type Tallies } from "./plan.js";
 
-/** New head entries are flushed to a table at this count. */
+/** How many updated head entries are buffered before they are written as a new table. */
 const ENTRIES_MAX = 20_000;
 /** Progress through due trees is committed only after at least this many paths, or at the end. */
 export const JUDGED_MIN = 5_000;
@@ -21,8 +27,8 @@ export const isScanDue = ({ heads = [], dueTrees = [] }: Manifest, nowMs: number
 /**
  * One retention pass over the paths that are due. It removes nothing. Throws OvertakenError.
  *
- * Nothing of a path can expire before the `dueMs` of its head entry. Leaves, sections and the manifest store the
- * minimum, so an idle replica compares a few numbers and opens no pack.
+ * Nothing of a path can expire before the `dueMs` of its head entry. The minimum `dueMs` is stored for each block and
+ * each table, so an idle replica compares a few numbers and opens no pack.
  *
  * Invariant: every expired change belongs to a path that is due, or is counted in its pack's `expired` estimate (H14).
  * So a scan advances `dueMs` and raises the estimates in the same manifest update. The estimates trigger rewrites.
@@ -48,7 +54,8 @@ export class RetentionScan {
   async run(): Promise<void> {
     const { tables } = this.dependencies.archive;
     const { nowMs, throttle } = this.plan;
-    // Only the trees that were due in the plan's manifest, since its policies, pins and holds are the ones applied.
+    // Handle only the trees that were due in the plan's manifest. A tree that became due later may have newer policies,
+    // pins or holds than this plan applies.
     const { dueTrees = [] } = this.manifest;
     const tops = dueTrees.filter(({ path }) => !dueTrees.some((other) => isBelow(path, other.path)));
     let done: typeof tops = [];
@@ -63,7 +70,7 @@ export class RetentionScan {
       if (judged < JUDGED_MIN && top !== tops.at(-1)) continue;
       const isLeft = (each: typeof top): boolean => !done.some((one) => isDeepStrictEqual(one, each));
       await this.swap((now) => ({ ...now, dueTrees: now.dueTrees?.filter(isLeft) }));
-      // Reset `done`: a tree that becomes due again may reuse its mark number.
+      // Clear `done`. If a tree becomes due again, its new entry may equal the old one, and must not be taken as done.
       [done, judged] = [[], 0];
     }
     const { manifest } = this;

@@ -17,9 +17,11 @@ function hasDelta(change: Change): boolean {
 }
 
 /**
- * The changes in `tree` that have expired before packing, and so need no space on a full volume (I20). Each path is
- * evaluated as if it had only the changes of this batch. That is conservative: the newest two stay (H11), and later
- * changes could only make more expire.
+ * Finds the changes in `tree` that have expired while still in a journal. On a full volume, compaction drops them
+ * instead of packing them (I20).
+ *
+ * Each path is evaluated as if it had only the changes in `paths`. That errs towards keeping: the newest two of them
+ * always stay (H11), and any later changes could only make more expire.
  */
 export function expiredUnpacked<Each extends Change>(
   manifest: Manifest,
@@ -28,7 +30,8 @@ export function expiredUnpacked<Each extends Change>(
 ): Map<Each, ExpiredChange> {
   const found = new Map<Each, ExpiredChange>();
   if (!allows(manifest, "closedCuts") || manifest.sharing.length > 0) return found;
-  // Drop nothing if the batch has a delta: only a rewrite can rebase it, and its base may be in any path.
+  // Drop nothing if any of the changes is a delta. Its base may be a change of any path, and only a rewrite of packs
+  // can remove a base without breaking the delta.
   if ([...paths.values()].some((changes) => changes.some(hasDelta))) return found;
   const isProtected = protectionOf(manifest);
   for (const [path, changes] of paths) {
@@ -42,7 +45,8 @@ export function expiredUnpacked<Each extends Change>(
       isClosed: true,
       isMinor: isMinorChange(record),
       foundMs: foundMsOf(record),
-      // No snapshot contains these changes yet, and a later snapshot needs only the newest.
+      // Use the next generation, in which these changes will be packed. No existing snapshot protects them then, and a
+      // later snapshot needs only the newest change.
       generation: manifest.generation + 1,
     }));
     const lifetimes = lifetimesOf(manifest, path, ranges);

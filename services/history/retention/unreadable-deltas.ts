@@ -9,9 +9,11 @@ import type { Throttle } from "../packs/throttle.js";
 import { type ExpiredChange, lifetimesOf, packedPath } from "./retention.js";
 
 /**
- * Protects the possible delta bases of missing or unreadable packs. Such a pack may be restored, and is useless without
- * its bases (I19). They are unknown, and a copied file may have its base in any path. So retention keeps every change
- * that could be a base and is no newer than the pack, and proceeds with all others (I18).
+ * Protects the revisions that deltas in a missing or unreadable pack may use as their bases. The pack may be restored
+ * from a backup, and its deltas would be useless without those bases (I19).
+ *
+ * Only the pack itself says which bases it needs, and they can be in any path. So retention keeps every change that
+ * could be a base and is not newer than the pack. All other changes expire as usual (I18).
  */
 export class UnreadableDeltas {
   /** By pack name: whether the pack is unreadable. */
@@ -22,11 +24,13 @@ export class UnreadableDeltas {
 
   /** Those of `changes` that may be delta bases of an unreadable pack. */
   async basesAmong(manifest: Manifest, changes: readonly ExpiredChange[]): Promise<Set<ExpiredChange>> {
-    // Captures and large transactions store deltas against smaller files than journals do.
+    // The smallest size of a delta base. Captures and large transactions have one threshold and journaled changes have
+    // another, so take the lower.
     const bytesMin = Math.min(DELTA_CONTENT_BYTES_MIN, this.dependencies.limits.inlineBytesMax + 1);
     const large = changes.filter(({ sizeBytes, mayBeDeltaBase }) => mayBeDeltaBase || sizeBytes >= bytesMin);
     const packs = large.length > 0 ? await this.hidingIn(manifest) : [];
-    // A pack is named after the generation before the one in which it was committed.
+    // Keep the changes that are not newer than an unreadable pack. A pack named after generation n entered the manifest
+    // in generation n + 1.
     return new Set(large.filter(({ generation }) => packs.some(({ name }) => generation <= numberOf(name) + 1)));
   }
 

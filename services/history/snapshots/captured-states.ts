@@ -1,4 +1,8 @@
-/** Maintains the manifest's bounded list of completed captures, or "states" (docs/internals/captured-states.md). */
+/**
+ * A capture stores the current files of a tree in the history. The manifest records each completed capture as a
+ * "state": its times, and the paths that it could not store (`uncaptured`). This file keeps that list small, by merging
+ * old states and evicting trees (docs/internals/captured-states.md).
+ */
 import type { CapturedState, CapturedTree, Lacking } from "../../model/captured-state.js";
 import {
   bytesWithoutLongLists,
@@ -11,14 +15,18 @@ import { isCaptured, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import { Uncaptured } from "./uncaptured.js";
 
-/** Every manifest update writes all states. One takes about 200 bytes. */
+/**
+ * Limits on the states per tree, on the trees, and on the total size. They are needed because every manifest update
+ * writes all states. A state takes about 200 bytes.
+ */
 export const STATES_MAX = 100;
 export const TREES_MAX = 200;
 export const BYTES_MAX = 256 * 1024;
 /** This many of a tree's newest states are merged last, since users pick restore points from them. */
 const RECENT = 20;
 /**
- * Longer excludes would push out the states of other trees. Such a capture counts as one that has excluded everything.
+ * The size limit for a capture's exclude patterns, so that they cannot displace the states of other trees. A capture
+ * with more is recorded as if it had excluded everything.
  */
 const EXCLUDE_BYTES_MAX = 16 * 1024;
 
@@ -93,7 +101,10 @@ export function mergeUncaptured(...lists: readonly (readonly string[])[]): strin
   return uncaptured.paths;
 }
 
-/** Marks a purged live `path` as uncaptured, so that no state implies that the file did not exist. */
+/**
+ * Marks `path` as uncaptured in all states, when its history is purged while the file stays. Otherwise the lack of
+ * revisions would imply that the file did not exist at the time of those states.
+ */
 export async function withUncaptured(trees: readonly CapturedTree[], path: string): Promise<CapturedTree[]> {
   const marked: CapturedTree[] = [];
   for (const tree of trees.filter((each) => !isWithin(each.path, path))) {

@@ -1,3 +1,9 @@
+/**
+ * A snapshot needs a "consistent cut": a position in each replica's journal, such that all positions stand for the same
+ * moment. The protocol uses barriers (coordination/barrier.ts): numbers in the manifest that each replica acknowledges
+ * once its earlier changes have ended.
+ */
+
 import { OverloadedError } from "../../errors/index.js";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
 import { pause } from "../../model/waiting.js";
@@ -9,15 +15,22 @@ import { isClosed } from "../coordination/members.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Manifest } from "../manifest/manifest.js";
 
-/** An attempt is invalidated when a replica dies, or a capture commits a batch. */
+/** How often a cut is attempted. An attempt fails if a replica dies or a capture commits a batch meanwhile. */
 const ATTEMPTS_MAX = 20;
 /**
- * Each step waits this long at most. A replica notes a barrier only after its changes under way, which may be large.
+ * The timeout of each step. It is long, because a replica must finish its running changes, which may be large, before
+ * it acknowledges a barrier.
  */
 const WAIT_MS_MAX = 600_000;
-/** How often packing may stop short of the cut. All earlier records are resolved, so only damage can cause that. */
+/**
+ * How often packing is tried before the snapshot fails. All records before the cut have a final outcome, so only damage
+ * can keep packing from reaching the cut.
+ */
 const PACKINGS_MAX = 3;
-/** After taking cuts back to back for this long, a replica pauses for GAP_MS. Waiting replicas poll every 100 ms. */
+/**
+ * After taking cuts back to back for SERIES_MS_MAX, a replica pauses for GAP_MS to give others a turn. Waiting replicas
+ * poll every 100 ms, so they notice a gap of that length.
+ */
 const SERIES_MS_MAX = 1_000;
 const GAP_MS = 200;
 
@@ -158,7 +171,8 @@ export class ConsistentCuts {
     await this.dependencies.archive.manifests.update((now) => {
       const { instant } = now;
       struck = undefined;
-      // If `struck` is set, an earlier rename succeeded but its reply was lost. What was packed since is unknown.
+      // If `struck` is already set, an earlier try of this update has succeeded, but its reply was lost. Restart the
+      // attempt, since it is unknown what has been packed since the cut was marked.
       if (instant?.id !== id || instant.struck) return undefined;
       const barrier = (now.barrier ?? 0) + 1;
       struck = { ...now, barrier, instant: { ...instant, struck: barrier } };
@@ -176,7 +190,8 @@ export class ConsistentCuts {
     await this.barrier.note();
     if (archive.manifests.known.manifest.instant?.id !== id) return undefined;
     const ends = new Map(closed);
-    // A replica that becomes a member after this listing has seen the cut before its first record.
+    // A replica that joins after this listing can be ignored. It sees the cut before it writes its first record, so all
+    // its records are after the cut.
     const members = await membersOf(volume);
     for (const each of new Set([...members, ...(await namesIn(volume, "journal")).filter(isIncarnationId)])) {
       if (ends.has(each) || struck.journals[each]?.isOver) continue;
@@ -189,7 +204,10 @@ export class ConsistentCuts {
   }
 }
 
-/** Whether anything from after the cut is packed. Compaction avoids that, but only this check is relied on. */
+/**
+ * Whether any record from after the cut is already packed, which invalidates the cut. Compaction tries to stop at the
+ * cut, but correctness depends only on this check.
+ */
 const hasPassed = ({ journals }: Manifest, struck: Manifest, ends: Ends): boolean =>
   Object.entries(journals).some(
     ([incarnation, { at }]) => at.sequence > (ends.get(incarnation) ?? struck.journals[incarnation]?.at.sequence ?? 0),

@@ -22,7 +22,7 @@ export type SnapshotSpec = Pick<Snapshot, "name" | "path" | "exclude" | "identit
 
 type OwnSnapshot = Omit<Snapshot, "id" | "generation" | "timeMs" | "identity" | "requestId">;
 
-/** From all snapshots of the volume, oldest first, to what they should become. */
+/** Takes all snapshots of the volume, oldest first, and returns the new list. */
 type Change = (all: readonly Snapshot[]) => readonly Snapshot[];
 
 /** The steps of the history that a snapshot needs. */
@@ -34,7 +34,7 @@ interface MaintenanceSteps {
 /** Adds snapshots to the manifest, and removes them. */
 export class Snapshots {
   readonly cuts: ConsistentCuts;
-  /** A volume has one consistent cut at a time, so callers take turns. */
+  /** Queues the callers. Each snapshot needs a consistent cut of the journals, and a volume takes one cut at a time. */
   private readonly turns = new CallerQueues(1);
 
   constructor(
@@ -58,7 +58,10 @@ export class Snapshots {
     return found;
   }
 
-  /** Creates a snapshot at a consistent cut during this call. `left` is what the preceding capture has left out. */
+  /**
+   * Creates a snapshot of one moment during this call. `left` describes the files that the preceding capture of the
+   * tree has skipped, or has read while they were changing.
+   */
   async create(
     spec: SnapshotSpec,
     permit: Permit,
@@ -97,7 +100,8 @@ export class Snapshots {
   ): Promise<Snapshot> {
     const { volume, incarnation, time } = this.dependencies;
     await this.maintenance.upgrade(signal);
-    // Expiry uses the earlier of the host's and volume's clocks. Date by the later, so that it never comes early.
+    // Date the snapshot by the later of the host's and the volume's clocks. Expiry uses the earlier of the two, so a
+    // difference between them never makes the snapshot expire early.
     const volumeMs = await beatMs(volume, incarnation.id);
     let made: Snapshot | undefined;
     const use = async (now: Manifest, id: number): Promise<Manifest> => {
@@ -105,7 +109,8 @@ export class Snapshots {
       const names = allows(now, "exactTrees") ? { hasAllNames: true as const } : undefined;
       const next = added(withoutExpired(now, time.nowMs), { ...instant, ...names });
       const found = next.snapshots?.find((each) => each.name === name);
-      // A purge may have forgotten live files since the capture.
+      // Copy the uncaptured paths from the manifest's record of the newest capture. Since that capture, a purge may
+      // have removed the history of files that still exist, and added them there.
       const state = found?.id === id && newestState(now.captures ?? [], found.path);
       made = state ? await lackingAlso(found, state.uncaptured) : found;
       return withSnapshots(next, (all) => all.map((each) => (each === found ? (made as Snapshot) : each)));
@@ -142,7 +147,7 @@ function withSnapshots(manifest: Manifest, change: Change): Manifest {
   return { ...manifest, snapshots: after.length > 0 ? [...after] : undefined };
 }
 
-/** Throws if another request has taken the name. */
+/** The snapshot that an earlier try of the same request has made, if any. Throws if another request has its name. */
 function earlierIn({ snapshots = [] }: Manifest, spec: SnapshotSpec): Snapshot | undefined {
   const found = snapshots.find(({ name }) => name === spec.name);
   if (!found) return undefined;
@@ -153,7 +158,10 @@ function earlierIn({ snapshots = [] }: Manifest, spec: SnapshotSpec): Snapshot |
   return found;
 }
 
-/** Each snapshot records its creator, so all replicas compute the same quota usage. */
+/**
+ * Throws if `added` would exceed the caller's quota of snapshots. The usage is computed from the creators that the
+ * manifest records, so all replicas agree on it.
+ */
 function checkQuota({ snapshots: all = [] }: Manifest, added: object, permit: Permit): void {
   const snapshots = all.filter(({ role }) => !role);
   const own = snapshots.filter(({ identity }) => identity === permit.identity);

@@ -1,17 +1,23 @@
 import { isWithin, parentOf } from "../../model/path.js";
 
-/** Small, because every manifest update writes this list for each snapshot. */
+/**
+ * The size limit of a list of uncaptured paths. It is small, because the manifest has such a list for each snapshot,
+ * and is written whole at every update.
+ */
 const BYTES_MAX = 2048;
 
 const depthOf = (path: string): number => path.split("/").length;
 
-/** Collects the paths that a capture has left out. Too many are folded into their directories, the deepest first. */
+/**
+ * Collects the paths that a capture of a tree has not stored. If the list gets too large, the deepest paths are
+ * replaced by their parent directories.
+ */
 export class Uncaptured {
   paths: string[] = [];
 
   add(path: string): void {
     this.put(path);
-    // Stopping at one path ensures that folding never climbs above the captured tree.
+    // Stop when one path is left, even if it is too long. Its parent might be outside the captured tree.
     while (this.paths.length > 1 && Buffer.byteLength(this.paths.join()) > BYTES_MAX) {
       const deepest = this.paths.reduce((most, each) => (depthOf(each) > depthOf(most) ? each : most));
       this.put(parentOf(deepest as never));

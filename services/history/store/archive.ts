@@ -187,7 +187,10 @@ export class Archive implements Packed, PackedContents {
     }
   }
 
-  /** The removed revision ranges of `path`. Damaged packs are skipped, so their removed revisions appear as damaged. */
+  /**
+   * The revision ranges of `path` that retention has removed. Damaged packs are skipped, so a revision whose removal
+   * only such a pack records is reported as damaged instead of removed.
+   */
   async gapsOf(path: FilePath, freshness?: "known"): Promise<readonly Gap[]> {
     if (!freshness) await this.refresh();
     for (;;) {
@@ -214,7 +217,7 @@ export class Archive implements Packed, PackedContents {
   }
 
   async periodsOf(path: FilePath): Promise<RevisionPeriod[]> {
-    // Periods only speed up searches by time, so unreadable packs are skipped.
+    // Periods (revision ranges with their times) only speed up searches by time, so unreadable packs are skipped.
     const found: RevisionPeriod[] = [];
     for (const pack of this.packs.hints.candidates(this.known.packs, path))
       found.push(...(await this.packs.periods(pack, path).catch(() => [])));
@@ -236,14 +239,15 @@ export class Archive implements Packed, PackedContents {
     const { packs } = this;
     const read = async function* (pack: ListedPack, scan: ScanOptions) {
       for await (const { changes } of packs.paths(pack, scan)) for (const { record } of changes) yield record;
-      // If retention has removed nothing from this pack, its changes have already yielded every request id.
+      // Receipts (per-operation records) are read only for the request ids of operations whose changes were removed. If
+      // the pack has no removed changes, the loop above has yielded every request id.
       if (pack.requestMs === 0 || !pack.hasGaps) return;
       for await (const receipt of packs.receipts(pack, scan)) if (receipt.requestId) yield { ...receipt, changes: [] };
     };
     return this.throughAll(read);
   }
 
-  /** What each pack has of each path, not yet decoded. `onDamage` tells the caller that some were skipped. */
+  /** Yields the encoded entries of each path in each pack. `onDamage` is called if damaged entries are skipped. */
   storedPaths(onDamage: () => void): AsyncGenerator<StoredPath> {
     return this.throughAll((pack, scan) => this.packs.storedPaths(pack, scan), undefined, onDamage);
   }
@@ -307,7 +311,7 @@ export class Archive implements Packed, PackedContents {
     return new ContentCorruptError(object ? `object ${object} is missing` : "lost before it was packed");
   }
 
-  /** Which change a content belongs to. The name of an object says which change of which operation that is. */
+  /** Finds the change that a content belongs to, from its object name: an operation id and the index of a change. */
   private async locationOf(manifest: Manifest, { body }: Content) {
     if (!("object" in body)) return undefined;
     const owner = ownerOf(body.object);
@@ -322,7 +326,7 @@ export class Archive implements Packed, PackedContents {
     return pieces === "lost" ? undefined : pieces;
   }
 
-  /** "lost" also for a content that no pack has. */
+  /** Where the packs store a content. Returns "lost" if it is recorded as lost, or if no pack has it. */
   private async bodyOf(manifest: Manifest, content: Content): Promise<PackedBody> {
     const location = await this.locationOf(manifest, content);
     if (!location) return "lost";
@@ -343,7 +347,7 @@ export class Archive implements Packed, PackedContents {
     return undefined;
   }
 
-  /** Calls `read` again as long as it fails while the packs change. */
+  /** Calls `read` with the cached manifest. If it fails and the manifest has a new generation, retries with that. */
   async withManifestRetry<T>(read: (manifest: Manifest) => Promise<T>): Promise<T> {
     for (;;) {
       const manifest = this.known;
@@ -360,7 +364,7 @@ export class Archive implements Packed, PackedContents {
     return error;
   }
 
-  /** Reads each pack, also those that come meanwhile. What moves from one pack to another may be yielded twice. */
+  /** Calls `read` for each pack, including those added meanwhile. After a concurrent merge, items may come twice. */
   private async *throughAll<T>(
     read: (pack: ListedPack, scan: ScanOptions) => AsyncIterable<T>,
     sorted = (packs: readonly ListedPack[]) => packs,

@@ -1,3 +1,9 @@
+/**
+ * Works out where the bytes of a packed revision are. A revision is a list of "runs" (byte ranges). In a delta, some
+ * runs refer to a base revision, which may be a delta too. Resolving that chain gives "pieces": ranges that can be read
+ * directly, from a block of a pack or from a separate content file (an "object").
+ */
+
 import { LRUCache } from "lru-cache";
 import { Cache } from "../../memory/cache.js";
 import type { Content } from "../../model/content.js";
@@ -8,9 +14,9 @@ import { isDelta, type PackedBody, type PackRef, type Piece } from "../packs/pac
 import { heldIn } from "../packs/packed-change.js";
 import type { Packs } from "../packs/packs.js";
 
-/** A content block or a loose object. Without `pack`, a placeholder for a missing delta base. */
+/** Where a run's bytes are: in a block or an object. Without `pack`, it stands for a delta base that is missing. */
 export interface ByteSource extends Pick<Piece, "object" | "deltaBase"> {
-  /** The same for the same block or delta base. */
+  /** Identifies the source: two sources with the same key are the same block, object or missing base. */
   readonly key: string;
   readonly pack: PackRef | undefined;
   readonly block: number;
@@ -24,7 +30,7 @@ export interface RevisionLayout {
   readonly deltaBases: readonly RevisionId[];
   /** The unresolved runs of the revision, then those of each base. */
   readonly steps: readonly (readonly Run<ByteSource>[])[];
-  /** Why the last delta base could not be looked up, if that was damage. */
+  /** Set if the chain ends early because the pack with the next base is damaged. */
   readonly damage: Error | undefined;
 }
 
@@ -59,7 +65,7 @@ export class Layouts {
     });
   }
 
-  /** A body that may lie in an object needs its `content`. */
+  /** Resolves `body`. Pass `content` if the bytes may be in an object, since its digest is needed to verify them. */
   async of(body: Exclude<PackedBody, "lost">, content?: Content): Promise<RevisionLayout> {
     return await this.from(stepOf(body, content));
   }
@@ -124,7 +130,7 @@ function stepOf(body: Exclude<PackedBody, "lost">, deltaBase?: Content): Step {
   return { deltaBase: body.deltaBase, runs };
 }
 
-/** Undefined if some of these bytes are not there. */
+/** Converts resolved runs to pieces. Undefined if any run belongs to a missing base. */
 export function piecesIn(runs: readonly Run<ByteSource>[]): Piece[] | undefined {
   const pieces: Piece[] = [];
   for (const { source, offset, length } of runs) {
@@ -138,12 +144,16 @@ export function piecesIn(runs: readonly Run<ByteSource>[]): Piece[] | undefined 
 /** The cache size that `isScattered` simulates. A real reader caches about twice as many blocks. */
 const BLOCKS_KEPT = 16;
 const HOPS_MAX = 256;
-/** A reader holds all runs in memory. Large files get an extra allowance for their block boundaries. */
+/**
+ * The most runs in a revision, since a reader holds them all in memory. `isScattered` allows more for large files,
+ * because each block boundary also starts a run.
+ */
 const RUNS_MAX = 200_000;
 
 /**
- * Whether a read of a revision has become so slow that the next one should be stored whole: it takes many hops, has
- * tiny runs, or unpacks four times as many blocks as it fills.
+ * Whether a revision is so slow to read that the next revision should be stored whole instead of as a delta. That is so
+ * if its delta chain is too long, or it has too many runs. It is also so if a read would decompress about four times as
+ * many blocks as the content would fill.
  */
 export function isScattered(
   { runs, deltaBases }: Pick<RevisionLayout, "runs" | "deltaBases">,

@@ -11,7 +11,9 @@ import type { Packs } from "../packs/packs.js";
  */
 export class PackKeyError extends Error {}
 
-/** Reads only the header. A pack that is missing, or whose header is damaged, says nothing about keys. */
+/**
+ * Whether the pack's header names a key that this replica lacks. False if the pack is missing or the header damaged.
+ */
 async function isLocked({ volume, keys }: Pick<Packs, "volume" | "keys">, pack: string): Promise<boolean> {
   const name = volume.control(`${PACKS_DIRECTORY}/${pack}`);
   const header = await unless(["ENOENT", "EIO"], volume.readPiece(name, HEADER_BYTES, 0));
@@ -19,7 +21,10 @@ async function isLocked({ volume, keys }: Pick<Packs, "volume" | "keys">, pack: 
   return id !== undefined && !keys.some((key) => key.id === id);
 }
 
-/** For each reader, the files that passed its last check. A file's key never changes. */
+/**
+ * For each `Packs` object, the files that passed its last `assertKeys`. A file's key never changes, so they need no
+ * second check.
+ */
 const unlocked = new WeakMap<object, ReadonlySet<string>>();
 
 /** Throws PackKeyError unless the replica has the key of every pack and head table. */

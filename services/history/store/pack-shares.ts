@@ -1,3 +1,8 @@
+/**
+ * Computes how much of a pack's size on disk is due to each change. A change's content consists of "pieces", which are
+ * byte ranges in compressed blocks. With deduplication, several pieces can cover the same bytes.
+ */
+
 import { yieldIfDue } from "../../model/event-loop.js";
 import type { ListedPack } from "../manifest/manifest.js";
 import { BlockKind } from "../packs/block.js";
@@ -64,7 +69,7 @@ export async function sharesOf<Owner>(
 ): Promise<Map<Owner, number>> {
   const { blocks } = await packs.file(pack);
   const uses = new Map<number, BlockUse>();
-  /** A piece is three numbers: block, offset and length. */
+  /** The totals of each owner. `pieces` is a flat list with three numbers per piece: block, offset and length. */
   const owners = new Map<Owner, { changes: number; looseBytes: number; pieces: number[] }>();
   let changes = 0;
   for await (const path of packs.paths(pack))

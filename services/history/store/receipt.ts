@@ -1,8 +1,16 @@
+/**
+ * A receipt is the copy of an operation's journal record that a pack keeps, without the content bytes. It answers a
+ * retried request, and lookups by operation id.
+ */
+
 import { NO_OPERATION } from "../../model/operation.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { PackedReceipt } from "../../storage/journal/packed.js";
 
-/** The key of the label that holds a receipt's sequence in its journal. The labels of callers have longer keys. */
+/**
+ * The key of the extra label that stores the record's sequence number in its journal. It cannot collide with a caller's
+ * label, whose key is never empty.
+ */
 const SEQUENCE = "";
 
 export const toReceipt = ({ record, sequence }: Omit<PackedReceipt, "type">): OperationRecord => ({
@@ -15,7 +23,10 @@ export function fromReceipt(stored: OperationRecord): PackedReceipt {
   return { type: "packed", sequence: Number(sequence), record: { ...stored, labels } };
 }
 
-/** What stays of a receipt when its request id has expired: enough to restore "as of this operation". */
+/**
+ * Shrinks a receipt whose request id has expired, so that it no longer has to answer retries. The remaining fields are
+ * enough to restore files to their state as of this operation.
+ */
 export const outlineOf = (record: OperationRecord): OperationRecord => ({
   ...record,
   requestId: "",
@@ -27,7 +38,7 @@ export const outlineOf = (record: OperationRecord): OperationRecord => ({
     path,
     kind,
     revision,
-    // The index needs this field for a large transaction that it has not applied yet.
+    // Keep `baseRevision` for a large transaction. The Redis index needs it if it has not applied the transaction yet.
     ...(record.large && { baseRevision }),
     ...(captured && (captured.isMinor ? MINOR : CAPTURED)),
   })),

@@ -7,22 +7,28 @@ import type { CoveredRange, PackedChange } from "../packs/pack.js";
 import { changeIn } from "../packs/packed-change.js";
 import type { Packs } from "../packs/packs.js";
 
-/** How many changes to walk back from the head before searching the packs. */
+/** How many changes `RevisionAt` follows back from the path's newest change (its head) before it searches all packs. */
 const STEPS_MAX = 3;
 const PACKS_AT_FIRST = 2;
 
 type RangeOfPack = CoveredRange & { readonly pack: ListedPack };
 
 /**
- * Finds a path's newest revision as of a generation of the manifest, for reading a snapshot.
+ * Finds a path's newest revision as of a generation of the manifest, for reading a snapshot. A revision is "visible" if
+ * it was packed in that generation or earlier.
  *
- * Generations never decrease along a path's changes (H12). So the answer is proven by a revision visible in that
- * generation whose direct successor is not. The search walks a few changes back from the head, then reads the packs'
- * ranges, starting near the snapshot's time. If the answer may be a removed or lost revision, that number is returned,
- * so that the read fails instead of returning older data.
+ * A path's revisions are packed in order (H12). So the answer is proven once a revision is visible and the next one is
+ * not. The search first walks a few changes back from the head. It then reads which revision ranges each pack has,
+ * starting with the packs nearest to the snapshot's time.
+ *
+ * If the answer may be a removed or lost revision, that revision's number is returned. The read then fails instead of
+ * returning older data.
  */
 export class RevisionAt {
-  /** Whether damage has affected the answer. If so, the caller must retry if the packs have changed (H6). */
+  /**
+   * Whether the search has skipped an unreadable pack. Compaction may just have replaced that pack, so the caller must
+   * retry if the manifest has changed (H6).
+   */
   hasMetDamage = false;
 
   constructor(
@@ -95,7 +101,8 @@ export class RevisionAt {
       }
       const found = oldest ? await this.newestIn(pack, changeIn(oldest).revision, Math.min(last, newest)) : last;
       if (found < last) return { revision: found, isProven: true };
-      // Any revisions between this range and the next are lost, and may have been visible.
+      // If revisions are missing between this range and the next, they may be visible too. Return the newest of them,
+      // as an unproven answer.
       return { revision: later - 1, isProven: later - 1 <= last };
     }
     return { revision: later - 1, isProven: later === 1 };

@@ -6,19 +6,25 @@ import { pathHash } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
 import type { Archive } from "./archive.js";
 
-/** How many records a pass over a tree holds at once. Decoded, they take about 2 MiB (I14). */
+/**
+ * The size of a "window": the batch of records that a tree walk reads and holds at once. Decoded, they take about 2 MiB
+ * (I14).
+ */
 export const WINDOW = 1024;
-/** Extended attributes can make a record a hundred times as large. */
+/** The most bytes of extended attributes in one window. They can make a record a hundred times its usual size. */
 const ATTRIBUTES_BYTES_MAX = 1024 * 1024;
-/** On a network volume, each block that is not cached is a round trip. */
+/** How many records are read concurrently. On a network volume, each uncached block costs a round trip. */
 const PARALLEL = 8;
 
 export type WindowChange = Omit<NonNullable<Awaited<ReturnType<Archive["changeAt"]>>>, "body">;
 
 /**
- * Reads the packed changes of up to `WINDOW` revisions, sorted by path hash to suit packs in hash order. For packs in
- * path order, one window's blocks fit the cache anyway. A result is undefined if the change is unpacked, unreadable or
- * over the memory budget. The caller then looks it up singly, which reports any error (I18).
+ * Reads the packed changes of up to `WINDOW` revisions. The lookups are made in the order of the path hashes, so that
+ * packs in that order are read sequentially. This does not hurt packs that are sorted by path, since the blocks for one
+ * window fit into the cache.
+ *
+ * A result is undefined if the change is not packed, is unreadable, or comes after ATTRIBUTES_BYTES_MAX was reached.
+ * The caller then looks that change up by itself, which reports any error (I18).
  */
 export async function readWindow(
   archive: Pick<Archive, "changeAt">,

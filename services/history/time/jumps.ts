@@ -4,14 +4,15 @@ export interface Jump {
   readonly leftMs: number;
 }
 
-/** More jumps than these are joined. */
+/** The most jumps that are tracked separately. A further jump is merged with the newest one. */
 const JUMPS_MAX = 32;
 
 export const totalMsOf = (jumps: readonly Jump[]): number => jumps.reduce((sum, { sizeMs }) => sum + sizeMs, 0);
 
 /**
- * The jumps after `passedMs` have really passed, while the clock has moved on by `movedMs`. A difference up to
- * `toleranceMs` is no jump. A clock that goes back undoes jumps, the newest first.
+ * Updates the list of untrusted jumps. `passedMs` is the real time that has passed, and `movedMs` is how far the wall
+ * clock has moved in that time. A difference above `toleranceMs` is a jump. A backward jump cancels forward jumps, the
+ * newest first.
  */
 export function jumpsAfter(jumps: readonly Jump[], passedMs: number, movedMs: number, toleranceMs: number): Jump[] {
   const open = jumps.map((jump) => ({ ...jump, leftMs: jump.leftMs - passedMs })).filter(({ leftMs }) => leftMs > 0);

@@ -9,7 +9,10 @@ import { succeeded, type Volume } from "../../volume/volume.js";
 import { lastSeenMs } from "../coordination/members.js";
 import { jumpsAfter, totalMsOf } from "./jumps.js";
 
-/** A pause that no monotonic clock has measured, such as a restart of the host, is trusted up to this length. */
+/**
+ * The longest downtime across a reboot that is taken for real. No monotonic clock can confirm it, so a longer gap in
+ * the wall clock is treated as a clock jump.
+ */
 const PAUSE_MS_MAX = 3_600_000;
 const NOTE_EVERY_MS = 60_000;
 const NOTE = "trusted";
@@ -29,7 +32,7 @@ type Note = z.infer<typeof Note>;
 export interface TimeDependencies {
   readonly volume: Volume;
   readonly incarnation: IncarnationId;
-  /** Where replicas share what they know. Without it, only jumps during this process are noticed. */
+  /** The directory of the shared `Note`. If it is unset, only clock jumps during this process are noticed. */
   readonly notes?: ExpendableFiles | undefined;
   /** Called with the delay applied to expiry, whenever that changes. */
   onHeld?(heldMs: number): void;
@@ -51,7 +54,9 @@ export class TrustedTime {
 
   constructor(private readonly dependencies: TimeDependencies) {}
 
-  /** Needs no I/O, and is always safe to use: between checks it advances by the monotonic clock. */
+  /**
+   * The trusted time. It needs no I/O and no recent `check`, since it advances by the monotonic clock between checks.
+   */
   get nowMs(): number {
     const { last } = this;
     if (!last) return this.dependencies.notes ? 0 : Date.now();
@@ -76,7 +81,8 @@ export class TrustedTime {
     const touched = touchMember(volume, incarnation);
     const isTouched = await succeeded(touched, ["ENOENT", "EROFS", "ENOSPC", "EDQUOT"]);
     const clockMs = Math.min(Date.now(), (isTouched && (await beatMs(volume, incarnation))) || Date.now());
-    // An answer that comes late would look like a jump back, and the next one like a jump ahead.
+    // Discard a reading that took too long. Being stale, it would look like a backward jump of the clock, and the next
+    // reading like a forward jump.
     if (!agrees && performance.now() - askedMs > DIFFERENCE_MS_MAX / 2) return;
     const { last } = this;
     const jumps =
@@ -98,7 +104,8 @@ export class TrustedTime {
     // A replica unaware of the confirmation has overwritten the note, so write it again.
     if (this.last && (note?.agreements ?? 0) < this.last.agreements) this.notedMs = Number.NEGATIVE_INFINITY;
     if (this.last && (note?.agreements ?? 0) <= this.last.agreements) return;
-    // Version 0.2.0 leaves no note, and a power cut may tear one.
+    // Without a valid note, start from the time at which another replica was last active. Version 0.2.0 writes no note,
+    // and a power cut may leave a partly written one.
     note ??= { clockMs: await lastSeenMs(volume, incarnation), jumps: [], bootId: "", uptimeMs: 0, agreements: 0 };
     if (note.clockMs === 0) return;
     const isMeasured = note.bootId === volume.bootId && note.uptimeMs <= uptimeMs();
@@ -118,7 +125,10 @@ export class TrustedTime {
     }
   }
 
-  /** The uptime goes on while the host is suspended, and from one process to the next. */
+  /**
+   * The real time since the last check. It also uses the host's uptime, which, unlike `performance.now`, keeps counting
+   * during a suspend and across process restarts.
+   */
   private passedMs({ atMs, uptimeMs: thenMs }: NonNullable<TrustedTime["last"]>): number {
     return Math.max(performance.now() - atMs, uptimeMs() - thenMs);
   }

@@ -1,3 +1,8 @@
+/**
+ * Rebuilds the head tables, the index that maps each path to its "head" (its newest packed change). This is an external
+ * merge sort over all packs.
+ */
+
 import assert from "node:assert/strict";
 import { OverloadedError } from "../../errors/index.js";
 import { allows } from "../../old-formats/capabilities.js";
@@ -18,14 +23,14 @@ import { tablesToMerge } from "./table-merges.js";
 
 /** This many heads are sorted in memory at a time. */
 const RUN_ENTRIES_MAX = 50_000;
-/** Each round reads only what has come since the one before. */
+/** How often the build tries to catch up and commit. Each round reads only the files added since the previous round. */
 const ROUNDS_MAX = 100;
 
 export interface BuildOptions {
   readonly throttle?: Throttle;
   /** Continue where both a table and a pack are unreadable. Affected paths then get an older head, or none. */
   readonly acceptsLoss?: boolean;
-  /** Heads that no pack has, from tables that the manifest no longer lists. */
+  /** Extra heads to include, whose packs are lost. They come from old tables that the manifest no longer lists. */
   readonly lost?: readonly HeadEntry[];
 }
 
@@ -46,7 +51,8 @@ export async function buildHeads(dependencies: TableDependencies, options: Build
       await build.catchUp(manifest);
       return await build.swapIn(manifest);
     } catch (error) {
-      // A sweep may have removed a source, or a link of this round.
+      // Retry if the generation has changed. Garbage collection may then have removed a file that this round was
+      // reading, or a table that it was about to commit.
       const isPast = error instanceof OvertakenError || isPackDamage(error);
       if (!isPast || (await dependencies.archive.refresh()) === manifest.generation) throw fromPack(error);
     }
@@ -60,7 +66,10 @@ class Build implements AsyncDisposable {
   private readonly seen = new Set<string>();
   /** Finished tables, oldest first. */
   private readonly built: ListedTable[] = [];
-  /** Sorted runs that are not in `built` yet. Several may have a path, and their order says nothing. */
+  /**
+   * Sorted temporary tables that are not merged into `built` yet. If several have the same path, the entries themselves
+   * decide which is newer, not the order of this list.
+   */
   private runs: ListedTable[] = [];
   private packDamage: Error | undefined;
   private areTablesWhole = true;
@@ -75,7 +84,8 @@ class Build implements AsyncDisposable {
   /** Adds what the packs and tables of `manifest` have that is new. */
   async catchUp(manifest: Manifest): Promise<void> {
     const { tables } = this.dependencies.archive;
-    // Restart after an erasure: the drafts may hold forgotten paths, whose tombstones a merge may have dropped.
+    // Start over if revisions or whole paths were erased meanwhile. The drafts may still have an erased path, and
+    // catching up would not remove it if a table merge has already dropped its tombstone.
     if (manifest.erasures !== this.erasures) {
       await discard(this.dependencies, [...this.built.splice(0), ...this.runs.splice(0)]);
       this.seen.clear();
@@ -85,7 +95,8 @@ class Build implements AsyncDisposable {
     if (this.seen.size === 0 && lost.length > 0) await this.addRun(rowsOf(lost));
     const isNew = ({ name }: { name: string }): boolean => !this.seen.has(name);
     const old = manifest.heads?.filter(isNew) ?? [];
-    // First, so that an entry of a table, which knows `dueMs` and stat data, wins over the same head from a pack.
+    // Add the old tables before the packs, since the first entry wins a tie. A table's entry is the better one: it has
+    // the time of the next retention check (`dueMs`), and the file's stat data.
     if (old.length > 0) await this.addRun(tables.whatReads(manifest, old, { throttle: this.throttle }));
     this.areTablesWhole &&= manifest.heads !== undefined && tables.damageIn(manifest).length === 0;
     for (const { name } of old) this.seen.add(name);
@@ -160,7 +171,7 @@ class Build implements AsyncDisposable {
     );
   }
 
-  /** Leaves out the rows that are no later than what is built. */
+  /** Yields only the rows that are newer than the row for the same path in `built`. */
   private async *onlyLater(rows: AsyncIterable<readonly HeadRow[]>): AsyncGenerator<HeadRow[]> {
     const { reader } = this.dependencies.archive.tables;
     for await (const some of rows) {

@@ -1,6 +1,7 @@
 /**
- * A loose content is one that a pack has left in its object, because the volume had no space for a copy (I20).
- * Retention removes it like any other, and a later run packs those that stay.
+ * A large content is first stored in a file of its own, an "object", and compaction normally copies it into a pack. On
+ * a full volume, the pack only refers to the object, and the content is called "loose" (I20). Retention removes loose
+ * contents like any others. A later compaction copies the remaining ones into packs.
  */
 
 import type { Content } from "../../model/content.js";
@@ -49,7 +50,8 @@ export async function isLoose({ archive }: HistoryDependencies, manifest: Manife
     }
     return false;
   } catch {
-    // The pack cannot be read, or has just been replaced. The next sweep asks again.
+    // The pack is unreadable or was just replaced. To be safe, report the object as in use if the pack has any loose
+    // contents. The next garbage collection checks again.
     return packs.some(({ looseBytes }) => looseBytes);
   }
 }

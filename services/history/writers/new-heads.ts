@@ -1,4 +1,4 @@
-/** What a compaction reads from the head tables, and what it adds to them. */
+/** How compaction reads and updates the head tables, which map each path to its newest packed change. */
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
@@ -10,24 +10,28 @@ import { policyOf } from "../manifest/policy.js";
 import { isPackDamage } from "../packs/failures.js";
 import type { Throttle } from "../packs/throttle.js";
 
-/** The entries of `paths`. One that is lost with its table and its pack is left out, so that compaction goes on. */
+/**
+ * Looks up the entries of `paths`. If both the table and the pack of a path are damaged, the path is omitted, so that
+ * compaction can continue.
+ */
 export async function headsOf(tables: HeadTables, manifest: Manifest, paths: Iterable<FilePath>, throttle: Throttle) {
   const heads = new Map<FilePath, HeadEntry>();
-  // In order, so that each leaf is read once.
+  // Sort the paths, so that each block of a table is read only once.
   for (const path of manifest.heads?.length ? [...paths].sort() : []) {
     await throttle.spend(0);
     try {
       const head = await tables.find(manifest, path);
       if (head) heads.set(path, head);
     } catch (error) {
-      // If the manifest is merely out of date, the manifest update of this compaction fails.
+      // The file may also be missing only because `manifest` is stale. Ignoring that is safe, since the commit of this
+      // compaction will then fail.
       if (!isPackDamage(error)) throw error;
     }
   }
   return heads;
 }
 
-/** The entry of a path after these changes are packed. It never goes backwards. */
+/** The entry of a path after `changes` are packed. Its revision is never lower than that of `before`. */
 export function headAfter(
   { policies }: Manifest,
   before: HeadEntry | undefined,

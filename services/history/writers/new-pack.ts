@@ -54,7 +54,10 @@ export const gapOf = ({ record, generation }: Pick<PackedChange, "record" | "gen
   firstGeneration: generation,
 });
 
-/** The revision of one of the two contents that the only change of `record` may have. */
+/**
+ * The id of a revision that the single change in `record` made. "body" selects the change's own revision.
+ * "externalBody" selects the revision before it, in which the change recorded an external program's write.
+ */
 export function idOf(record: OperationRecord, which: "body" | "externalBody"): RevisionId {
   const { path, revision } = changeIn({ record });
   return { operation: record.operation, path, revision: revision - (which === "body" ? 0 : 1) };
@@ -73,7 +76,7 @@ export const hasExpired = (timeMs: number, nowMs: number, { limits }: HistoryDep
 
 /** Writes a pack, collects its manifest entry, and commits it. */
 export class NewPack implements AsyncDisposable {
-  /** What retention has found expired in the sources, and this pack still has. */
+  /** For a rewrite: the estimate of the expired changes that were copied into this pack instead of being dropped. */
   expired: PackTally | undefined;
   private readonly facts = { changes: 0, logicalBytes: 0, receipts: 0, requestMs: 0, hasGaps: false };
   private readonly counts = { paths: 0, revisions: 0 };
@@ -102,11 +105,13 @@ export class NewPack implements AsyncDisposable {
     name = `${manifest.generation}.${operation}`,
   ) {
     const { generation } = manifest;
-    // Another replica may have written the first packs with another key since this one started.
+    // Check the encryption keys again, not only at startup. Since then, another replica may have written the volume's
+    // first packs, with a key that this replica lacks.
     await assertKeys(dependencies.archive.packs, manifest).catch((error: unknown) => {
       throw error instanceof PackKeyError ? new VolumeUnavailableError(error, error.message, {}, "restart it") : error;
     });
-    // Sync the manifest first. After a power cut, a pack from a later generation would make it look rolled back.
+    // Make the manifest durable before naming a pack after its generation. If a power cut kept the pack and lost the
+    // manifest, the older manifest would be mistaken for one that was restored from a backup.
     await dependencies.archive.manifests.durable();
     const { volumeId } = await openFormat(dependencies.volume);
     const options = {
@@ -132,7 +137,10 @@ export class NewPack implements AsyncDisposable {
     this.writer.expect(contents);
   }
 
-  /** Returns the error if these bytes are damaged. Throws any other failure: that is no proof of a loss. */
+  /**
+   * Adds a content. If its bytes are damaged, the error is returned, so that the caller can record the content as lost.
+   * Any other error is thrown, since it does not prove a loss.
+   */
   addContent(content: Content, bytes: Bytes, isDigested = false, list?: ChunkList): Promise<AddedBody | Error> {
     return this.unlessDamaged(this.writer.addContent(content, bytes, isDigested, list));
   }
@@ -157,14 +165,15 @@ export class NewPack implements AsyncDisposable {
     }
   }
 
-  /** Takes a content without its bytes, which stay in `object`. */
+  /** Adds a content by reference: its bytes stay in the separate file `object`. */
   leave({ sha256, sizeBytes }: Content, object: string): AddedBody {
     this.looseBytes += sizeBytes;
     return { digest: asKey(sha256), sizeBytes, chunks: [], object };
   }
 
   /**
-   * Keeps the receipt of an operation whose changes are dropped. The sweep needs it to remove the operation's objects.
+   * Keeps the receipt (the pack's summary record) of an operation although its changes are dropped. Garbage collection
+   * takes the receipt as proof that the operation's object files may be deleted.
    */
   keepReceipt(operation: string): void {
     this.operations.add(operation);
@@ -202,7 +211,8 @@ export class NewPack implements AsyncDisposable {
   }
 
   /**
-   * Call this after all paths. A receipt stays whole while its request id is valid, also without its revisions (I5).
+   * Adds an operation's receipt. Call this after all paths. Until its request id expires, the receipt is kept in full
+   * to answer retries, even if its revisions are removed (I5). After that it is shortened or dropped.
    */
   addReceipt({ record, sequence }: Omit<PackedReceipt, "type">): void {
     const isValid = record.requestId !== "" && !hasExpired(record.timeMs, this.nowMs, this.dependencies);
@@ -218,7 +228,7 @@ export class NewPack implements AsyncDisposable {
     this.spans[incarnation] = joinedSpan(span, this.spans[incarnation]);
   }
 
-  /** Makes the pack durable, and reads it back. The caller lists or discards it. */
+  /** Makes the pack durable, and verifies it. The caller must then add it to the manifest, or delete it. */
   async finish(): Promise<ListedPack> {
     const { ref, order } = await this.writer.finish();
     return {
@@ -264,7 +274,7 @@ export class NewPack implements AsyncDisposable {
   }
 }
 
-/** The next generation of `manifest`, if that still has the packs and marks of `generation`. */
+/** Returns `manifest` with its generation incremented. Throws OvertakenError if it is no longer at `generation`. */
 export function successorOf(manifest: Manifest, generation: number): Manifest {
   if (manifest.generation !== generation) throw new OvertakenError();
   return { ...manifest, generation: generation + 1 };

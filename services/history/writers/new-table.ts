@@ -13,12 +13,15 @@ export interface TableDependencies extends Pick<HistoryDependencies, "volume" | 
   readonly limits: Pick<HistoryDependencies["limits"], "compactBytesPerSecond">;
 }
 
-/** Begins the name of a table that belongs to no generation yet. A sweep removes it once its writer is closed. */
+/**
+ * The name prefix of a "draft": a file that is not yet named after a generation of the manifest. Garbage collection
+ * removes a draft once the replica that wrote it has ended.
+ */
 export const DRAFT = "draft";
 
 export const rowsOf = (entries: Iterable<HeadEntry>): Rows => [Array.from(entries, toRow).sort(byKey)];
 
-/** Writes a table that can enter the generation after `generation`, or a draft. */
+/** Writes a head table (an index of paths' newest changes), to be committed on top of `generation`, or as a draft. */
 export async function newTable(
   { volume, incarnation, archive }: TableDependencies,
   generation: number | typeof DRAFT,
@@ -56,7 +59,8 @@ export async function commitPacks(
       return next;
     });
   } catch (error) {
-    // A file that any manifest has named may be in use. Only a sweep can tell.
+    // Delete the files only if no commit was attempted. A commit that reported a failure may still have taken effect,
+    // so in that case the files are left to garbage collection.
     if (!mayBeListed) await discard(dependencies, files);
     throw error;
   }

@@ -2,9 +2,9 @@ import { entriesOf } from "../../index/redis/entries.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { RevisionPeriod } from "../../storage/journal/packed.js";
 
-/** With fewer changes, an index saves no time. */
+/** The fewest changes of a path for which a pack stores a time index. With fewer, an index would save no time. */
 const CHANGES_MIN = 16;
-/** Revisions per period. A search by time reads up to this many in the period where it ends. */
+/** The most revisions in one "period", an entry of that index. A search by time reads the revisions of one period. */
 const REVISIONS_MAX = 128;
 
 /** A sparse time index for one path in a pack: revision ranges with their time bounds. `changes` are oldest first. */

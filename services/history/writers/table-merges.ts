@@ -1,3 +1,5 @@
+/** Merges head tables, the LSM tree that maps each path to its newest packed change. */
+
 import type { HistoryDependencies } from "../dependencies.js";
 import { isForgotten } from "../heads/entry.js";
 import { mergeSorted } from "../heads/merged.js";
@@ -6,19 +8,21 @@ import type { Throttle } from "../packs/throttle.js";
 import { successorOf } from "./new-pack.js";
 import { commitPacks, newTable } from "./new-table.js";
 
-/** Fewer tables are not merged: each merge costs a manifest update. */
+/** The fewest tables in a merge by size. Smaller merges are not worth their manifest update. */
 const FAN_IN = 4;
 
 /**
- * Size-tiered merging: returns the tables from the oldest one that is no larger than all newer ones together. Every
- * table but the last few thus outweighs all newer ones, so the number of tables is logarithmic.
+ * Size-tiered merging. Finds the oldest table that is no larger than all newer tables together, and returns it with
+ * those newer tables. So every table but the last few stays larger than all newer ones together, and the number of
+ * tables is logarithmic.
  */
 export function tablesToMerge(tables: readonly ListedTable[]): readonly ListedTable[] {
   let newer = tables.reduce((sum, { entries }) => sum + entries, 0);
   for (const [at, { entries, rereads = 0 }] of tables.entries()) {
     newer -= entries;
     if (entries <= newer && tables.length - at >= FAN_IN) return tables.slice(at);
-    // Also merge once retention's rereads of superseded entries have cost as much as a merge.
+    // Retention scans keep rereading entries that newer tables have superseded. Merge once those wasted reads
+    // (`rereads`) exceed the size of the table.
     if (rereads > entries && at < tables.length - 1) return tables.slice(at);
   }
   return [];

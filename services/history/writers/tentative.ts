@@ -1,3 +1,8 @@
+/**
+ * A capture writes the files of a tree directly into a pack, without a journal. Until the manifest lists that pack, a
+ * marker file next to it says that it is uncommitted.
+ */
+
 import type { OperationId } from "../../model/operation.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
@@ -13,16 +18,16 @@ export const isMarkerOfAny = (marker: string, names: readonly string[]): boolean
   marker.endsWith(SUFFIX) && names.some((name) => markerOf(name) === marker);
 
 /**
- * A marker file that flags a capture's pack as uncommitted. The pack's revisions are in no journal, so without the
- * marker a crash leftover would look like the last copy of lost revisions (I19), although writers may since have reused
- * their numbers.
+ * The marker of one pack. It lets garbage collection delete the pack after a crash. Without the marker, the pack would
+ * look like the last copy of lost revisions, since no other file has them (I19). Recovering those revisions would be
+ * wrong: they never committed, and later writes may have used the same revision numbers.
  */
 export class Tentative implements AsyncDisposable {
   private isListed = false;
 
   private constructor(
     private readonly dependencies: HistoryDependencies,
-    /** For the name of the pack. */
+    /** The operation id that the pack must have in its name. */
     readonly operation: OperationId,
   ) {}
 
@@ -40,7 +45,7 @@ export class Tentative implements AsyncDisposable {
     this.isListed = true;
   }
 
-  /** Best effort: a sweep removes a leftover marker once this incarnation is closed. */
+  /** Removes the marker. A failure is ignored: garbage collection removes a leftover marker after this replica ends. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.remove().catch(() => undefined);
   }
