@@ -2,13 +2,15 @@ import { type Dirent, readdir } from "node:fs";
 import { promisify } from "node:util";
 import { mapInSlices } from "../model/event-loop.js";
 import { spelled } from "../model/spelling.js";
+import { onDisk } from "./on-disk.js";
 import { stallDetector } from "./stall-detector.js";
 import { type EntryType, type LiveEntry, unless } from "./volume.js";
 
 const readDirectory = promisify(readdir);
 
-/** All entries of the directory at `path`. */
-export async function readEntries(path: string): Promise<LiveEntry[]> {
+/** All entries of the directory `at`. */
+export async function readEntries(at: string): Promise<LiveEntry[]> {
+  const path = onDisk(at);
   // If the file system reports no entry types (d_type), Node stats each name. That fails with ENOENT for a name that is
   // not UTF-8, which the second listing below handles.
   const texts = await unless(["ENOENT"], stallDetector.watch(readDirectory(path, { withFileTypes: true })));

@@ -1,7 +1,6 @@
 /** Reads and sets a directory's *rights*: its owner, setgid and sticky bits, ACLs (acl(5)) and extended attributes. */
 
 import fs, { constants } from "node:fs";
-import { promisify } from "node:util";
 import { type DirectoryRights, hasEntries, NO_ACL, withMode } from "../model/acl.js";
 import { allOf } from "../model/each.js";
 import { hasDirectoryRights, sameDirectoryRights, sameOwner } from "../model/file-metadata.js";
@@ -9,9 +8,9 @@ import { withoutGroup } from "../model/lost-group.js";
 import { hasAnyXattr, hasXattr, isLabel, isSystemXattr } from "../model/xattrs.js";
 import { keepsSetgid } from "./capabilities.js";
 import { removeXattr, setXattr } from "./native.js";
+import { onDisk } from "./on-disk.js";
 import { trueMode } from "./overridden-mode.js";
 import { pool, setOwner } from "./pool.js";
-import { onDisk } from "./on-disk.js";
 import { stallDetector } from "./stall-detector.js";
 import { unless } from "./volume.js";
 import { earlyWritesOf, lateWritesOf, modeAfter, NOT_ALLOWED, writeXattrs } from "./xattr-writes.js";
