@@ -1,4 +1,4 @@
-/** Makes docs/internals/background.md from the tables of the scheduler and of the memory. */
+/** Generates docs/internals/background.md from the tables of the scheduler and of the memory budget. */
 import { QUOTAS, type Quota } from "../../services/access/quotas.js";
 import { BACKGROUND, CACHES, CALLS, type CacheKind, PROCESS, type WorkKind } from "../../services/memory/consumers.js";
 import { TASKS, type TaskRow, WAITS } from "../../services/scheduler/table.js";
@@ -6,61 +6,74 @@ import type { Page } from "./page.js";
 
 const INTRODUCTION = `# Background work and memory
 
-All background work and all long calls are *tasks* of one scheduler, \`services/scheduler\`. This page is made from its \`table.ts\`, and from
-\`services/memory/consumers.ts\`. \`safefile report\` shows the tasks under way, and what each waits for.
+All background work and all long calls are *tasks* of one scheduler, \`services/scheduler\`. This page is generated from
+its \`table.ts\`, and from \`services/memory/consumers.ts\`. \`safefile report\` shows the running tasks, and what each
+waits for.
 
 ## Two rules
 
-Tasks compete for one thing: *the history*, the right of one task in a replica to write packs and head tables. It only spares work. Safety rests on the
-[swap of the manifest](compaction.md#the-manifest), since other replicas work at the same time.
+The tasks of a replica compete for the *history mutex*, which a task holds while it writes packs and head tables. The
+mutex only avoids wasted work. Safety rests on the [compare-and-swap of the manifest](compaction.md#the-manifest), since
+other replicas work concurrently.
 
-1. **A task that waits does not have the history.** That holds for each wait for a replica, and for each task that it starts. So no cycle of waits can form.
-   The scheduler checks it whenever a task starts another one.
-2. **A task pauses for one of higher priority,** wherever a pause loses no work: before each attempt and each step of packing, and within a rewrite of packs or a search for expired revisions.
-   On a full volume it goes on, since all need the room that it makes. A waiting task is passed for 2 s by each higher priority, and then gets at least 200 ms.
+1. **A waiting task does not hold the mutex.** That applies whenever it waits for a replica, or for a task that it has
+   started. So waits cannot form a cycle. The scheduler asserts this whenever a task starts another one.
+2. **A task yields the mutex to one of higher priority,** wherever a pause loses no work: before each attempt and each
+   step of packing, and within a rewrite of packs or a search for expired revisions. On a full volume it does not yield,
+   since all tasks need the space that it frees. Aging prevents starvation: a waiting task can be overtaken for 2 s per
+   level of priority above its own, and then holds the mutex for at least 200 ms before it must yield.
 
-Small changes and reads are no tasks. They wait only for the publication of a large transaction at their own path.
+Small changes and reads are not tasks. They wait only for the publication of a large transaction at their own path.
 
-## What is no task
+## Timers outside the scheduler
 
-These timers belong to one lease, connection or change, and end with it. None has the history.
+These timers belong to one lease, connection or change, and end with it. None holds the history mutex.
 
-| timer | waits for it |
+| timer | what waits for it |
 |---|---|
 | the renewal of a lease, or of the claim to rebuild the index; the poll of a client lock | nothing: a late renewal loses the lease |
-| the look for Redis' primary; the probe of a silent lock server | calls that need that server |
+| the poll for Redis' primary; the probe of an unresponsive lock server | calls that need that server |
 | the sending of changes to the index | watchers |
-| the next attempt to settle a change whose outcome is unknown | the checkpoints of its replica, and so every barrier |
-| the passing on of a kept baton | nothing: another writer takes the baton |
+| the next attempt to resolve a change whose outcome is unknown | the checkpoints of its replica, and so every barrier |
+| the deferred release of a baton | nothing: another writer takes the baton |
 | the flush of the audit trail | calls of administrators |`;
 
 const DUTY = `## Which replica
 
-Every replica runs every task, but for those *on duty* (\`duty.ts\`). A duty stays with the replica that its note names, as long as that has a heartbeat; then the first replica
-to write the note has it. The mirror and the verification have such a note. Without one, as for compaction or on a full volume, the oldest replica with a heartbeat is on duty.
-Two replicas that both think so do no harm.`;
+Every replica runs every task, except those that only an *elected replica* runs (\`duty.ts\`). For the mirror and for
+verification, a file on the volume names the elected replica. That replica stays elected while it has a heartbeat; after
+that, the first replica to write the file takes over. Without such a file, as for compaction or on a full volume, the
+oldest replica with a heartbeat is elected. It is safe if two replicas both consider themselves elected.`;
 
 const MEMORY = `## Memory
 
-\`memoryBytesMax\` bounds the resident size: 512 MiB by default, and at most nine tenths of a cgroup's limit. A tenth of it is left for garbage. The process takes its own part, and the rest
-is *room*: 261 MiB by default, and at least a quarter of the budget. Calls may draw seven eighths of the room, as a [scarce place](#shares-of-scarce-places). Background work draws without asking.
-Caches get half of what both leave, and at least a sixteenth of the room. A cache below 256 KiB is not counted: many live only as long as one read.
+\`memoryBytesMax\` bounds the resident size: 512 MiB by default, and at most nine tenths of a cgroup's limit. A tenth of
+this budget is headroom for garbage. What remains after the fixed overhead of the process is the *available memory*:
+261 MiB by default, and at least a quarter of the budget. Calls may reserve seven eighths of it, under a
+[quota](#quotas). Background work reserves memory unconditionally. Caches get half of what both leave, and at least a
+sixteenth of the available memory. A cache below 256 KiB is not counted: many live only as long as one read.
 
-The figures are estimates, so the *governor* also measures the process. It lets the heap grow only by what is left of the budget. From three quarters on,
-freed memory goes back to the system every second. From nine tenths on, it halves the caches and collects the heap at once.
+The figures are estimates, so the *governor* also measures the process. It lets the heap grow only by what is left of
+the budget. From three quarters of the budget on, it returns freed memory to the system every second. From nine tenths
+on, it halves the caches and forces a garbage collection.
 
-Not drawn, and so bounded only by their own limits and the governor, are: what each watch has sent last, bytes in the flow-control windows of calls that wait, the directory that a listing or a walk
-is sorting, the batches of tree jobs before their transactions, verification, and shipping. The [parsers of content rules](../security.md#content-rules) are other processes, with limits of their own.`;
+Some memory is not reserved, and so is bounded only by its own limits and the governor: what each watch has sent last,
+bytes in the flow-control windows of waiting calls, the directory that a listing or a walk is sorting, the batches of
+tree jobs before their transactions, verification, and shipping to the mirror. The
+[parsers of content rules](../security.md#content-rules) are separate processes, with limits of their own.`;
 
-const SHARES = `## Shares of scarce places
+const SHARES = `## Quotas
 
-A replica has only so much of the things below (\`services/access/quotas.ts\`). A call takes one only after its caller's rights were checked, and an identity's share is half of the limit.
-It never gets more of a *strict* place. Of a *lent* one it may use all that is free; at the limit, a reserve of an eighth serves only those who stay within their share.
-Callers without a name have no strict share, and two identities together can fill a place. \`callsMax\` is the sum of \`operationsMax\`, \`readsMax\` and \`watchersMax\`.
+Each resource below has a quota (\`services/access/quotas.ts\`). A call takes a slot of a quota only after it is
+authorized, and an identity's share is half of the limit. A \`strict\` quota caps each identity at its share. A \`lent\`
+quota lets an identity use the unused shares of others; at the limit, a reserve of an eighth serves only identities
+within their share. Anonymous callers have no strict share, and two identities together can exhaust a quota.
+\`callsMax\` is the sum of \`operationsMax\`, \`readsMax\` and \`watchersMax\`.
 
-[Limits on rates](../security.md#limit-each-caller) come before that. A caller may use one second's worth at once, and callers take turns with their bursts. Renewals and releases of locks are counted
-apart, so that a busy caller keeps its locks. Refused credentials count against the rate of their address, so a flood of forged tokens costs few checks of signatures.
-A request may have 200,000 fields, and the maps and lists of texts of one message 20,000 entries.`;
+[Rate limits](../security.md#limit-each-caller) apply before quotas. A caller may use one second's worth in a burst, and
+callers take turns with their bursts. Renewals and releases of locks are counted separately, so that a busy caller keeps
+its locks. Refused credentials count against the rate of their address, so a flood of forged tokens costs few signature
+checks. A request may have 200,000 fields, and the maps and string lists of one message 20,000 entries.`;
 
 const tableOf = (head: readonly string[], rows: readonly (readonly string[])[]): string =>
   [head, head.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
@@ -90,7 +103,7 @@ const quotaRow = ({ what, limit, share, isOnVolume }: Quota): string[] => [
 ];
 
 function doingOf({ does, isSingle, isDuty, calls }: TaskRow): string {
-  const notes = [isDuty && "on duty", isSingle && "one at a time", calls?.join(", ")].filter(Boolean);
+  const notes = [isDuty && "on the elected replica", isSingle && "one at a time", calls?.join(", ")].filter(Boolean);
   return notes.length > 0 ? `${does} (${notes.join("; ")})` : does;
 }
 
@@ -104,15 +117,15 @@ export function backgroundPage(): Page {
   const waits = Object.values(WAITS).map((wait) => [wait.for, wait.who, wait.limit]);
   const parts = [
     INTRODUCTION,
-    "## Tasks that need the history",
+    "## Tasks that need the history mutex",
     tableOf(["task", "priority", "does"], ofHistory),
     "## Long calls",
-    "They need nothing alone, and so never give way. Each starts tasks of the first table where it needs the history.",
+    "They do not hold the history mutex. For a step that needs it, they start a task of the table above.",
     tableOf(["task", "does"], long),
     "## Waits",
     tableOf(["a wait for", "is made by", "lasts at most"], waits),
     "## Periodic tasks",
-    "They need nothing alone either. A failed run is reported, and the next one follows.",
+    "They do not hold the history mutex either. A failed run is reported, and the next run takes place as usual.",
     tableOf(["task", "pause between two runs", "does"], periodic),
     DUTY,
     MEMORY,
@@ -120,9 +133,9 @@ export function backgroundPage(): Page {
       ["the process", "takes about"],
       PROCESS.map(({ what, bytes }) => [what, sizeOf(bytes)]),
     ),
-    tableOf(["call or job", "draws", "at the limit it"], Object.values(CALLS).map(workRow)),
-    tableOf(["background work", "draws", "at the limit it"], Object.values(BACKGROUND).map(workRow)),
-    tableOf(["cache", "its own limit", "an unused entry goes after"], Object.values(CACHES).map(cacheRow)),
+    tableOf(["call or job", "reserves", "at the limit it"], Object.values(CALLS).map(workRow)),
+    tableOf(["background work", "reserves", "at the limit it"], Object.values(BACKGROUND).map(workRow)),
+    tableOf(["cache", "its own limit", "an unused entry expires after"], Object.values(CACHES).map(cacheRow)),
     SHARES,
     tableOf(["what is counted", "limit", "share"], Object.values(QUOTAS).map(quotaRow)),
   ];

@@ -33,7 +33,11 @@ export interface FileInfo {
   readonly hardLinkId?: string | undefined;
   /** The extended attributes, by name without the prefix "user.". Undefined if the request did not ask for them. */
   readonly xattrs?: Content["xattrs"] | undefined;
-  /** A safe mode for a copy without the ACLs and extended attributes (`plainModeOf`). Set only with `xattrs`. */
+  /**
+   * The mode to give a copy of this file that lacks its ACLs and extended attributes. It may be narrower than the
+   * file's mode, so that nobody gains access when an ACL is dropped. Set only if `xattrs` was requested, and the file
+   * has such metadata to lose.
+   */
   readonly plainMode?: number | undefined;
   /** The type in the file's SELinux label, such as "httpd_sys_content_t". Set only together with `xattrs`. */
   readonly selinuxType?: string | undefined;
@@ -58,8 +62,8 @@ export interface RevisionInfo {
   /** undefined for a delete. */
   readonly sha256: Uint8Array | undefined;
   /**
-   * Whether a capture (a scan of the tree) found this change, which another program then made. For a directory, `kind`
-   * alone does not show that.
+   * True if another program made this change, and a capture (a scan of the tree) recorded it afterwards. `kind` is not
+   * enough to tell: a new directory is MAKE_DIRECTORY whether the service or another program created it.
    */
   readonly isCaptured?: boolean;
   /** Only the modification time or the hard links changed. */

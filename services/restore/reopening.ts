@@ -11,8 +11,9 @@ import { itemOf, left, type Step } from "./step.js";
 
 const LIST_AND_ENTER = 0o500;
 /**
- * The lowest position for a step that makes an inaccessible directory accessible. A step's request id contains its
- * position in the restore plan. These steps run before the plan exists, so they use numbers that no plan reaches.
+ * The start of the range of step numbers that `Reopening` uses. Each step of a restore needs a unique number for its
+ * request id, and normally uses its position in the restore plan. `Reopening` runs steps before the plan is stored, so
+ * it numbers them by this constant plus a hash of the path. No plan is long enough to collide with those numbers.
  */
 const POSITION_MIN = 2 ** 48;
 
@@ -71,7 +72,11 @@ export class Reopening {
     return closed.length > 0;
   }
 
-  /** Replaces the steps of the reopened directories by their results, so that they do not run again. */
+  /**
+   * Returns the plan `steps` without the work that `run` has already done. If `run` has executed the step for a
+   * directory, that step is replaced by its outcome. The restore then reports the outcome, and does not repeat the
+   * step.
+   */
   applyTo(steps: Items<Step>): Items<Step> {
     if (this.results.size === 0) return steps;
     return mapped(steps, async (step) => {

@@ -18,9 +18,13 @@ export function isOnCephFs(directory: number): boolean {
 }
 
 /**
- * The calls for CephFS. Its client sets the mtime of a write from this host's clock, so `fill` can skip futimens, which
- * is a fifth of the servers' cost of an overwrite. Other network file systems need that call: they may set the mtime
- * from each server's clock, or again at the close.
+ * The file calls for CephFS. They differ from those of other network file systems only in `fill`, which writes a file's
+ * content and attributes. It avoids futimens where possible, because that call causes a fifth of the Ceph servers' work
+ * for an overwrite.
+ *
+ * The CephFS client stamps each write with this host's clock. So if the caller just wants the current time as the mtime
+ * (`isNow`), the write has usually set a suitable one, and futimens is only the fallback. Other network file systems
+ * always need futimens: they may take the mtime from a server's clock, or set it again when the file is closed.
  */
 export const cephCalls: FileCalls = {
   ...networkFileCalls,

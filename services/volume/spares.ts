@@ -8,7 +8,11 @@ import { isFull } from "./reserve-use.js";
 import { codeOf, type Name, type Space, succeeded, type Volume } from "./volume.js";
 
 const RESERVE = "reserve";
-/** The suffix of a spare that was filled with data instead of fallocate. It can be deleted, but not reused. */
+/**
+ * The name suffix of a spare that got its blocks by writing data, where fallocate cannot be used. Other spares have
+ * length 0, so they can be renamed to serve as a new, empty file. A written spare is not empty, so it can only be
+ * deleted to free its space.
+ */
 const WRITTEN = ".written";
 const UNSUPPORTED = ["ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EINVAL"];
 /** The smallest step by which a spare grows. After a failed allocation, the step is halved down to this size. */
@@ -22,8 +26,8 @@ const RELEASED_MAX = 32;
  */
 const FOR_COMPACTION = /^(small\.\d|medium\.0|large\.0)(\.written)?$/;
 /**
- * Spares that packs may not use, so that deletes and changes of retention policies still work after a compaction ran
- * out of space.
+ * Spares that may not be used to write packs, the history files that compaction produces. Otherwise a compaction could
+ * use up the whole reserve, and users could no longer delete files or change retention policies to free space.
  */
 const NOT_FOR_PACKS = /^(small\.1[0-5]|medium\.1)(\.written)?$/;
 const OF_OPERATION = /\/(staging\/[^/]+\/(?!checkpoint\.)|(births|batons|objects|committed|fenced)\/)/;
@@ -114,8 +118,15 @@ export class Spares {
   }
 
   /**
-   * Chooses spares that free `sizeBytes` and an inode, and returns the function that removes them; undefined when none
-   * would help. Small files are not given up for a large write, because every compaction step needs some.
+   * Chooses spare files to delete, to make space for writing `sizeBytes` to `target`. Returns a function that deletes
+   * them, or undefined if none was chosen.
+   *
+   * The choice is the smallest spare that has at least `sizeBytes`. If none is that large, up to `RELEASED_MAX` smaller
+   * spares are chosen, which together may still free too little:
+   *
+   * - A write above `MEDIUM_BYTES` takes only spares of at least `MEDIUM_BYTES`. The small spares are kept, because
+   *   every compaction step needs some.
+   * - Any other write takes the smaller half of the spares that `target` may use.
    */
   async toRelease(target: Name, sizeBytes: number): Promise<(() => Promise<unknown>) | undefined> {
     await this.refresh();
@@ -156,7 +167,8 @@ export class Spares {
     const there = new Set(names?.filter((name) => /^[a-z]+\.\d+(\.written)?$/.test(name)));
     for (const name of this.held.keys()) if (!there.has(name)) this.held.delete(name);
     for (const name of there) {
-      // Stat each new name: in a copied volume, the spares exist but have no blocks.
+      // Measure a spare when it is first seen, because its name does not prove its size: in a copied volume, the spares
+      // exist but have no blocks. Measure the large spare every time, because another replica may have grown it.
       if (this.held.has(name) && !name.startsWith("large.")) continue;
       const heldBytes = await this.space.heldBytes(this.nameOf(name));
       if (heldBytes !== undefined) this.held.set(name, heldBytes);

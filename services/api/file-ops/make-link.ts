@@ -4,7 +4,10 @@ import { checkUpdateTime, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 import { fromEdit } from "./edits.js";
 
-/** Makes or replaces a symbolic link. The pipeline decides where it may lead (write/pipeline/link-rule.ts). */
+/**
+ * Creates or replaces a symbolic link. This handler checks only the syntax of the link's target. Whether the caller may
+ * link to that target is checked later, in write/pipeline/link-rule.ts.
+ */
 export const makeLink =
   ({ mutations }: ApiDependencies): Handler<"makeLink"> =>
   async (request, context) => {

@@ -19,14 +19,18 @@ import { entriesInBlock } from "./table.js";
 const TABLES = [BlockKind.revisions, BlockKind.receipts, BlockKind.loans];
 const NEIGHBOURS_MAX = 16;
 /**
- * How many operation ids are tried when guessing the header of a large transaction's pack. The number is limited
- * because checking one id hashes the directory several times.
+ * The limit of the search for the operation id in a damaged header. An id ends in a sequence number, and `writersOf`
+ * tries this many numbers after the one in the pack's file name. Each try is costly, because it hashes the pack's
+ * directory several times.
  */
 const SEQUENCES_MAX = 4_096;
 /** Sorts after every key. */
 const LAST_KEY = "\xff".repeat(256);
 
-/** The operation that wrote a pack, by its name; undefined for a name that does not tell. */
+/**
+ * Extracts the id of the operation that wrote a pack from the file name `<generation>.<operation id>`. Returns
+ * undefined if the name has another form, as the packs of large transactions do.
+ */
 function writerOf(name: string): OperationId | undefined {
   const operation = name.slice(name.indexOf(".") + 1);
   return isOperationId(operation) ? operation : undefined;
@@ -72,7 +76,10 @@ function* writersOf(name: string, damaged: Buffer): Generator<OperationId> {
   for (let step = 0; step <= SEQUENCES_MAX; step++) yield operationId(incarnation, sequence + step);
 }
 
-/** The ids of volumes in the headers of the packs and tables that were written closest to this one. */
+/**
+ * Reads the volume id from the header of each file that was written at about the same time as the pack `name`. File
+ * names in the packs directory start with a growing generation number, so the files with the nearest numbers are read.
+ */
 async function idsBeside(volume: Volume, name: string): Promise<string[]> {
   const distanceOf = (other: string): number => Math.abs(Number.parseInt(other, 10) - Number.parseInt(name, 10)) || 0;
   const names = (await volume.list(volume.control(PACKS_DIRECTORY))) ?? [];

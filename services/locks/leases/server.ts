@@ -39,7 +39,10 @@ export interface LockServerListener {
 export interface Safety {
   /** Whether it is certain that no replica holds a lease. The server may then vote without waiting. */
   isNothingGranted(): Promise<boolean>;
-  /** Puts leases back that must outlive a server's memory: client locks, which are kept on the volume. */
+  /**
+   * Copies the locks that clients hold from the volume into `server`. These locks are stored on the volume because they
+   * must survive when a Redis server loses its data.
+   */
   restore(server: LockServer): Promise<void>;
 }
 
@@ -56,8 +59,13 @@ export interface EventListener {
 
 export type Verb = "acquire" | "renew" | "yield" | "release" | "install" | "look" | "list" | "bless" | "replicate";
 /**
- * `result` is 1 for yes and 0 for no; -1 when the server may not vote; -2 when the lease under which an entry acts has
- * ended. `nowUs` is the server's clock in microseconds, and `rest` depends on the verb.
+ * A reply of the Lua script that manages the lock table (script.ts). `nowUs` is the server's clock in microseconds, and
+ * `rest` depends on the verb. `result` is one of:
+ *
+ * - `1`: yes, for example the lease was granted or renewed.
+ * - `0`: no.
+ * - `-1`: the server may not vote, because it may have lost leases.
+ * - `-2`: the request is for a sublease (a lease taken under a parent lease), and the parent lease has ended.
  */
 export type Reply = readonly [result: number, nowUs: number, ...rest: unknown[]];
 
@@ -72,12 +80,15 @@ const ADMIT_RETRY_MS = 50;
 const PROBE_MS = 100;
 
 /**
- * One lock server, with a connection for commands and one for messages.
+ * The client of one Redis server that stores leases. It has one connection for commands and one for pub/sub messages. A
+ * server "votes" by granting or refusing a request for a lease. It is in one of three states:
  *
- * - unreachable: not connected, or silent since a command timed out. It is only probed, and left out of every vote.
- * - not admitted: it answers, but may have lost leases in a restart, flush or failover. `admitVoter` repeats until it
- *   may vote.
- * - voting: `votingRun` is the `run_id` of the Redis process that was admitted. `ask` notices a restart or flush.
+ * - Unreachable: the server is disconnected, or has not answered since a command timed out. It is not asked to vote
+ *   until it answers again.
+ * - Not admitted: the server answers, but may have lost leases in a restart, flush or failover, and so could grant them
+ *   twice. `admitVoter` polls until voting is safe.
+ * - Voting: the server is admitted, and `votingRun` holds the `run_id` of its Redis process. If a reply shows that
+ *   Redis was restarted or flushed since then, `ask` returns the server to the state "not admitted".
  */
 export class LockServer {
   private readonly client: Redis;
@@ -166,7 +177,10 @@ export class LockServer {
     if (this.isConnected) this.client.publish(`${this.prefix}c`, "wake").catch(() => undefined);
   }
 
-  /** Tells `listener` of grants, waits and ends from here on. Returns the function that stops this. */
+  /**
+   * Subscribes `listener` to the changes of this server's lock table: a lease is granted, a request starts to wait, or
+   * a lease or wait ends. Returns a function that unsubscribes the listener.
+   */
   async listen(listener: EventListener): Promise<() => Promise<void>> {
     this.eventListeners.add(listener);
     if (this.eventListeners.size === 1) await this.briefly(this.subscriber.subscribe(`${this.prefix}e`));
@@ -252,7 +266,8 @@ export class LockServer {
         if (await this.isAdmitted(isFirst)) return;
         isFirst = false;
       } catch (error) {
-        this.noteRefusal(error); // it may be silent only for a moment
+        // Report the error and keep trying, because its cause may be temporary, such as a timeout.
+        this.noteRefusal(error);
       }
       await sleep(ADMIT_RETRY_MS, undefined, { ref: false });
     }

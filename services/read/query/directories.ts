@@ -8,7 +8,8 @@ import { firstIndex } from "../../model/search.js";
 import type { LiveEntry, Stat, Volume } from "../../volume/volume.js";
 
 /**
- * Only directories with this many entries are cached. Reading a smaller one again costs less than building one page.
+ * The minimum number of entries for a directory to be cached. A smaller directory is read again for each page of a
+ * listing, because that read costs less than building the page's response.
  */
 const LARGE_ENTRIES = 2_000;
 /**
@@ -21,7 +22,10 @@ const QUIET_MS = 2_000;
  * least every 10 ms.
  */
 const QUIET_FINE_MS = 100;
-/** How many paged listings are tracked. An evicted one reads its directory once more. */
+/**
+ * The capacity of `Directories.listings`, which remembers when each paginated listing began. If a listing is evicted,
+ * its next page is treated as the start of a new listing. That costs at most one extra read of the directory.
+ */
 const LISTINGS_MAX = 10_000;
 
 interface Sorted {

@@ -49,11 +49,12 @@ function matcherOf(typed: string): Matcher {
 }
 
 /**
- * Builds a matcher for the lines of a `.gitignore`. Unlike in git, `build/` matches everything inside a directory
- * `build`, but never the path `build` itself.
+ * Builds a matcher for the lines of a `.gitignore`. It differs from git for directory-only patterns: `build/` matches
+ * everything inside a directory `build`, but never the path `build` itself.
  *
- * The reason is that some callers do not know a path's type, yet all must get the same answer for a file. Otherwise a
- * restore could delete a file that the capture had excluded.
+ * To match `build` itself, a caller would have to know whether that path is a directory, and some callers do not. They
+ * could then disagree about a regular file named `build`. If a capture (a scan that records the tree) excluded the file
+ * but a restore included it, the restore could delete the file, because the history has no record of it.
  */
 function matcherOfLines(text: string): Matcher {
   const lines = new Gitignore(comparable(text.normalize("NFC")));
@@ -106,8 +107,9 @@ export class TreeGlobs {
    */
   selects(path: string, isDirectory = false): boolean | Promise<boolean> {
     const { path: top, tree, include, exclude } = this.scope;
-    // The root of the scope has no relative name that a glob could match, so it is selected only if there are no
-    // includes. This matters when the root was a file at the time to restore.
+    // Globs are matched against paths relative to `top`, so no glob can match `top` itself. It is therefore selected
+    // unless there are include globs. For example, a restore of `a` that includes only `*.txt` must not bring back a
+    // regular file that was once at the path `a`.
     if (path === top) return include.length === 0;
     if (!tree || !isBelow(path, top)) return false;
     return include.length + exclude.length === 0 || this.matches(path, isDirectory ? "directory" : "entry");

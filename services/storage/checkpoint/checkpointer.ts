@@ -84,8 +84,9 @@ export class Checkpointer {
   }
 
   private async write(which: "next" | "final"): Promise<void> {
-    // Read these values without an `await` in between, so that they are consistent. Every operation up to `at` is
-    // resolved. `aborted` lists the operations of other replicas that this journal has aborted up to there.
+    // Read the values below without an `await` in between, so that they describe the same moment. `at` is the journal
+    // position up to which every operation has been published or aborted. A replica can also abort another replica's
+    // operation, by writing an abort record to its own journal. `aborted` lists the operations aborted in that way.
     const at = this.openOperations.end;
     const aborted = this.journals.foreignAborts;
     const { instant } = this;

@@ -69,8 +69,9 @@ export class KeptBatons {
   }
 
   /**
-   * Releases all kept batons. This must succeed before the process marks itself as closed on the volume. Afterwards,
-   * other replicas would treat any of its operations that still owns a baton as not committed.
+   * Releases all kept batons. At shutdown, this must succeed before the replica marks itself as closed on the volume.
+   * Other replicas assume that a closed replica has released the batons of all its committed operations. If a baton
+   * were still kept, they would wrongly conclude that the operation that owns it never committed.
    */
   passAllOn(): Promise<void> {
     return eachOf([...this.kept.keys()], PARALLEL, (hash) => this.passOn(hash));

@@ -43,7 +43,10 @@ export async function linkMoved(volume: Volume, { path, inode }: Identified, nam
  */
 export const followsCopy = ({ movedTo, inode }: PathChange): boolean => movedTo !== undefined && inode !== 0n;
 
-/** The target path and expected inode of each moved file in `record` that is published as a copy first. */
+/**
+ * Lists the moves in `record` that use a copy instead of a hard link. Each item has the move's target path and the
+ * inode of the original file. The target has that inode once `deliver` has renamed the original over the copy.
+ */
 export const movedFilesIn = (record: OperationRecord): Identified[] =>
   record.changes.filter(followsCopy).flatMap(({ movedTo }) => (movedTo && changeOf(record, movedTo.path)) ?? []);
 

@@ -55,7 +55,7 @@ export function observed({ client, signal, timeoutMs, output, progress: options 
   };
 }
 
-/** Sends one large transaction, with a bar. */
+/** Sends `steps` to the service as one large transaction, and shows a progress bar labelled `task`. */
 export const transfer = (context: CommandContext, task: string, steps: readonly TreeStep[], flags: TransferFlags) =>
   send(observed(context), task, steps, { ...flags, labels: flags.label });
 
