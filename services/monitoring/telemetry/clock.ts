@@ -5,10 +5,12 @@ let offsetMs = Date.now() - performance.now();
  * whole milliseconds, which makes consecutive short stages seem to run at the same time.
  */
 export function nowMs(): number {
+  const beforeMs = performance.now() + offsetMs;
   const wholeMs = Date.now();
-  const fineMs = performance.now() + offsetMs;
-  // Adjust the offset if `fineMs` is not in the same millisecond as the wall clock, as after the wall clock was set.
-  if (fineMs < wholeMs) offsetMs += wholeMs - fineMs;
-  else if (fineMs >= wholeMs + 1) offsetMs -= fineMs - wholeMs;
+  const afterMs = performance.now() + offsetMs;
+  // Adjust the offset only if the wall clock lies outside both readings, as after it was set. With a single reading, a
+  // pause between the two clocks would look like that, too, and set the time of spans back.
+  if (afterMs < wholeMs) offsetMs += wholeMs - afterMs;
+  else if (beforeMs >= wholeMs + 1) offsetMs -= afterMs - wholeMs;
   return performance.now() + offsetMs;
 }

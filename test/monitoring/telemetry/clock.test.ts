@@ -21,3 +21,19 @@ test("the clock agrees with the wall clock, adds a fraction of a millisecond, an
     bracketed();
   }
 });
+
+test("a pause between the readings of the two clocks does not set the time back", (t) => {
+  let timeMs = 1_000;
+  let pauseMs = 0;
+  t.mock.method(performance, "now", () => timeMs);
+  t.mock.method(Date, "now", () => {
+    const wholeMs = Math.floor(timeMs);
+    timeMs += pauseMs;
+    return wholeMs;
+  });
+  nowMs();
+  timeMs += 0.5;
+  const firstMs = nowMs();
+  pauseMs = 5;
+  assert(nowMs() > firstMs);
+});
