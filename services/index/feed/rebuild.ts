@@ -239,7 +239,8 @@ export class IndexRebuild {
    */
   private async leavesToPacks(path: FilePath, operation: OperationId, found: Found): Promise<boolean> {
     const { packed } = this.journals;
-    if (!this.index.coverage.isBounded || operation === NO_OPERATION || !packed.mayHave(operation)) return false;
+    // Until the upgrade to format 3 has ended, a packed record may have a base that is still only in a journal.
+    if (!this.batons.cold.isOn || operation === NO_OPERATION || !packed.mayHave(operation)) return false;
     const head = await packed.headOf(path).catch(ignoreDamagedPack);
     if (head?.operation !== operation) return false;
     found.paths.set(path, head.revision + 1);
