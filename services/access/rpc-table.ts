@@ -20,7 +20,7 @@ export interface Need {
  * Why a request field cannot be used to bypass the policies:
  *
  * - `own`: an id that is valid only for the identity that created it. Others get "not found".
- * - `place`: a cursor in a list or stream. Whoever presents it sees only what they may read.
+ * - `place`: a cursor in a list or stream. The response is filtered by the rights of the current caller.
  * - `filter`: only narrows the response, whose entries are authorized one by one.
  */
 export type FieldUse = "own" | "place" | "filter";

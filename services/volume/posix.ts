@@ -336,7 +336,7 @@ export class PosixVolume implements Volume {
     const from = await openPlainFd(this.calls, source, constants.O_RDONLY).catch(namingLive(source));
     const flags = constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE;
     await copyFile(`/proc/self/fd/${from}`, onDisk(target.at), flags).finally(() => release(this.calls, from));
-    // The copy has its source's mode, which may deny reading to the owner, who is now this process.
+    // This process owns the copy. The copy has its source's mode, which may lack the owner's read permission.
     const opened = await unless(["EACCES"], targetRoot.openRead(target));
     if (!opened) await this.calls.chmod(target.at, 0o600);
     await using copy = opened ?? (await targetRoot.openRead(target));

@@ -73,7 +73,7 @@ export const history = tool({
     const revisions = page.revisions.map((each) => {
       const { revision, kind, createTime, sizeBytes, linkTarget, movedFrom, movedTo, labels } = revisionDocument(each);
       // Take `identity` from the raw revision. For a change by another program, `revisionDocument` would instead name
-      // whoever started the capture, who is not the author.
+      // the caller that started the capture. That caller did not make the change.
       const { identity } = each;
       return { revision, kind, createTime, sizeBytes, linkTarget, movedFrom, movedTo, identity, labels };
     });
