@@ -50,7 +50,9 @@ export function noticeOf(
     ...evidence.map(({ description }) => description),
     details && rewritten > 0 && evidence.length === 0 && "The contents show no sign of encryption.",
     isFollowUp && "The damage has gone on, so this alarm replaces the one before it.",
-    later && `The snapshot ${later.snapshot} has later work than the good state, but ${later.lost} of these losses.`,
+    // Name the good state first: a reader in a hurry copies the first snapshot name in the message.
+    later &&
+      `The good state is ${name} (the snapshot ${later.snapshot} has later work, but also ${later.lost} of these losses).`,
     earlier.length > 0 &&
       "An earlier alarm is still open: unless its damage was undone or wanted, go back by that one.",
     earlier.filter((each) => each.good.path === path).length >= STAYING.first &&

@@ -63,7 +63,8 @@ test("alarms", async (t) => {
     await capture("on", "rm {31..60}");
     await assert.rejects(alarms.close(first!.id), /whose damage went on/);
     assert.deepEqual([await countsOf("on"), await goodText("on", "1")], [[[60, 0]], "good work 1"]);
-    const { laterSnapshot } = (await alarmsOf("on"))[0]!;
+    const { laterSnapshot, message } = (await alarmsOf("on"))[0]!;
+    assert.equal(/before-\S+/.exec(message)?.[0], first!.snapshot, "the message names the good state first");
     assert.deepEqual(
       (await snapshotsOf("on")).map(({ name }) => name),
       [first!.snapshot, laterSnapshot],
