@@ -154,7 +154,7 @@ export class History {
 
   /** Yields the differences of a tree between two points. After a broken connection it fails; call it again. */
   diff(path: string, options: DiffTreeOptions): AsyncGenerator<v1.DiffTreeResponse> {
-    checkPointKeys(options, "give base or target: a Date, { snapshot: NAME } or { operation: ID }");
+    checkPointKeys(options, "give base or target: a Date, { snapshot: NAME } or { operation: ID }", "base", "target");
     const { patch, contextLines, signal } = options;
     const [base, target] = [options.base, options.target].map((asOf) => asOf && pointMessage(asOf));
     const request = () => ({ volume: this.#parts.volume(options), path, base, target, patch, contextLines });

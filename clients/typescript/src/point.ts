@@ -13,11 +13,15 @@ export function checkAsOf(asOf: unknown): void {
 /** The names that a point has in other calls, in the protos and in the command. */
 const POINT_KEY = /^(as_?of(_?(time|snapshot|operation))?|snapshot|point)$/i;
 
-/** A call that ignored a point would answer with the live files. `known` is the option that this call does take. */
-export function checkPointKeys(options: object, advice: string, known?: string): void {
-  for (const [key, value] of Object.entries(options))
-    if (value !== undefined && key !== known && POINT_KEY.test(key))
-      throw new TypeError(`${key} is not an option of this call; ${advice}`);
+/**
+ * Refuses a point under a name that the call does not take, because the call would silently use the live files.
+ * `known` are the names that the call does take. If one of those is given, other keys are ignored.
+ */
+export function checkPointKeys(options: object, advice: string, ...known: readonly string[]): void {
+  const given = Object.entries(options).flatMap(([key, value]) => (value ? key : []));
+  if (given.some((key) => known.includes(key))) return;
+  const misplaced = given.find((key) => POINT_KEY.test(key));
+  if (misplaced) throw new TypeError(`${misplaced} is not an option of this call; ${advice}`);
 }
 
 export function pointMessage(asOf: AsOf): Pick<Point, "kind"> {
