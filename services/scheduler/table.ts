@@ -59,7 +59,7 @@ export const PERIODIC = {
     until: "exit",
   },
   "reading the files of settings": {
-    does: "takes up changed certificates, identities, policies and rules",
+    does: "reloads changed certificates, identities, policies and rules",
     every: [10_000],
     from: "built",
     until: "close",
@@ -130,7 +130,7 @@ export const PERIODIC = {
     every: ["auditSealMs"],
     from: "recovered",
   },
-  "the refill of the reserve": { does: "replaces used spares", ...beat, from: "recovered" },
+  "the refill of the reserve": { does: "replaces preallocated files that were used", ...beat, from: "recovered" },
   "a checkpoint": {
     does: "notes how far the journal is resolved, when that is due",
     every: ["checkpointMs", 200],
@@ -138,7 +138,7 @@ export const PERIODIC = {
     until: "close",
   },
   "the note of a barrier": { does: "confirms that this replica's earlier changes have ended", ...beat },
-  "the end of an abandoned snapshot": { does: "ends an instant whose maker is gone", ...beat },
+  "the end of an abandoned snapshot": { does: "ends a consistent cut whose coordinator is gone", ...beat },
   compaction: {
     does: "seals the journal, then starts *packing and retention* on duty",
     every: ["compactMs"],
@@ -156,9 +156,9 @@ export const PERIODIC = {
   "the check of what a replay has left": { does: "reports paths that a replay could not bring back", ...beat },
   "resending to the index": { does: "sends changes again that Redis has lost", ...beat },
   "the budget of the index": { does: "takes packed revisions out of Redis", ...beat },
-  "the takeover of restores": { does: "goes on with those of dead replicas", ...beat },
-  "the takeover of captures": { does: "goes on with those of dead replicas", ...beat },
-  "the takeover of tree jobs": { does: "goes on with those of dead replicas", ...beat },
+  "the takeover of restores": { does: "resumes those of dead replicas", ...beat },
+  "the takeover of captures": { does: "resumes those of dead replicas", ...beat },
+  "the takeover of tree jobs": { does: "resumes those of dead replicas", ...beat },
   "the schedules of captures": { does: "starts those that are due; each number goes to one replica", ...beat },
   "the incidents of alarms": { does: "records those that a kill or a rebuild has left out", ...beat },
   "the guard of the store": {

@@ -46,7 +46,7 @@ export async function sameIn(
     const there = target.entries.get(entry.relative);
     if (!there || (keepTimes && !isSameTime(entry.mtimeNs, there))) return false;
     if ("target" in entry) return there.type === FileType.SYMLINK && entry.target.equals(there.linkTarget);
-    return target.twinOf(entry)?.mode === (mode ?? entry.mode);
+    return target.identicalTo(entry)?.mode === (mode ?? entry.mode);
   };
 }
 

@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import { type ClientReadableStream, status as Code } from "@grpc/grpc-js";
-import { Arrival, arrived, type ContentPart } from "./arrival.js";
 import { cancelled, isServiceError } from "./channel.js";
+import { type ContentPart, DownloadVerifier, requireComplete } from "./download-verifier.js";
 import type { FileInfo, Ownership, Revision } from "./gen/safefile/v1/common_pb.js";
 import { IdleTimer } from "./idle-timer.js";
 import type { Retry } from "./retry.js";
@@ -28,16 +28,16 @@ export interface Resumption {
  * CRC32Cs). After a broken connection it resumes with the same content, at any replica.
  */
 export class Download implements AsyncIterable<Uint8Array> {
-  readonly #arrival: Arrival;
+  readonly #verifier: DownloadVerifier;
   #parts: Parts;
   readonly #resumption: Resumption | undefined;
   #isCancelled = false;
   readonly #path: string;
   #taken = false;
 
-  private constructor(arrival: Arrival, parts: Parts, path: string, resumption: Resumption | undefined) {
+  private constructor(verifier: DownloadVerifier, parts: Parts, path: string, resumption: Resumption | undefined) {
     this.#resumption = resumption;
-    this.#arrival = arrival;
+    this.#verifier = verifier;
     this.#parts = parts;
     this.#path = path;
   }
@@ -51,7 +51,12 @@ export class Download implements AsyncIterable<Uint8Array> {
     const parts = new Parts(call, options);
     const first = await parts.next();
     try {
-      return new Download(new Arrival(first, options.path, options.skipsDigest), parts, options.path, resumption);
+      return new Download(
+        new DownloadVerifier(first, options.path, options.skipsDigest),
+        parts,
+        options.path,
+        resumption,
+      );
     } catch (error) {
       parts.cancel();
       throw error;
@@ -60,57 +65,57 @@ export class Download implements AsyncIterable<Uint8Array> {
 
   /** The live file as it was when it was opened. Undefined when a stored revision is read. */
   get file(): FileInfo | undefined {
-    return this.#arrival.header.file;
+    return this.#verifier.header.file;
   }
 
   /** The stored revision. Undefined when the live file is read. */
   get revision(): Revision | undefined {
-    return this.#arrival.header.revision;
+    return this.#verifier.header.revision;
   }
 
   /** What an export has left out, and why. */
   get warnings(): readonly string[] {
-    return this.#arrival.header.warnings;
+    return this.#verifier.header.warnings;
   }
 
   /** For an export: warnings about excludes that probably do not match what was intended. */
   get excludeWarnings(): readonly string[] {
-    return this.#arrival.header.excludeWarnings;
+    return this.#verifier.header.excludeWarnings;
   }
 
   /** The owner and the SELinux label of `revision`. */
   get revisionOwnership(): Ownership | undefined {
-    return this.#arrival.header.revisionOwnership;
+    return this.#verifier.header.revisionOwnership;
   }
 
   /** The owner and the SELinux label that new files of the service get. */
   get defaultOwnership(): Ownership | undefined {
-    return this.#arrival.header.defaultOwnership;
+    return this.#verifier.header.defaultOwnership;
   }
 
   /** For a read of the past: a remark on the whole answer, such as that it shows an earlier capture. Often empty. */
   get pointNote(): string {
-    return this.#arrival.header.pointNote;
+    return this.#verifier.header.pointNote;
   }
 
   /** How many files of an export were stored while they changed, and the first 100 of them. */
   get unsteady(): { readonly count: number; readonly paths: readonly string[] } {
-    return { count: Number(this.#arrival.header.unsteadyCount), paths: this.#arrival.header.unsteadyPaths };
+    return { count: Number(this.#verifier.header.unsteadyCount), paths: this.#verifier.header.unsteadyPaths };
   }
 
   /** The position of the first byte in the content. */
   get offset(): number {
-    return Number(this.#arrival.header.offset);
+    return Number(this.#verifier.header.offset);
   }
 
   /** How many bytes will come. */
   get sizeBytes(): number {
-    return this.#arrival.sizeBytes;
+    return this.#verifier.sizeBytes;
   }
 
   /** SHA-256 of the whole content, checked against the server's. Undefined before the end, and for a part of a file. */
   get sha256(): Uint8Array | undefined {
-    return this.#arrival.sha256;
+    return this.#verifier.sha256;
   }
 
   /** Ends the download early. */
@@ -146,10 +151,10 @@ export class Download implements AsyncIterable<Uint8Array> {
       // Read until the server ends the stream. Cancelling after the last byte would reset the stream, and HTTP/2
       // servers close a connection after a few thousand resets (CVE-2023-44487).
       for (let next = await this.#next(); next; next = await this.#next()) {
-        const data = this.#arrival.take(next);
+        const data = this.#verifier.take(next);
         if (data) yield data;
       }
-      arrived(this.#arrival, this.#path);
+      requireComplete(this.#verifier, this.#path);
     } finally {
       this.cancel();
     }
@@ -162,7 +167,7 @@ export class Download implements AsyncIterable<Uint8Array> {
         this.#resumption?.retry.reset();
         return part;
       } catch (failure) {
-        if (!this.#resumption || this.#arrival.hasEnded) throw failure;
+        if (!this.#resumption || this.#verifier.hasEnded) throw failure;
         await this.#resumption.retry.after(failure, this.#parts.options.signal);
         this.#parts = (await this.#rest(this.#resumption)).#parts;
         if (this.#isCancelled) this.#parts.cancel();
@@ -175,7 +180,7 @@ export class Download implements AsyncIterable<Uint8Array> {
    * in it. The server has to read a stored revision from its start.
    */
   async #rest({ open }: Resumption): Promise<Download> {
-    const range = this.#arrival.resume();
+    const range = this.#verifier.resume();
     if (this.file) {
       const live = await open(0n, range).catch((error) => {
         if (!(error instanceof SafefileError) || error.code !== Code.NOT_FOUND) throw error;

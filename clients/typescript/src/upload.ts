@@ -97,7 +97,7 @@ export async function upload(
   else if (options.uploadId !== undefined && replayable) offset = settings.sizeBytes ?? BEHIND_ALL;
   // The most bytes that the service has ever held. If it loses bytes and receives them again, that is no progress.
   let heldBytes = 0;
-  let fruitless = 0;
+  let resumesWithoutProgress = 0;
   for (;;) {
     if (settings.channel.isClosed) throw retry.note(closed(settings.header.options.requestId));
     const attempt = new Attempt(
@@ -119,8 +119,13 @@ export async function upload(
       if (!(failure instanceof SafefileError) && retry.unsettled !== undefined)
         throw retry.unsettled.with({ cause: failure });
       const named = offsetIn(failure);
-      if (uploadId !== "" && replayable && named !== undefined && fruitless < OFFSETS_WITHOUT_PROGRESS_MAX) {
-        fruitless = named > heldBytes ? 0 : fruitless + 1;
+      if (
+        uploadId !== "" &&
+        replayable &&
+        named !== undefined &&
+        resumesWithoutProgress < OFFSETS_WITHOUT_PROGRESS_MAX
+      ) {
+        resumesWithoutProgress = named > heldBytes ? 0 : resumesWithoutProgress + 1;
         // The service holds more than before, so the attempts are counted from one again.
         if (named > heldBytes) retry.reset();
         heldBytes = Math.max(heldBytes, named);

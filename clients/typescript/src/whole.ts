@@ -1,7 +1,7 @@
 import type { ClientReadableStream } from "@grpc/grpc-js";
-import { Arrival, arrived, type ContentPart } from "./arrival.js";
 import { cancelled, isServiceError } from "./channel.js";
 import { type DownloadOptions, silent, tooLarge } from "./download.js";
+import { type ContentPart, DownloadVerifier, requireComplete } from "./download-verifier.js";
 import type { ContentHeader } from "./gen/safefile/v1/common_pb.js";
 import { SafefileError } from "./safefile-error.js";
 
@@ -20,7 +20,7 @@ export function receiveWhole(call: ClientReadableStream<ContentPart>, options: W
   const { path, idleMsMax, signal, bytesMax } = options;
   return new Promise((resolve, reject) => {
     const pieces: Uint8Array[] = [];
-    let arrival: Arrival | undefined;
+    let verifier: DownloadVerifier | undefined;
     let isIdle = false;
     const expire = () => {
       isIdle = true;
@@ -40,20 +40,20 @@ export function receiveWhole(call: ClientReadableStream<ContentPart>, options: W
     const take = (part: ContentPart) => {
       idle.refresh();
       try {
-        if (arrival) {
-          const data = arrival.take(part);
+        if (verifier) {
+          const data = verifier.take(part);
           if (data) pieces.push(data);
           return;
         }
-        arrival = new Arrival(part, path);
-        if (arrival.sizeBytes > bytesMax) throw tooLarge(path, arrival.sizeBytes, bytesMax);
+        verifier = new DownloadVerifier(part, path);
+        if (verifier.sizeBytes > bytesMax) throw tooLarge(path, verifier.sizeBytes, bytesMax);
       } catch (error) {
         fail(error);
       }
     };
     const finish = () => {
       try {
-        const { header } = arrived(arrival, path);
+        const { header } = requireComplete(verifier, path);
         leave();
         resolve({ header, bytes: pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces) });
       } catch (error) {

@@ -23,7 +23,7 @@ const DAY_MS = 24 * 3_600_000;
 export class DueRewrites {
   constructor(
     private readonly dependencies: HistoryDependencies,
-    private readonly run: CompactionRun & Readonly<Record<"damaged" | "mended", ReadonlySet<string>>>,
+    private readonly run: CompactionRun & Readonly<Record<"damaged" | "repairAttempted", ReadonlySet<string>>>,
   ) {}
 
   /** The limit on write amplification; undefined without a mirror, or on a full volume. */
@@ -35,7 +35,7 @@ export class DueRewrites {
    * The sources of each rewrite: several for a merge, else one. With `isEager`, any expired change justifies a rewrite.
    */
   async of({ packs, heads }: Manifest, plan: RetentionPlan | undefined, isEager: boolean) {
-    const { steps, damaged, mended } = this.run;
+    const { steps, damaged, repairAttempted } = this.run;
     // Whether a pack may be merged or rewritten as routine maintenance. A prune of a single tree does no such
     // maintenance: it rewrites only the packs from which it removes something.
     const isMaintained = ({ name }: ListedPack): boolean => !damaged.has(name) && !(heads && plan?.tree);
@@ -51,7 +51,7 @@ export class DueRewrites {
     for (const pack of packs.filter((each) => !merged.has(each))) {
       const tally = plan?.tallyOf(pack);
       if (
-        (isEager && tally && !mended.has(pack.name)) ||
+        (isEager && tally && !repairAttempted.has(pack.name)) ||
         (isMaintained(pack) && (await this.isDue(pack, tally, isEager)))
       )
         sets.push([pack]);

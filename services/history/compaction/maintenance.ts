@@ -48,7 +48,7 @@ export class Maintenance {
   private readonly sweeper: Sweep;
   private readonly due: DueRewrites;
   /** The damaged packs that this run has tried to rewrite. */
-  readonly mended = new Set<string>();
+  readonly repairAttempted = new Set<string>();
   private hasBuilt = false;
   private readonly successors = new Successors();
 
@@ -228,7 +228,7 @@ export class Maintenance {
         } catch (error) {
           if (isPackDamage(error)) {
             // Repair was tried already. Skip this set until the pack is restored from a backup.
-            if (this.mended.has(error.pack)) return;
+            if (this.repairAttempted.has(error.pack)) return;
             const own = sources.find(({ name }) => name === error.pack);
             await this.repair(error, !own || plan?.tallyOf(own) !== undefined);
             // Restart, so that the other packs of the set are still processed.
@@ -318,14 +318,14 @@ export class Maintenance {
     const fetch = async () => await this.packWanted?.emit(damage.pack, this.signal)[0];
     const { result } = (await (this.steps.isTight ? fetch() : waitInTask("mirror", fetch))) ?? {};
     if (result === "fetched") return;
-    this.mended.add(damage.pack);
+    this.repairAttempted.add(damage.pack);
     warn("a pack is damaged; compaction and retention go on with what is sound", fromPack(damage));
     // The unreachable mirror may have a good copy, so give up no data unless the volume is full.
     if (result === "away" && !this.steps.isTight) return;
     try {
       await this.repack(damage.pack, (content, path) => liveCopyOf(volume, content, path), holdsUp);
     } catch (error) {
-      if (error instanceof OvertakenError) this.mended.delete(damage.pack);
+      if (error instanceof OvertakenError) this.repairAttempted.delete(damage.pack);
       if (!isPackDamage(error) && !isFull(error)) throw error;
       this.damaged.add(damage.pack);
     }

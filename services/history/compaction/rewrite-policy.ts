@@ -3,7 +3,7 @@ import type { ListedPack, PackTally } from "../manifest/manifest.js";
 
 const DAY_MS = 24 * 3_600_000;
 /** A rewrite that frees too little is deferred for `factor` times `mirrorKeepMs`, within these bounds. */
-const PATIENCE = { factor: 4, msMin: DAY_MS, msMax: 30 * DAY_MS };
+const REWRITE_DELAY = { factor: 4, msMin: DAY_MS, msMax: 30 * DAY_MS };
 /** The approximate size of a change's metadata in a pack. */
 const RECORD_BYTES = 256;
 
@@ -25,7 +25,8 @@ export class RewritePolicy {
   readonly overdueMs: number;
 
   private constructor(mirrorKeepMs: number, nowMs: number) {
-    this.overdueMs = nowMs - Math.min(PATIENCE.msMax, Math.max(PATIENCE.msMin, PATIENCE.factor * mirrorKeepMs));
+    this.overdueMs =
+      nowMs - Math.min(REWRITE_DELAY.msMax, Math.max(REWRITE_DELAY.msMin, REWRITE_DELAY.factor * mirrorKeepMs));
   }
 
   /** Undefined without a mirror. */

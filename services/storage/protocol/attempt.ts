@@ -312,7 +312,7 @@ export class Attempt implements AsyncDisposable {
 
   /** Whether to defer the baton's release. Needs a single file that this replica also changed last, `periodMs` ago. */
   mayKeepBaton(periodMs?: number): boolean {
-    if (this.asDirectory || this.checks.length > 0 || !this.shared.batons.kept.pays(periodMs)) return false;
+    if (this.asDirectory || this.checks.length > 0 || !this.shared.batons.kept.isWorthKeeping(periodMs)) return false;
     return this.batonOf(this.path).last.startsWith(partsOf(this.operation).incarnation);
   }
 

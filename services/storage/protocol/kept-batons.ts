@@ -34,13 +34,13 @@ export class KeptBatons {
    * Whether keeping a baton is worthwhile: the limit is not reached, and a path that changes every `periodMs` will
    * change again within `keepMs`.
    */
-  pays(periodMs = 0): boolean {
+  isWorthKeeping(periodMs = 0): boolean {
     return Math.abs(periodMs) < this.keepMs && this.kept.size < KEPT_MAX[this.kind];
   }
 
   /** Keeps the baton of a published operation. False if the operation has to release the baton itself. */
   keep(baton: Baton, onMoved: () => void): boolean {
-    if (!this.pays() || this.kept.has(baton.hash)) return false;
+    if (!this.isWorthKeeping() || this.kept.has(baton.hash)) return false;
     const kept = { baton, onMoved };
     this.kept.set(baton.hash, kept);
     this.passOnLater(kept);

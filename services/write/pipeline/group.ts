@@ -101,7 +101,7 @@ export class Group {
   }
 
   /** Waits for the leader's stages, and tells the followers their outcomes. */
-  async carriedBy(stages: Promise<Receipt>, { attempt }: { readonly attempt: Attempt }): Promise<Receipt> {
+  async awaitLeader(stages: Promise<Receipt>, { attempt }: { readonly attempt: Attempt }): Promise<Receipt> {
     const receipt = await stages.catch((error: unknown) => Promise.reject(this.failed(error)));
     for (const [at, follower] of this.followers.entries()) follower.committed(attempt.followers[at] as OperationRecord);
     return receipt;

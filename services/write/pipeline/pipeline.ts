@@ -39,7 +39,7 @@ async function run(operation: Operation, on: Stages, stage: Stage): Promise<Rece
   if (turn instanceof GroupFollower) return await stage("commit", () => turn.receipt);
   await using locked = turn;
   const changing = change(plan, locked, on, stage);
-  return await (locked.group ? locked.group.carriedBy(changing, locked) : changing);
+  return await (locked.group ? locked.group.awaitLeader(changing, locked) : changing);
 }
 
 async function change(plan: Plan, locked: LockedOperation, on: Stages, stage: Stage): Promise<Receipt> {

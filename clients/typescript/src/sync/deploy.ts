@@ -166,10 +166,10 @@ function buildSteps(source: SourceTree, base: TargetTree, root: string, { times 
     // If two concurrent deploys chose the same release number, this precondition fails one of them.
     if (relative === "") return { ...stepOf(root, entry, times), ifRevision: 0 };
     const path = `${root}/${relative}`;
-    const twin = entry.type === "file" && base.twinOf(entry);
-    if (!twin) return stepOf(path, entry, times);
-    const modifiedTime = times || !twin.updateTime ? timeOf(entry.mtimeNs) : twin.updateTime;
-    return { action: "copy", path: twin.path, etag: twin.etag, target: path, mode: entry.mode, modifiedTime };
+    const identical = entry.type === "file" && base.identicalTo(entry);
+    if (!identical) return stepOf(path, entry, times);
+    const modifiedTime = times || !identical.updateTime ? timeOf(entry.mtimeNs) : identical.updateTime;
+    return { action: "copy", path: identical.path, etag: identical.etag, target: path, mode: entry.mode, modifiedTime };
   });
 }
 

@@ -15,7 +15,7 @@ import { hasChosenOwner, type Uncopied } from "./uncopied.js";
 
 /** The walk uses synchronous calls, and yields to the event loop after this many entries. */
 const CALLS_MAX = 500;
-const LOOKS_PARALLEL = 16;
+const STATS_PARALLEL = 16;
 
 /** A regular file on this machine. */
 export interface LocalFile {
@@ -36,7 +36,7 @@ export interface LocalLink extends Pick<LocalFile, "local" | "relative" | "mtime
   readonly target: Buffer;
 }
 
-export interface LocalDirectory extends Place {
+export interface LocalDirectory extends EntryBase {
   /** None of its entries is sent, so the directory would not be created implicitly as a parent. */
   readonly isEmpty: boolean;
 }
@@ -61,7 +61,7 @@ export interface WalkOptions {
   readonly isComposed?: IsComposed;
 }
 
-type Place = Pick<LocalFile, "local" | "relative" | "mode" | "hasSpecialBits" | "hasChosenOwner">;
+type EntryBase = Pick<LocalFile, "local" | "relative" | "mode" | "hasSpecialBits" | "hasChosenOwner">;
 
 /**
  * Finds all regular files below `root`, sorted. It follows no symbolic link, so it cannot loop. What cannot be read is
@@ -87,7 +87,7 @@ export async function walkLocal(root: string, signal: AbortSignal, options: Walk
   tree.files.sort((a, b) => (a.relative < b.relative ? -1 : 1));
   const entries = [...tree.directories, ...tree.files, ...tree.links];
   const { plainModes: modes, uncopied } = await localAttributesOf(entries, signal, top);
-  const narrowed = <Of extends Place>(entry: Of): Of =>
+  const narrowed = <Of extends EntryBase>(entry: Of): Of =>
     modes.has(entry.local) ? { ...entry, mode: modes.get(entry.local), isStripped: true } : entry;
   return {
     ...tree,
@@ -107,14 +107,14 @@ class Walk {
     vanished: [],
     uncopied: {},
   };
-  readonly pending: Place[] = [];
+  readonly pending: EntryBase[] = [];
   /** How many entries will be sent. */
   taken = 0;
 
   constructor(private readonly options: WalkOptions) {}
 
   /** `name` is the local name, which may encode non-UTF-8 bytes. `sent` is its name on the volume. */
-  visit(at: Place, name: string, sent: string): undefined {
+  visit(at: EntryBase, name: string, sent: string): undefined {
     const { tree } = this;
     const { links, isExcluded = NONE_EXCLUDED } = this.options;
     const above = at.local === "." ? "" : `${at.local}/`;
@@ -168,7 +168,7 @@ async function composedAmong(
   if (!isComposed || others.length === 0) return composed;
   const taken = new Set(names);
   const free = others.filter((name) => taken.size < taken.add(name.normalize("NFC")).size);
-  await eachParallel(free, LOOKS_PARALLEL, async (name) => {
+  await eachParallel(free, STATS_PARALLEL, async (name) => {
     if (await isComposed(directory, name)) composed.add(name);
   });
   return composed;
@@ -204,7 +204,7 @@ function isOfFileSystem(relative: string, type: string, local: string | Buffer):
 /**
  * The names in a directory, sorted by their bytes. Undefined when it is unreadable or gone, and was noted in `tree`.
  */
-function namesIn({ local: directory, relative }: Place, tree: LocalTree): string[] | undefined {
+function namesIn({ local: directory, relative }: EntryBase, tree: LocalTree): string[] | undefined {
   try {
     const names = readdirSync(onDisk(directory));
     if (!names.some((name) => Buffer.byteLength(name) !== name.length)) return names.sort();

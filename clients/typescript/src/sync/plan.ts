@@ -86,7 +86,7 @@ function extrasOf(source: SourceTree, target: TargetTree, { delete: deletes, isE
   const keepAbove = (relative: string): void => {
     for (const directory of ancestorsOf(relative)) occupied.add(directory);
   };
-  const refuseTwin = (relative: string, path: string): void => {
+  const refuseOtherSpelling = (relative: string, path: string): void => {
     const composed = comparable(relative);
     if (composed === relative || !source.has(composed) || source.has(relative) || target.entries.has(composed)) return;
     throw new SyncError(
@@ -95,10 +95,10 @@ function extrasOf(source: SourceTree, target: TargetTree, { delete: deletes, isE
       "Nothing was changed; `adopt` gives it the name in NFC.",
     );
   };
-  if (!deletes) for (const [relative, { path }] of target.entries) refuseTwin(relative, path);
+  if (!deletes) for (const [relative, { path }] of target.entries) refuseOtherSpelling(relative, path);
   for (const entry of target.leftOut) {
     const relative = relativeOfLeftOut(entry, target.root);
-    refuseTwin(relative, leftOutOf(entry).path);
+    refuseOtherSpelling(relative, leftOutOf(entry).path);
     keepAbove(relative);
     if (entry.unreadable) for (const set of [occupied, unreadable]) set.add(relative);
     const isNeeded = deletes || (entry.unreadable && source.has(relative));

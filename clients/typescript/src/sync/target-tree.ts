@@ -105,7 +105,7 @@ export class TargetTree {
   }
 
   /** The file at the same relative path, if it has the same bytes. */
-  twinOf({ relative, sha256 }: DigestedFile): FileInfo | undefined {
+  identicalTo({ relative, sha256 }: DigestedFile): FileInfo | undefined {
     const there = this.entries.get(relative);
     return there?.type === FileType.FILE && sha256.equals(there.sha256) ? there : undefined;
   }

@@ -14,7 +14,7 @@ export interface ContentPart {
 }
 
 /** Checks one download, message by message, as it arrives: no part may be missing, out of order or damaged (I9). */
-export class Arrival {
+export class DownloadVerifier {
   readonly header: ContentHeader;
   /** How many bytes the header announced. */
   readonly sizeBytes: number;
@@ -88,10 +88,10 @@ export class Arrival {
 }
 
 /** Returns the completed download when the stream has ended. Throws DATA_LOSS when the trailer is missing. */
-export function arrived(arrival: Arrival | undefined, path: string): Arrival {
-  if (!arrival) throw broken(path, "did not begin with a header");
-  if (!arrival.hasEnded) throw broken(path, "was cut short");
-  return arrival;
+export function requireComplete(verifier: DownloadVerifier | undefined, path: string): DownloadVerifier {
+  if (!verifier) throw broken(path, "did not begin with a header");
+  if (!verifier.hasEnded) throw broken(path, "was cut short");
+  return verifier;
 }
 
 function broken(path: string, what: string): SafefileError {
