@@ -56,7 +56,7 @@ const CLAIM_RETRY_MS = 100;
 /**
  * Rebuilds the Redis index from the volume (I8). For each path, it starts at the operation that the baton names, and
  * follows the chain of earlier operations through the journals. Then it indexes the records that compaction has moved
- * into packs, without reading file contents. Changes are refused meanwhile.
+ * into packs, without reading file contents. Changes wait meanwhile.
  *
  * A *bounded* index (one with a memory budget) needs only the unexpired request ids from the packs. Changes resume once
  * those are indexed, so their pause does not grow with the history. `IndexBudget` brings packed revisions back

@@ -26,7 +26,7 @@ export interface IndexLimits {
   readonly requestIdKeepMs: number;
   /** About how many changes the log for watchers keeps. */
   readonly changesKeptMax: number;
-  /** How long a call waits for an index that moves to another server. */
+  /** How long a call waits for an index that is being rebuilt, or moves to another server. */
   readonly lockWaitMs?: number;
 }
 
@@ -125,13 +125,15 @@ export class Index {
   }
 
   /**
-   * Repeats a read of the index while the index moves to another server and is rebuilt there. The caller may keep its
-   * leases meanwhile, since a majority of the lock servers still renews them.
+   * Repeats a read of the index while the index is rebuilt, or moves to another server. That can outlast the retries
+   * of a client. The caller may keep its leases meanwhile, since a majority of the lock servers still renews them.
    */
   withRetries<T>(read: () => Promise<T>, retryLimits?: RetryLimits): Promise<T> {
-    if (!this.line.expectsRecovery) return read();
-    const mayPass = (error: unknown): boolean =>
-      error instanceof IndexUnavailableError && !redisFailureIn(error)?.isReply && this.line.expectsRecovery;
+    const mayPass = (error: unknown): boolean => {
+      if (!(error instanceof IndexUnavailableError)) return false;
+      // An error without a cause means that Redis has answered, and lacks the index.
+      return !error.cause || (this.line.expectsRecovery && !redisFailureIn(error)?.isReply);
+    };
     return retry({ pauseMs: RECOVERY_POLL_MS, msMax: this.limits.lockWaitMs ?? 0, ...retryLimits }, mayPass, read);
   }
 

@@ -78,7 +78,8 @@ export class Revisions {
   async headsOf(paths: readonly FilePath[]): Promise<(Head | undefined)[]> {
     const batons = await this.batons.seeFinished(paths);
     const cold = paths.filter((_, at) => batons[at]?.isCold);
-    const indexed = cold.length > 0 ? await this.index.lookUp("", cold).catch(() => undefined) : undefined;
+    const indexed =
+      cold.length > 0 ? await this.index.lookUp("", cold, { msMax: 0 }).catch(() => undefined) : undefined;
     // A cold path has no baton on disk, because its baton was retired. A path whose baton was lost looks the same. So
     // trust the head of a cold path only if the index does not name a different one (I18).
     const isAtRest = (path: FilePath, { last }: Baton): boolean =>

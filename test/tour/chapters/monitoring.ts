@@ -48,7 +48,7 @@ export const monitoring: Chapter = {
     );
   },
 
-  // After the report: a rebuild refuses changes for a moment, and the clients repeat them by themselves.
+  // After the report: a change that waits too long for a rebuild is refused, and its client repeats it.
   "the index is rebuilt": async ({ run, admin }) => {
     await admin("rebuild-index");
     assert.equal((await run("log audited --json")).last.revision, 1);
