@@ -20,10 +20,10 @@ export interface Need {
  * Why a request field cannot be used to bypass the policies:
  *
  * - `own`: an id that is valid only for the identity that created it. Others get "not found".
- * - `place`: a cursor in a list or stream. The response is filtered by the rights of the current caller.
+ * - `position`: a cursor in a list or stream. The response is filtered by the rights of the current caller.
  * - `filter`: only narrows the response, whose entries are authorized one by one.
  */
-export type FieldUse = "own" | "place" | "filter";
+export type FieldUse = "own" | "position" | "filter";
 
 /** The authorization of one RPC. `needs` returns the permissions for a request, or for one message of a stream. */
 export interface RpcRow<Request = never> {
@@ -202,7 +202,7 @@ function adopt({ directory, name, targetName }: Adopted): Need[] {
 export const RPC_TABLE = {
   "safefile.v1.FileOpsService": {
     statFile: row(at("read")),
-    listFiles: row(at("read"), { page_token: "place" }),
+    listFiles: row(at("read"), { page_token: "position" }),
     readFile: row(at("read")),
     writeFile: row(at("write"), CHANGE),
     writeFiles: row(
@@ -232,20 +232,20 @@ export const RPC_TABLE = {
     adoptFile: row(adopt, CHANGE),
     setAttributes: row(at("write"), CHANGE),
     executeTransaction: row(firstOf(inTransaction), CHANGE),
-    watchFiles: row(at("read"), { resume_token: "place" }),
+    watchFiles: row(at("read"), { resume_token: "position" }),
   },
   "safefile.v1.TreeService": {
     changeTree: { ...row(firstOf(changeTree), CHANGE), series: changeTree },
     startTreeJob: row(treeJob, CHANGE),
     getTreeJob: row(nothing, { job_id: "own" }),
-    listTreeJobs: row(nothing, { page_token: "place" }),
+    listTreeJobs: row(nothing, { page_token: "position" }),
     watchTreeJob: row(nothing, { job_id: "own" }),
     cancelTreeJob: row(nothing, { job_id: "own" }),
   },
   "safefile.v1.RecoveryService": {
     listRevisions: row(
       ({ path, tree }: At & { readonly tree: boolean }) => [need("read", path, "path", tree ? "tree" : "path")],
-      { page_token: "place" },
+      { page_token: "position" },
     ),
     getRevision: row(at("read")),
     readRevision: row(at("read")),
@@ -261,8 +261,8 @@ export const RPC_TABLE = {
     ),
     startRestore: row(restore, { ...CHANGE, restore_id: "own", plan_id: "own", operation_id: "filter" }),
     getRestore: row(nothing, { restore_id: "own" }),
-    listRestores: row(nothing, { page_token: "place" }),
-    watchRestore: row(nothing, { restore_id: "own", cursor: "place" }),
+    listRestores: row(nothing, { page_token: "position" }),
+    watchRestore: row(nothing, { restore_id: "own", cursor: "position" }),
     cancelRestore: row(nothing, { restore_id: "own" }),
     verifyStore: administer,
     applyRetention: administer,
@@ -276,7 +276,7 @@ export const RPC_TABLE = {
     exportTree: row(({ path }: At) => [need("read", path, "path", "tree")]),
     importTree: row(importTree, CHANGE),
     rebuildIndex: administer,
-    listIncidents: row(nothing, { page_token: "place" }),
+    listIncidents: row(nothing, { page_token: "position" }),
     closeIncident: administer,
   },
   "safefile.v1.CaptureService": {
@@ -285,7 +285,7 @@ export const RPC_TABLE = {
       request_id: "own",
     }),
     getCapture: row(nothing, { capture_id: "own" }),
-    listCaptures: row(nothing, { page_token: "place" }),
+    listCaptures: row(nothing, { page_token: "position" }),
     watchCapture: row(nothing, { capture_id: "own" }),
     cancelCapture: row(nothing, { capture_id: "own" }),
     getStatus: row(({ path }: At) => [need("read", path, "path", "tree")]),
@@ -308,10 +308,10 @@ export const RPC_TABLE = {
   },
   "safefile.v1.HistoryService": {
     statPast: row(at("read")),
-    listPast: row(at("read"), { page_token: "place" }),
+    listPast: row(at("read"), { page_token: "position" }),
     readPast: row(at("read")),
-    listDeleted: row(at("read"), { page_token: "place" }),
-    listOperations: row(at("read"), { page_token: "place" }),
+    listDeleted: row(at("read"), { page_token: "position" }),
+    listOperations: row(at("read"), { page_token: "position" }),
     diffTree: row(at("read")),
     getUsage: row(at("read")),
   },
@@ -328,10 +328,10 @@ export const RPC_TABLE = {
     // For a renewal, the handler checks `lock` on the lock's paths. Releasing one's own lock needs no permission.
     renewLock: row(nothing, { lock_id: "own" }),
     releaseLock: row(nothing, { lock_id: "own" }),
-    listLocks: row(nothing, { path: "filter", page_token: "place" }),
+    listLocks: row(nothing, { path: "filter", page_token: "position" }),
     getWaitGraph: row(nothing),
     breakLock: administer,
-    watchLocks: row(nothing, { path: "filter", resume_token: "place" }),
+    watchLocks: row(nothing, { path: "filter", resume_token: "position" }),
   },
   "safefile.v1.AdminService": {
     getReport: administer,

@@ -48,7 +48,7 @@ export class Fold {
       final = final.concat(mixed.flatMap(({ entry, below }) => [entry, ...below]));
     }
     if (entry?.type === "directory" && entry.state !== "changed") this.open.push({ entry, below: [] });
-    else if (entry) this.place(entry, final);
+    else if (entry) this.assign(entry, final);
     return final;
   }
 
@@ -65,12 +65,12 @@ export class Fold {
         last.entry.sizeBytes += sizeBytes;
         last.entry.entriesBelow += 1 + entriesBelow;
       }
-      this.place(last.entry, final);
+      this.assign(last.entry, final);
     }
     return final;
   }
 
-  private place(entry: StatusEntry, final: StatusEntry[]): void {
+  private assign(entry: StatusEntry, final: StatusEntry[]): void {
     (this.open.findLast((each) => isBelow(entry.path, each))?.below ?? final).push(entry);
   }
 }

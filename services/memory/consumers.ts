@@ -97,7 +97,7 @@ export const BACKGROUND = {
     unitBytes: 32,
     atLimit: "goes on",
   },
-  twins: {
+  dedupIndex: {
     what: "a capture's search for renamed and copied files",
     unit: "file of the volume",
     unitBytes: 64,

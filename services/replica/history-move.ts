@@ -114,7 +114,7 @@ export class HistoryMove {
     const present = isBack ? this.volume : source;
     await assertServable(present, { keys: await readPackKeys(config) });
     if (isBack) await assertNotShared(this.roots, config.heartbeatMs);
-    const { manifest } = await new Manifests(present, () => assert.fail("a look changes no manifest")).current();
+    const { manifest } = await new Manifests(present, () => assert.fail("a read changes no manifest")).current();
     if (!hasColdPaths(manifest))
       throw new HistoryRootError(
         "It needs format 3. Start a replica without historyRoot, and run `safefile capture`, which upgrades it.",

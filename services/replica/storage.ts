@@ -46,7 +46,7 @@ export interface StorageOptions {
  */
 export async function assertServable(volume: Volume, packs: StorageOptions["packs"] = {}): Promise<void> {
   await new RepairMark(volume).assertNotBegun();
-  const manifests = new Manifests(volume, () => assert.fail("a look changes no manifest"));
+  const manifests = new Manifests(volume, () => assert.fail("a read changes no manifest"));
   await assertCurrent(volume, manifests);
   await assertKeys({ volume, keys: packs.keys ?? [] }, manifests.known.manifest);
 }

@@ -1,6 +1,6 @@
 import type { Items } from "../model/sequences.js";
 import type { Step } from "./step.js";
-import { BULK, type Placed } from "./transactions.js";
+import { BULK, type IndexedStep } from "./transactions.js";
 import { waveOf } from "./waves.js";
 
 const WORD_BITS = 30;
@@ -10,7 +10,7 @@ const groupOf = (step: Step) => (step.group === undefined ? waveOf(step) : `tran
 /**
  * The unfinished steps of a plan, in order. Keeps one bit per step in memory, and rereads the plan on each iteration.
  */
-export class OpenSteps implements AsyncIterable<Placed> {
+export class OpenSteps implements AsyncIterable<IndexedStep> {
   private readonly done: number[] = [];
 
   constructor(private readonly steps: Items<Step>) {}
@@ -24,13 +24,13 @@ export class OpenSteps implements AsyncIterable<Placed> {
     this.done[word] = (this.done[word] ?? 0) | (1 << (position % WORD_BITS));
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<Placed> {
+  async *[Symbol.asyncIterator](): AsyncGenerator<IndexedStep> {
     let position = -1;
     for await (const step of this.steps) if (this.has(++position)) yield [position, step];
   }
 
-  async first(count: number): Promise<Placed[]> {
-    const found: Placed[] = [];
+  async first(count: number): Promise<IndexedStep[]> {
+    const found: IndexedStep[] = [];
     for await (const each of this) if (found.push(each) === count) break;
     return found;
   }
@@ -39,8 +39,8 @@ export class OpenSteps implements AsyncIterable<Placed> {
    * Yields the unfinished steps, one transaction at a time. Steps outside transactions are grouped by wave (a set of
    * steps that may run concurrently), at most `BULK.steps` at a time.
    */
-  async *groups(): AsyncGenerator<Placed[]> {
-    const group: Placed[] = [];
+  async *groups(): AsyncGenerator<IndexedStep[]> {
+    const group: IndexedStep[] = [];
     for await (const each of this) {
       if (group[0] && (group.length === BULK.steps || groupOf(group[0][1]) !== groupOf(each[1]))) yield group.splice(0);
       group.push(each);

@@ -30,7 +30,7 @@ import { Reclaiming } from "./space/reclaiming.js";
 import { noSpaceForRestore } from "./space/refusal.js";
 import type { RestorePlan, Step } from "./step.js";
 import { revisionsBy, Transacting } from "./transacting.js";
-import { BULK, type Placed, USUAL } from "./transactions.js";
+import { BULK, type IndexedStep, USUAL } from "./transactions.js";
 import { SMALL_BYTES_MAX, waveOf } from "./waves.js";
 
 /** Small files are restored with this many times the concurrency that the setting `restoreParallel` gives. */
@@ -278,7 +278,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     const transacting = new Transacting(this.dependencies, this.job, restoring, (files, bytes) =>
       this.recorder.staged(files, bytes),
     );
-    const openOf = (steps: readonly Placed[]) => filterInSlices(steps, ([position]) => this.open.has(position));
+    const openOf = (steps: readonly IndexedStep[]) => filterInSlices(steps, ([position]) => this.open.has(position));
     this.recorder.begin(this.openWork);
     for await (const group of this.open.groups()) {
       using _drawn = memory.draw("plans", weightOf(group));
@@ -296,7 +296,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
   private async carryOutTransaction(
     transacting: Transacting,
     transaction: number | undefined,
-    placed: readonly Placed[],
+    placed: readonly IndexedStep[],
     signal: AbortSignal,
     isBulk: boolean,
   ): Promise<void> {
@@ -311,7 +311,7 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     await this.recorder.keepUp();
   }
 
-  private async carryOutWave(restoring: Restoring, wave: readonly Placed[], signal: AbortSignal): Promise<void> {
+  private async carryOutWave(restoring: Restoring, wave: readonly IndexedStep[], signal: AbortSignal): Promise<void> {
     const { restoreParallel } = this.dependencies.limits;
     const isSmall = wave.every(([, { change, sizeBytes }]) => !change || sizeBytes <= SMALL_BYTES_MAX);
     const parallel = Math.min(restoreParallel * (isSmall ? SMALL_FILES : 1), this.share(), PARALLEL_MAX);

@@ -27,7 +27,7 @@ export const BULK: Size = { steps: NAMED_CHANGES_MAX, bytes: 256 * MIB, fileByte
 const CHARACTER_BYTES = 64;
 
 /** A step with its position in the plan. */
-export type Placed = readonly [place: number, step: Step];
+export type IndexedStep = readonly [position: number, step: Step];
 
 /**
  * Names the phase of a step. A plan runs in rounds, and each round has a phase of deletions ("clear") and then one of

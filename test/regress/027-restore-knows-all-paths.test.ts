@@ -33,7 +33,7 @@ test("I16: a restore of a tree includes files that Redis does not know yet", asy
 
 test("a tree does not count as empty while the index is missing, nor as complete when the index is lost meanwhile", async (t) => {
   const world = await World.start(t);
-  const core = await world.core({ lockWaitMs: 1_000 });
+  const core = await world.core({ config: { lockWaitMs: 1_000 } });
   for (const path of ["d/a", "d/b"]) await core.write(path, "x");
   await core.announced();
   const redis = new Redis(world.redis.url);

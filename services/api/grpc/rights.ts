@@ -34,7 +34,7 @@ export class Rights {
 
   /** The proof of authorization that is required to take a quota slot. */
   permit({ identity }: Caller): Permit {
-    assert(this.wereAsked, "a place is taken before the rights were asked");
+    assert(this.wereAsked, "a slot is taken before the rights were asked");
     return { identity } as Permit;
   }
 

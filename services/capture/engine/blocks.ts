@@ -104,7 +104,7 @@ export class Blocks {
         locations.push({ block: numbers.get(block)!, offset, length });
       }
       const { digest, sizeBytes } = held;
-      bodies.set(held, { digest, sizeBytes, chunks: locations.map((place, position) => ({ position, place })) });
+      bodies.set(held, { digest, sizeBytes, chunks: locations.map((location, position) => ({ position, location })) });
     }
     return bodies;
   }

@@ -30,7 +30,7 @@ export class DedupIndex implements Disposable {
   private readonly groups: string[] = [];
   private open: string[] = [];
   private opened: { readonly group: number; readonly names: readonly string[] } | undefined;
-  private readonly drawn = memory.draw("twins", 0);
+  private readonly drawn = memory.draw("dedupIndex", 0);
 
   get isFull(): boolean {
     return this.timesMs.length >= HEADS_MAX;

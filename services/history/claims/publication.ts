@@ -88,7 +88,9 @@ export class TreePublication {
       if (pages.clear > 0) await volume.syncDirectory(volume.control(this.home));
     }
     if (await this.has("put")) {
-      await this.eachStep("put", PARALLEL, ([path, name, seen]) => this.place(`${this.home}/put/${name}`, path, seen));
+      await this.eachStep("put", PARALLEL, ([path, name, seen]) =>
+        this.moveIntoTree(`${this.home}/put/${name}`, path, seen),
+      );
       // Deletions come second, so that a moved file is always at one of its paths (I2).
       if (await this.has("gone")) await this.removeAll("gone");
       await this.eachStep("rights", 1, async ([path, mode, rights]) => {
@@ -180,7 +182,7 @@ export class TreePublication {
       await this.eachStep(phase, PARALLEL, async (step) => {
         if (!left.has(String(step[1]))) return;
         await (phase === "put"
-          ? this.place(`${this.home}/put/${step[1]}`, step[0], step[2])
+          ? this.moveIntoTree(`${this.home}/put/${step[1]}`, step[0], step[2])
           : this.dispose(phase, step));
       });
     }
@@ -200,7 +202,7 @@ export class TreePublication {
   }
 
   /** Moves a staged entry to its live path. A staged directory is moved with everything in it. */
-  private async place(staged: string, path: FilePath, seen: ObservedEntry): Promise<void> {
+  private async moveIntoTree(staged: string, path: FilePath, seen: ObservedEntry): Promise<void> {
     const { volume } = this;
     const source = volume.control(staged);
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -244,7 +246,7 @@ export class TreePublication {
   private async merge(staged: string, path: FilePath, seen: ObservedEntry): Promise<void> {
     const { volume } = this;
     for (const name of (await volume.list(volume.control(staged))) ?? [])
-      await this.place(`${staged}/${name}`, `${path}/${name}` as FilePath, seen);
+      await this.moveIntoTree(`${staged}/${name}`, `${path}/${name}` as FilePath, seen);
     await succeeded(volume.removeDirectory(volume.control(staged)), [...GONE, ...TAKEN]);
   }
 
@@ -326,7 +328,7 @@ export class TreePublication {
     const taken = `${this.home}/${phase}/${number}`;
     if (seen === "directory") {
       if (!(await succeeded(succeeded(volume.removeDirectory(volume.control(taken)), GONE), [...TAKEN, "ENOTDIR"])))
-        await this.place(taken, path, "");
+        await this.moveIntoTree(taken, path, "");
       return;
     }
     if (arrival) await this.deliver(volume.control(taken), seen, arrival);
@@ -335,6 +337,6 @@ export class TreePublication {
     const last = volume.kind === "network" ? deletedName(this.operation, number) : taken;
     if (last !== taken) await succeeded(volume.rename(volume.control(taken), volume.control(last)), GONE);
     if (!(await succeeded(succeeded(volume.unlink(volume.control(last)), GONE), ["EISDIR"])))
-      await this.place(last, path, "");
+      await this.moveIntoTree(last, path, "");
   }
 }

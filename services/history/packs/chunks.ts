@@ -12,7 +12,7 @@ export interface Chunk {
   /** The chunk's approximate index in its file. Versions of the same file region have the same position. */
   readonly position: number;
   /** Its location in the pack; undefined while it is buffered. */
-  place: PackLocation | undefined;
+  location: PackLocation | undefined;
 }
 
 /**
@@ -34,19 +34,19 @@ export class Chunks {
   async add(bytes: Uint8Array, digest: string, before: Chunk | undefined): Promise<Chunk> {
     const known = this.known.get(digest);
     if (known) return known;
-    const place = this.areInOrder ? await this.blocks.addChunk(bytes) : undefined;
-    const chunk = { position: (before?.position ?? -1) + 1, place };
+    const location = this.areInOrder ? await this.blocks.addChunk(bytes) : undefined;
+    const chunk = { position: (before?.position ?? -1) + 1, location };
     this.known.set(digest, chunk);
-    if (place) return chunk;
+    if (location) return chunk;
     this.window.push({ chunk, bytes: this.copyOf(bytes) });
-    if (this.slabs.length * SLAB_BYTES > WINDOW_BYTES_MAX) await this.place();
+    if (this.slabs.length * SLAB_BYTES > WINDOW_BYTES_MAX) await this.flush();
     return chunk;
   }
 
   /** Writes all buffered chunks to blocks, which assigns their locations. */
-  async place(): Promise<void> {
+  async flush(): Promise<void> {
     for (const { chunk, bytes } of this.window.sort((left, right) => left.chunk.position - right.chunk.position))
-      chunk.place = await this.blocks.addChunk(bytes);
+      chunk.location = await this.blocks.addChunk(bytes);
     this.window = [];
     this.slabs.splice(1).forEach(freeBuffer);
     this.usedBytes = 0;
@@ -67,12 +67,12 @@ export class Chunks {
 /** The locations of `chunks`, with adjacent ones coalesced. */
 export function locationsOf(chunks: readonly Chunk[]): PackLocation[] {
   const locations: PackLocation[] = [];
-  for (const { place } of chunks) {
-    assert(place, "chunks are placed before their path is added");
+  for (const { location } of chunks) {
+    assert(location, "chunks are placed before their path is added");
     const last = locations.at(-1);
-    if (last?.block === place.block && last.offset + last.length === place.offset)
-      locations[locations.length - 1] = { ...last, length: last.length + place.length };
-    else locations.push(place);
+    if (last?.block === location.block && last.offset + last.length === location.offset)
+      locations[locations.length - 1] = { ...last, length: last.length + location.length };
+    else locations.push(location);
   }
   return locations;
 }

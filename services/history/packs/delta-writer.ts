@@ -52,7 +52,7 @@ export class DeltaWriter {
     given: readonly Run<unknown>[],
     own: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   ): Promise<StoredDelta> {
-    const locations = await this.place(own);
+    const locations = await this.addLiterals(own);
     let ownBytes = 0;
     // Map the literal runs to their locations in the pack with `compose`. That function maps the runs that have no
     // source, which are normally those copied from the base. So swap the roles for this call: literal runs get no
@@ -85,7 +85,7 @@ export class DeltaWriter {
     return { crc: this.crc, locations };
   }
 
-  private async place(own: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<Run<number>[]> {
+  private async addLiterals(own: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<Run<number>[]> {
     const locations: Run<number>[] = [];
     for await (const bytes of own)
       for (let at = 0; at < bytes.length; at += PART_BYTES) {

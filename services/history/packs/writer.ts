@@ -147,7 +147,7 @@ export class PackWriter implements AsyncDisposable {
     own: Parts,
   ): Promise<StoredDelta> {
     const delta = await this.deltas.add(id, deltaBase, runs, own);
-    assert.equal(lengthOf(delta.runs), sizeBytes, "the runs of a loan make up its content");
+    assert.equal(lengthOf(delta.runs), sizeBytes, "the runs of a delta make up its content");
     return delta;
   }
 
@@ -159,7 +159,7 @@ export class PackWriter implements AsyncDisposable {
 
   /** Adds a path, once. */
   async addPath(packed: PackedPath<GivenBody>): Promise<void> {
-    await this.chunks.place();
+    await this.chunks.flush();
     this.chunks.areInOrder = false;
     const ofPath = this.blocks.order.prefixOf(packed.path);
     assert(this.revisions.set(revisionKey(ofPath, 0), encodePath(packed)), "a pack has each path once");
@@ -184,7 +184,7 @@ export class PackWriter implements AsyncDisposable {
   /** Returns once the pack and its name are durable, and every block and every added content has read back. */
   async finish(): Promise<{ ref: PackRef; order: KeyOrder }> {
     const { volume } = this.packs;
-    await this.chunks.place();
+    await this.chunks.flush();
     await this.blocks.addTable(BlockKind.revisions, this.revisions.blocks(this.throttle, REVISIONS_BLOCK_BYTES));
     await this.blocks.addTable(BlockKind.receipts, this.receipts.blocks(this.throttle));
     await this.blocks.addTable(BlockKind.loans, this.deltas.table.blocks(this.throttle));

@@ -18,7 +18,7 @@ const REWRITTEN_MAX = 10_000;
  * revisions must still be loaded after a rebuild, and the time.
  */
 export const EXPIRE = script(`${READY_CHECK}${SWEEP}
-local ready, requests, counts = look()
+local ready, requests, counts = indexState()
 if sweep() == #requests and counts.bytes then redis.call('XTRIM', P .. 'changes', 'MAXLEN', ${CHANGES_AT_REST}) end
 return { ready, counts.bytes or false, counts.refill or 0, nowMs }`);
 
@@ -82,7 +82,7 @@ ${RELEASE.text}`);
  * Records that all request ids packed in manifest generation ARGV[1] are indexed. Returns 0 while the index is missing.
  */
 export const COVER = script(`${READY_CHECK}
-if not look() then return 0 end
+if not indexState() then return 0 end
 redis.call('HSET', P .. 'counts', 'covered', ARGV[1])
 return 1`);
 

@@ -13,11 +13,11 @@ export interface Script {
 export const script = (text: string): Script => ({ text, sha1: createHash("sha1").update(text).digest("hex") });
 
 /**
- * The prelude of each script that reads the index. Its function `look` returns three values: the key `ready` (false if
+ * The prelude of each script that reads the index. Its function `indexState` returns three values: the key `ready` (false if
  * the index is incomplete), the names of the hashes with request ids, and the hash `counts`.
  *
  * `counts` records how many entries `paths`, `ages` and each hash of request ids must have at least. A smaller size
- * reveals that Redis has lost the key. `look` then deletes `ready`, because new entries would soon hide the loss.
+ * reveals that Redis has lost the key. `indexState` then deletes `ready`, because new entries would soon hide the loss.
  *
  * Request ids are grouped into hashes by their expiry time. The hashes have no TTL, because Redis may evict keys that
  * have one. `requests:<n>` holds the ids that expire in half day `n`. A bounded index, recognized by `counts.bytes`,
@@ -29,7 +29,7 @@ export const script = (text: string): Script => ({ text, sha1: createHash("sha1"
  */
 export const READY_CHECK = `
 local P = KEYS[1]
-local function look()
+local function indexState()
   local ready, found = redis.call('GET', P .. 'ready'), redis.call('HGETALL', P .. 'counts')
   local counts, requests, isLost = {}, {}, false
   for at = 1, #found, 2 do
@@ -94,7 +94,7 @@ local function chunkOf(revision, path) return string.format('%.0f ', math.floor(
  * `RecentRequests`), and the manifest generation whose request ids are all indexed (see `IndexCoverage`).
  */
 export const LOOK_UP = script(`${READY_CHECK}
-local ready, requests, counts = look()
+local ready, requests, counts = indexState()
 local found = { ready }
 for at, key in ipairs(ARGV) do
   if string.sub(key, 1, 1) == 'r' then
@@ -113,11 +113,11 @@ return found`);
 
 /** Returns `ready`, or nothing while the index is missing or incomplete. */
 export const READY = script(`${READY_CHECK}
-return (look())`);
+return (indexState())`);
 
 /** ARGV is a range of paths in byte order, and how many to return at most. Returns nothing when some may be missing. */
 export const PATHS = script(`${READY_CHECK}
-return look() and redis.call('ZRANGEBYLEX', P .. 'paths', ARGV[1], ARGV[2], 'LIMIT', 0, ARGV[3])`);
+return indexState() and redis.call('ZRANGEBYLEX', P .. 'paths', ARGV[1], ARGV[2], 'LIMIT', 0, ARGV[3])`);
 
 /**
  * Indexes committed operations. ARGV has, in this order:
@@ -142,7 +142,7 @@ return look() and redis.call('ZRANGEBYLEX', P .. 'paths', ARGV[1], ARGV[2], 'LIM
  */
 export const ANNOUNCE = script(`${READY_CHECK}${SWEEP}${BOUNDS}
 local keptMax, incarnation = tonumber(ARGV[1]), ARGV[2]
-local ready, _, counts = look()
+local ready, _, counts = indexState()
 local function count(name, added, sizeOf)
   if not counts[name] then
     counts[name] = redis.call(sizeOf, P .. name)

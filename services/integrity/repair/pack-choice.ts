@@ -89,7 +89,7 @@ export async function choosePacks(
   );
   const take = (reading: PackReading): void => {
     survey.add(reading);
-    if (!isInPlace(reading.place)) choice.returning.push(reading.place);
+    if (!isInPlace(reading.copy)) choice.returning.push(reading.copy);
   };
   for (const pack of current?.manifest.packs ?? []) {
     const reading = await bestOf(byName.get(pack.name) ?? [], read);
@@ -122,12 +122,12 @@ export async function choosePacks(
     }
     if (!collides && (current || reading.isDamaged ? isNeeded : fresh.length > 0)) {
       take(reading);
-      choice.adopted.push(reading.place);
+      choice.adopted.push(reading.copy);
       continue;
     }
-    if (isNeeded) choice.conflicting.push(reading.place);
-    else if (!current && reading.isDamaged && isInPlace(reading.place)) choice.unread.push(reading.place);
-    else if (fresh.length < own.length) choice.forgotten.push(reading.place);
+    if (isNeeded) choice.conflicting.push(reading.copy);
+    else if (!current && reading.isDamaged && isInPlace(reading.copy)) choice.unread.push(reading.copy);
+    else if (fresh.length < own.length) choice.forgotten.push(reading.copy);
     choice.spare.push(...copies.filter(isInPlace));
   }
   return choice;

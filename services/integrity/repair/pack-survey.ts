@@ -48,7 +48,7 @@ export class PackReading {
   private readonly spans: Record<string, Span> = {};
 
   private constructor(
-    readonly place: PackCopy,
+    readonly copy: PackCopy,
     private readonly ref: PackRef,
     private readonly known: ListedPack | undefined,
   ) {}
@@ -74,9 +74,9 @@ export class PackReading {
 
   /** The manifest entry for this pack: the known entry, or one reconstructed from the pack's contents. */
   get listed(): ListedPack {
-    const { ref, place, facts, spans, looseBytes } = this;
+    const { ref, copy, facts, spans, looseBytes } = this;
     return (
-      this.known ?? { ...ref, name: place.name, ...facts, ...this.large, spans, ...(looseBytes > 0 && { looseBytes }) }
+      this.known ?? { ...ref, name: copy.name, ...facts, ...this.large, spans, ...(looseBytes > 0 && { looseBytes }) }
     );
   }
 

@@ -56,11 +56,11 @@ export class Verification {
     dependencies: VerifyDependencies,
     wanted: VerificationOptions,
     /** The checkpoint to resume from. It is updated in place after each step. */
-    readonly place: VerifyProgress = { done: [], counts: { ...NO_COUNTS }, findings: [] },
+    readonly progress: VerifyProgress = { done: [], counts: { ...NO_COUNTS }, findings: [] },
   ) {
     const { tree } = wanted;
     const throttle = new Throttle(wanted.bytesPerSecond, wanted.signal);
-    this.counts = { ...place.counts };
+    this.counts = { ...progress.counts };
     const scope: Omit<VerifyContext, "deltas"> = {
       ...dependencies,
       ...wanted,
@@ -156,7 +156,7 @@ export class Verification {
   }
 
   private async *checkAllLive(): AsyncGenerator<Finding> {
-    const shards = (await shardsIn(this.scope, "batons")).filter((name) => !this.place.done.includes(name));
+    const shards = (await shardsIn(this.scope, "batons")).filter((name) => !this.progress.done.includes(name));
     const before = this.counts.bytes;
     for (const [at, shard] of shards.entries()) {
       yield* this.step(shard, checkBatons(this.scope, shard, this.paths));
@@ -183,9 +183,9 @@ export class Verification {
   }
 
   private async *step(name: string, check: AsyncIterable<Finding>): AsyncGenerator<Finding> {
-    const { place, counts } = this;
+    const { progress, counts } = this;
     this.scope.signal.throwIfAborted();
-    if (place.done.includes(name)) return;
+    if (progress.done.includes(name)) return;
     const before = { ...counts };
     const found: Finding[] = [];
     for await (const each of check) {
@@ -193,10 +193,10 @@ export class Verification {
       if (found.length <= FINDINGS_KEPT_MAX) found.push(finding);
       yield this.counted(finding);
     }
-    if (place.findings.length + found.length > FINDINGS_KEPT_MAX) return;
-    place.done.push(name);
-    place.findings.push(...found);
-    for (const key of Object.keys(counts) as (keyof VerifyCounts)[]) place.counts[key] += counts[key] - before[key];
+    if (progress.findings.length + found.length > FINDINGS_KEPT_MAX) return;
+    progress.done.push(name);
+    progress.findings.push(...found);
+    for (const key of Object.keys(counts) as (keyof VerifyCounts)[]) progress.counts[key] += counts[key] - before[key];
   }
 
   private counted(finding: Finding): Finding {

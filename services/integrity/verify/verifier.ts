@@ -103,7 +103,7 @@ export class Verifier {
     const { verifyBytesPerSecond, recordBytesMax } = this.limits;
     const bytesPerSecond = request.bytesPerSecond || verifyBytesPerSecond;
     const run = new Verification(this.dependencies, { ...request, bytesPerSecond, recordBytesMax }, from);
-    let bookmark: Bookmark = { endedMs, beatMs: 0, unfinished: run.place };
+    let bookmark: Bookmark = { endedMs, beatMs: 0, unfinished: run.progress };
     let savedMs = Number.NEGATIVE_INFINITY;
     for (const finding of from?.findings ?? []) yield { finding };
     try {
@@ -147,7 +147,7 @@ export class Verifier {
 
   private save(bookmark: Bookmark): Promise<void> {
     return writeBookmark(this.dependencies, bookmark).catch((error: unknown) =>
-      this.listener.warn("the place of the verification cannot be saved", error),
+      this.listener.warn("the progress of the verification cannot be saved", error),
     );
   }
 }

@@ -197,7 +197,7 @@ export class LiveTree {
         const { path, content, mtimeNs } = change;
         entries.delete(path);
         if (!content) this.directories.note(change);
-        else if (!content.link) this.place({ path, content, mtimeNs, body: found.body }, files);
+        else if (!content.link) this.assign({ path, content, mtimeNs, body: found.body }, files);
         else
           this.links.push({
             is: "link",
@@ -215,7 +215,7 @@ export class LiveTree {
   }
 
   /** Adds `file` to `files`, or to `furtherNames` if it is a hard link to an earlier file. */
-  private place(file: PackedFile, files: PackedFile[]): void {
+  private assign(file: PackedFile, files: PackedFile[]): void {
     const { path, content, mtimeNs } = file;
     if (content.isUnsteady) this.parts.report.say(`unsteady: ${JSON.stringify(path)} ${UNSTEADY}`);
     const id = storedHardLinkId(content, mtimeNs);

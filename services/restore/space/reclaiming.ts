@@ -7,7 +7,7 @@ import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { type RestoreRecorder, UNLOGGED_MAX } from "../recorder.js";
 import type { Drop, Step } from "../step.js";
-import type { Placed } from "../transactions.js";
+import type { IndexedStep } from "../transactions.js";
 import { STORED_DROPS_MAX } from "./candidates.js";
 import { TargetDisk } from "./disks.js";
 
@@ -91,7 +91,7 @@ export class Reclaiming {
   /**
    * Splits steps outside transactions into batches that fit. Each such step stores its file twice until a compaction.
    */
-  async *batchesOf(wave: readonly Placed[]): AsyncGenerator<readonly Placed[]> {
+  async *batchesOf(wave: readonly IndexedStep[]): AsyncGenerator<readonly IndexedStep[]> {
     if (wave[0]?.[1].roomBytes === undefined) return yield wave;
     const bytesAt = (at: number) => 2 * (wave[at]![1].roomBytes ?? 0) + SINGLE_BYTES;
     for (let from = 0, to = 0; from < wave.length; from = to) {

@@ -37,7 +37,7 @@ export async function readHistoryMark({ history }: Pick<Roots, "history">): Prom
  * another process created it first.
  */
 export async function createHistoryMark(roots: Roots, volumeId: string): Promise<string> {
-  await place(roots, { volumeId }, async (...names) => {
+  await writeMark(roots, { volumeId }, async (...names) => {
     if (await succeeded(succeeded(linkOnce(...names), ["EEXIST"]), ["ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EPERM"]))
       return;
     throw new HistoryRootError(`The file system of ${roots.historyPath} has no hard links. Choose another one.`);
@@ -47,9 +47,10 @@ export async function createHistoryMark(roots: Roots, volumeId: string): Promise
   return mark.volumeId;
 }
 
-export const replaceHistoryMark = (roots: Roots, mark: HistoryMark): Promise<void> => place(roots, mark, renameOnce);
+export const replaceHistoryMark = (roots: Roots, mark: HistoryMark): Promise<void> =>
+  writeMark(roots, mark, renameOnce);
 
-async function place({ history }: Roots, mark: HistoryMark, name: typeof renameOnce): Promise<void> {
+async function writeMark({ history }: Roots, mark: HistoryMark, name: typeof renameOnce): Promise<void> {
   await succeeded(history.makeDirectory(history.control("fenced")), ["EEXIST"]);
   const draft = history.control(`fenced/${ulid()}.${HISTORY_MARK}`);
   try {

@@ -147,7 +147,7 @@ export class VolumeFiller {
   }
 
   async probe(steps: readonly ProbeStep[]): Promise<(LiveProbe | undefined)[]> {
-    return (await this.run<PackedProbe>({ to: "look", ...this.directories, steps })).map(
+    return (await this.run<PackedProbe>({ to: "probe", ...this.directories, steps })).map(
       (each) => each && { stat: each[0] && unpackStat(each[0]), isChangeable: each[1], sha256: digestOf(each[2]) },
     );
   }

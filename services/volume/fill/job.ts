@@ -119,6 +119,6 @@ export type FillJob =
   | { readonly to: "read back"; readonly steps: readonly [ReadBackStep] }
   | ({ readonly root: number; readonly control: number } & (
       | { readonly to: "stage"; readonly steps: readonly StageStep[] }
-      | { readonly to: "look"; readonly steps: readonly ProbeStep[] }
+      | { readonly to: "probe"; readonly steps: readonly ProbeStep[] }
       | { readonly to: "remove"; readonly steps: readonly Removal[] }
     ));

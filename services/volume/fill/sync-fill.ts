@@ -49,7 +49,7 @@ export function carryOut(job: FillJob): unknown {
   if (job.to === "read back") return readBackFile(job.steps[0]);
   using live = new SyncLiveTree(job.root, job.control);
   if (job.to === "stage") return new SyncFill(job.control).stageAll(job.steps, live);
-  if (job.to === "look") return answersTo(job.steps, (step) => live.probe(step));
+  if (job.to === "probe") return answersTo(job.steps, (step) => live.probe(step));
   return answersTo(job.steps, (step) => live.remove(step));
 }
 

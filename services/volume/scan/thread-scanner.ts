@@ -51,7 +51,7 @@ export class ThreadScanner implements Scanner {
     // files here, not in the worker. The threads then stay free for other jobs, and all leases are broken in parallel.
     await until(LEASE_BREAK, async () => {
       const some = pending.map((at) => wanted[at]!);
-      const found = await run<ProbeResult[]>({ to: "look", root: this.root, wanted: some, settledNs });
+      const found = await run<ProbeResult[]>({ to: "probe", root: this.root, wanted: some, settledNs });
       for (const [at, each] of found.entries()) probed[pending[at]!] = each;
       pending = pending.filter((at) => isUnderLease(probed[at]!));
       return pending.length === 0;

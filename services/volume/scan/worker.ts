@@ -7,7 +7,7 @@ export type ScanJob =
   | { readonly to: "list"; readonly root: number; readonly directory: string }
   | { readonly to: "stats"; readonly root: number; readonly directory: string; readonly names: readonly string[] }
   | {
-      readonly to: "look";
+      readonly to: "probe";
       readonly root: number;
       readonly wanted: readonly ProbeRequest[];
       readonly settledNs: bigint;

@@ -37,14 +37,14 @@ export interface FileRights extends Omit<FileMetadata, "owner">, Pick<Attributes
   readonly isStripped: boolean;
 }
 
-type Placed = Pick<Intent, "path" | "kind" | "source" | "owner" | "xattrs">;
+type IntentTarget = Pick<Intent, "path" | "kind" | "source" | "owner" | "xattrs">;
 
 /**
  * Whether the change only restores, moves or updates the attributes of a file, without a new owner. Only then does the
  * file keep its setuid bits and capabilities. This keeps a caller from attaching those privileges to bytes or an owner
  * of its choice. A copy loses them, as with cp(1).
  */
-const isSameFile = ({ path, kind, source, owner }: Placed): boolean =>
+const isSameFile = ({ path, kind, source, owner }: IntentTarget): boolean =>
   owner === undefined &&
   (source?.from === "revision"
     ? source.path === path
@@ -78,7 +78,7 @@ export class FilePermissions {
    * copied, restored or replaced. Without a source, the rights are inherited from the directory.
    */
   async ofFile(
-    intent: Placed,
+    intent: IntentTarget,
     source: FileMetadata | undefined,
     mode: number | undefined,
     inheritsNothing = false,
@@ -116,7 +116,13 @@ export class FilePermissions {
    * Creates a staged symlink, and returns its actual attributes. `source` is the link that it copies or replaces.
    * System xattrs that `source` lacks are read from the live link.
    */
-  async makeLink(intent: Placed, name: Name, target: Uint8Array, source: PartialMetadata | undefined, mtimeNs: bigint) {
+  async makeLink(
+    intent: IntentTarget,
+    name: Name,
+    target: Uint8Array,
+    source: PartialMetadata | undefined,
+    mtimeNs: bigint,
+  ) {
     const { volume } = this;
     const owner = intent.owner ?? source?.owner ?? (await this.ofFile(intent, undefined, LINK_MODE)).owner;
     const livePath = intent.source && "path" in intent.source ? intent.source.path : intent.path;
@@ -133,7 +139,7 @@ export class FilePermissions {
   }
 
   /** Completes `source` from the live file, because records of older versions lack some attributes. */
-  private async completed({ path, source: from }: Placed, source: FileMetadata): Promise<FileMetadata> {
+  private async completed({ path, source: from }: IntentTarget, source: FileMetadata): Promise<FileMetadata> {
     const isOfLive = from?.from !== "revision" && from?.from !== "copy";
     // A change of only the SELinux level makes no new revision, so take the label from the live file to preserve it.
     const mayBeRelabelled = isOfLive && Object.keys(source.systemXattrs ?? NO_XATTRS).some(isLabel);

@@ -8,7 +8,7 @@ import { CliError } from "../failure.js";
 import { secondsOf } from "../local-file.js";
 import { onDisk, shownName } from "../names.js";
 import { stagedBeside } from "../staged-names.js";
-import type { Entry, Placed } from "./entry.js";
+import type { Entry, WithLocalPath } from "./entry.js";
 import { makeLink } from "./links.js";
 import { type LocalNames, NameTaken } from "./local-names.js";
 import type { Report } from "./report.js";
@@ -41,7 +41,7 @@ export interface CopyOptions {
 
 /** A file that is being downloaded to a temporary name. */
 export interface Arriving {
-  readonly file: Placed;
+  readonly file: WithLocalPath;
   readonly staged: StagedFile;
   readonly replaces: boolean;
 }
@@ -58,8 +58,8 @@ export class Copy {
   readonly #done = new Map<string, number | undefined>();
   /** Local directories that could not be created. The entries below them, which arrive later, are skipped. */
   readonly #missing = new Set<string>();
-  readonly #directories: Pick<Placed, "path" | "into" | "mtimeNs">[];
-  readonly #links: Placed[] = [];
+  readonly #directories: Pick<WithLocalPath, "path" | "into" | "mtimeNs">[];
+  readonly #links: WithLocalPath[] = [];
   readonly #waiting: Arriving[] = [];
   #waitingBytes = 0;
   #isFlushed = true;
@@ -84,7 +84,7 @@ export class Copy {
   }
 
   /** Handles one entry of the tree. If it is a file that the caller must download, returns it with its local path. */
-  async take<Of extends Entry>(found: Of): Promise<Placed<Of> | undefined> {
+  async take<Of extends Entry>(found: Of): Promise<WithLocalPath<Of> | undefined> {
     const { type } = found;
     if (!this.needs(found)) return undefined;
     const entry = { ...found, into: this.#intoOf(found.path) };
@@ -108,7 +108,7 @@ export class Copy {
   }
 
   /** Creates the staged file. The caller passes any error to `fail`. */
-  begin(file: Placed): Arriving {
+  begin(file: WithLocalPath): Arriving {
     this.names.makeParent(file.into);
     const replaces = this.names.isTaken(file.into);
     return { file, replaces, staged: new StagedFile(file.into) };
@@ -131,7 +131,7 @@ export class Copy {
     if (this.#waiting.push(arriving) >= WAITING_MAX || this.#waitingBytes >= WAITING_BYTES_MAX) await this.settle();
   }
 
-  async fail(file: Placed, error: unknown): Promise<void> {
+  async fail(file: WithLocalPath, error: unknown): Promise<void> {
     this.#done.set(file.path, undefined);
     if (error instanceof NameTaken) await this.#leaveOut(file, error);
     else await this.report.failed(file, error);
@@ -143,7 +143,7 @@ export class Copy {
   }
 
   /** Makes `file` a hard link to the file `first`. Returns false if it has to be downloaded instead. */
-  async hardLink(file: Placed, first: string): Promise<boolean> {
+  async hardLink(file: WithLocalPath, first: string): Promise<boolean> {
     const sizeBytes = this.#done.get(first);
     if (sizeBytes === undefined) return false;
     const staged = stagedBeside(file.into);
@@ -221,7 +221,7 @@ export class Copy {
     }
   }
 
-  async #makeDirectory(entry: Placed): Promise<void> {
+  async #makeDirectory(entry: WithLocalPath): Promise<void> {
     const { path, into, mode, mtimeNs } = entry;
     try {
       this.names.makeDirectory(into, mode);
@@ -232,7 +232,7 @@ export class Copy {
     }
   }
 
-  async #name(staged: string, file: Placed): Promise<void> {
+  async #name(staged: string, file: WithLocalPath): Promise<void> {
     try {
       this.names.checkCollisions(file.into);
       renameSync(onDisk(staged), onDisk(file.into));
@@ -273,7 +273,7 @@ export class Copy {
 
   /** Reports an entry as omitted because of a local error. Rethrows any other error. */
   async #leaveOut(
-    { path, into, type }: Pick<Placed, "path" | "into" | "type">,
+    { path, into, type }: Pick<WithLocalPath, "path" | "into" | "type">,
     error: unknown,
     what = "",
   ): Promise<void> {

@@ -19,7 +19,7 @@ export interface Entry {
 }
 
 /** An entry with its local path. */
-export type Placed<Of extends Entry = Entry> = Of & { readonly into: string };
+export type WithLocalPath<Of extends Entry = Entry> = Of & { readonly into: string };
 
 export const mtimeNsOf = ({ updateTime: time }: Pick<FileInfo, "updateTime">): bigint | undefined =>
   time && time.seconds * 1_000_000_000n + BigInt(time.nanos);

@@ -3,7 +3,7 @@ import { type Download, type ExportOptions, SafefileError } from "@safefile/clie
 import type { CommandContext } from "../command-context.js";
 import { TransferGarbage } from "../transfer-garbage.js";
 import type { Arriving, Copy } from "./copy.js";
-import type { Placed } from "./entry.js";
+import type { WithLocalPath } from "./entry.js";
 import { type ExportedEntry, ExportReader, NoExportError } from "./export-reader.js";
 
 /**
@@ -36,8 +36,8 @@ export async function fromExport({ client, output, signal }: CommandContext, cop
 
 class Unpacking {
   /** The file that is being written. Undefined while the content of the current archive entry is skipped. */
-  #open: (Arriving & { readonly file: Placed<ExportedEntry>; readonly digest: Hash }) | undefined;
-  readonly #hardLinks: Placed<ExportedEntry>[] = [];
+  #open: (Arriving & { readonly file: WithLocalPath<ExportedEntry>; readonly digest: Hash }) | undefined;
+  readonly #hardLinks: WithLocalPath<ExportedEntry>[] = [];
   readonly #unsteady: ReadonlySet<string>;
   #isWhole = true;
 

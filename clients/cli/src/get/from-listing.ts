@@ -5,7 +5,7 @@ import { CliError, EXIT } from "../failure.js";
 import { type LeftOut, leftOutOf, relativeOfLeftOut } from "../left-out.js";
 import type { View } from "../past/view.js";
 import type { Arriving, Copy } from "./copy.js";
-import { attributesOf, type Entry, mtimeNsOf, type Placed, type Rights, rightsOf } from "./entry.js";
+import { attributesOf, type Entry, mtimeNsOf, type Rights, rightsOf, type WithLocalPath } from "./entry.js";
 
 type Listed = Entry & Pick<FileInfo, "revision" | "hardLinkId">;
 
@@ -20,7 +20,7 @@ export async function fromListing(view: View, copy: Copy, parallel: number): Pro
   const onLeftOut = (entry: LeftOutEntry): void => {
     if (!isExcluded(relativeOfLeftOut(entry, from), entry.type === FileType.DIRECTORY)) leftOut.push(leftOutOf(entry));
   };
-  const files: Placed<Listed>[] = [];
+  const files: WithLocalPath<Listed>[] = [];
   /** For each `hardLinkId`, a path that has been copied already. */
   const firstNames = new Map<string, string>();
   for await (const info of view.list(from, true, onLeftOut)) {
@@ -46,7 +46,7 @@ export async function fromListing(view: View, copy: Copy, parallel: number): Pro
       bytesDone,
     });
   };
-  const get = async (file: Placed<Listed>): Promise<void> => {
+  const get = async (file: WithLocalPath<Listed>): Promise<void> => {
     if (signal.aborted) return;
     const first = firstNames.get(file.hardLinkId);
     if (first && (await copy.hardLink(file, first))) return await show(file.sizeBytes);
@@ -67,7 +67,7 @@ export async function fromListing(view: View, copy: Copy, parallel: number): Pro
 }
 
 /** Downloads one file. Returns true if that succeeded and its `hardLinkId` is still the listed one. */
-async function read(view: View, copy: Copy, file: Placed<Listed>, onBytes: (bytes: number) => Promise<void>) {
+async function read(view: View, copy: Copy, file: WithLocalPath<Listed>, onBytes: (bytes: number) => Promise<void>) {
   let arriving: Arriving | undefined;
   let isListed: boolean;
   try {

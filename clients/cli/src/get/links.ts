@@ -3,7 +3,7 @@ import path from "node:path";
 import { secondsOf } from "../local-file.js";
 import { onDisk } from "../names.js";
 import { stagedBeside } from "../staged-names.js";
-import type { Placed } from "./entry.js";
+import type { WithLocalPath } from "./entry.js";
 import { foundAt, type LocalNames, NameTaken } from "./local-names.js";
 
 /**
@@ -11,7 +11,7 @@ import { foundAt, type LocalNames, NameTaken } from "./local-names.js";
  * the way.
  */
 export async function makeLink(
-  { into, link = new Uint8Array(), mtimeNs }: Placed,
+  { into, link = new Uint8Array(), mtimeNs }: WithLocalPath,
   names: LocalNames,
   keepTimes: boolean,
 ) {

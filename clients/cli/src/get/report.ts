@@ -5,7 +5,7 @@ import { Progress } from "../progress.js";
 import { Reasons } from "../reasons.js";
 import { linkDocument, sizeText } from "../shown.js";
 import { unsteadyDocument, unsteadyLines } from "../unsteady.js";
-import type { Placed } from "./entry.js";
+import type { WithLocalPath } from "./entry.js";
 import { Losses } from "./losses.js";
 
 /** Prints the output of `get -r`: a report for each entry, and the summary at the end. */
@@ -37,7 +37,7 @@ export class Report {
     return this.filesRead + this.#failed;
   }
 
-  async read(file: Placed): Promise<void> {
+  async read(file: WithLocalPath): Promise<void> {
     const { output } = this.context;
     const { path, into: local, sizeBytes, unsteady = false } = file;
     this.filesRead++;
@@ -47,14 +47,14 @@ export class Report {
     if (unsteady) output.note(unsteadyLines([path]).join());
   }
 
-  async linked(entry: Placed): Promise<void> {
+  async linked(entry: WithLocalPath): Promise<void> {
     const { path, into: local, link } = entry;
     this.losses.add(entry);
     this.#links++;
     await this.context.output.item({ event: "link", path, local, state: "read", ...linkDocument(link!) });
   }
 
-  async failed({ path, into: local }: Placed, error: unknown): Promise<void> {
+  async failed({ path, into: local }: WithLocalPath, error: unknown): Promise<void> {
     const { output, address } = this.context;
     const failure = failureOf(error, address);
     this.#failed++;
@@ -75,7 +75,7 @@ export class Report {
     else output.note(`safefile: ${leftOutLine(entry)}`);
   }
 
-  skip({ path, type }: Placed): void {
+  skip({ path, type }: WithLocalPath): void {
     this.#skipped.push(path);
     const link = type === "symlink" ? ", but a link; --links takes it" : "";
     this.context.output.note(`safefile: ${path}: skipped: not a file${link}`);

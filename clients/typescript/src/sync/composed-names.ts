@@ -19,7 +19,7 @@ export const composedIn =
   (client: SafefileClient, root: string | undefined, signal: AbortSignal): IsComposed =>
   async (directory, name) => {
     const pathOf = (last: string) => [root, directory, last].filter(Boolean).join("/");
-    const look = (last: string) =>
+    const probe = (last: string) =>
       client.stat(pathOf(last), { signal }).then(
         () => "found",
         (error: unknown) => {
@@ -32,10 +32,10 @@ export const composedIn =
           throw error;
         },
       );
-    const own = await look(spelled(name));
+    const own = await probe(spelled(name));
     if (own === "older service") return true;
     if (own === "found" && root !== undefined) return false;
-    return process.platform === "darwin" || (root !== undefined && (await look(name.normalize("NFC"))) === "found");
+    return process.platform === "darwin" || (root !== undefined && (await probe(name.normalize("NFC"))) === "found");
   };
 
 const REFUSALS = ["PATH_NOT_FOUND", "PATH_INVALID", "PERMISSION_DENIED"] as const;

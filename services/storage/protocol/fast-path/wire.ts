@@ -20,7 +20,7 @@ export type SentError = readonly [code: string, message: string, losesData: bool
 export type SentEntered = readonly [
   files: readonly (number | undefined)[],
   batons: readonly (readonly [epoch: number, last: OperationId])[],
-  looks: readonly (readonly [
+  probes: readonly (readonly [
     directory: number | undefined,
     stat: PackedStat | undefined,
     isChangeable: boolean,

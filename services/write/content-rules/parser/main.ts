@@ -48,7 +48,7 @@ function violationOf(text: string, syntax: Syntax, validator: Validator | undefi
     return undefined;
   } catch (error) {
     if (error instanceof MalformedError)
-      return { check: "format", problem: `not valid ${syntax.toUpperCase()}: ${error.message}`, ...error.place };
+      return { check: "format", problem: `not valid ${syntax.toUpperCase()}: ${error.message}`, ...error.position };
     const why = error instanceof RangeError ? "it is nested too deeply" : (error as Error).message;
     return { check: "format", problem: `it cannot be checked: ${why}` };
   }

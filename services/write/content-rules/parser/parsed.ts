@@ -17,7 +17,7 @@ export interface Parsed {
 export class MalformedError extends Error {
   constructor(
     problem: string,
-    readonly place: TextPosition,
+    readonly position: TextPosition,
   ) {
     super(problem);
   }

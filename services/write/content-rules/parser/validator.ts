@@ -70,7 +70,7 @@ function idOf(file: SchemaFile): string {
 }
 
 function problemOf(error: Error): string {
-  if (error instanceof MalformedError) return `line ${error.place.line}: ${error.message}`;
+  if (error instanceof MalformedError) return `line ${error.position.line}: ${error.message}`;
   if (error instanceof InvalidSchemaError) {
     const positions = error.output.errors?.map(({ instanceLocation }) =>
       decodeURI(instanceLocation.replace(/^[^#]*#/, "")),
