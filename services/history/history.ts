@@ -309,7 +309,7 @@ export class History {
       });
       // Run retention even if packing fails: on a nearly full volume it may free the missing space.
       const [packed] = await Promise.allSettled([this.packAndRetire(run, signal)]);
-      await run.withRetries(() => this.retention.apply(run));
+      await run.withRetries(() => this.retention.apply(run, dependencies.scheduler.isRunning("restore")));
       if (packed.status === "rejected") throw packed.reason;
       return packed.value;
     });

@@ -264,9 +264,14 @@ export function decodeManifest(name: string, bytes: Buffer): Manifest | undefine
 }
 
 /** The packs that may hold something of `operation`. */
-export function packsOf({ packs }: Pick<Manifest, "packs">, operation: OperationId): ListedPack[] {
+export function packsOf({ packs }: { readonly packs: readonly ListedPack[] }, operation: OperationId): ListedPack[] {
+  return packs.filter(spanning(operation));
+}
+
+/** Returns a test for whether the range of operations in a pack includes `operation`. */
+export function spanning(operation: OperationId): (pack: ListedPack) => boolean {
   const { incarnation, sequence } = partsOf(operation);
-  return packs.filter(({ spans: { [incarnation]: span } }) => span && span.first <= sequence && sequence <= span.last);
+  return ({ spans: { [incarnation]: span } }) => !!span && span.first <= sequence && sequence <= span.last;
 }
 
 /**

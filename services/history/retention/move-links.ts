@@ -9,7 +9,7 @@ import type { FilePath } from "../../model/path.js";
 import type { MoveEnd } from "../../model/record.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { type Manifest, packsOf } from "../manifest/manifest.js";
+import { type Manifest, spanning } from "../manifest/manifest.js";
 import { expiredOf, type Policy } from "../manifest/policy.js";
 import { isPackDamage } from "../packs/failures.js";
 import { changeIn } from "../packs/packed-change.js";
@@ -110,7 +110,7 @@ export class MoveLinks {
 /** Whether the tombstone `head` comes from a move whose target revision is retained. If so, the path must be kept. */
 export async function livesOn({ archive }: HistoryDependencies, head: HeadEntry): Promise<boolean> {
   const changeAt = async (manifest: Manifest, path: FilePath, revision: number, operation: OperationId) => {
-    for (const pack of archive.packs.hints.likeliest(packsOf(manifest, operation), path)) {
+    for (const pack of archive.packs.hints.likeliest(manifest.packs, path, spanning(operation))) {
       const found = await archive.packs.find(pack, path, { revision });
       if (found?.record.operation === operation) return changeIn(found);
     }

@@ -18,7 +18,7 @@ import {
 import type { Checkpoint } from "../../storage/journal/record.js";
 import { ContentCorruptError, ownerOf, type PackedContents } from "../../storage/objects/store.js";
 import { HeadTables } from "../heads/head-tables.js";
-import { type ListedPack, type Manifest, newestPackFirst, packsOf } from "../manifest/manifest.js";
+import { type ListedPack, type Manifest, newestPackFirst, packsOf, spanning } from "../manifest/manifest.js";
 import { type Manifests, numberOf } from "../manifest/manifests.js";
 import { DigestCheck } from "../packs/digest-check.js";
 import { firstOf, fromPack, ignorePackDamage, isPackDamage } from "../packs/failures.js";
@@ -106,7 +106,7 @@ export class Archive implements Packed, PackedContents {
   }
 
   private changeIn(manifest: Manifest, operation: OperationId, path: FilePath, wanted: Parameters<Packs["find"]>[2]) {
-    const likely = this.packs.hints.likeliest(packsOf(manifest, operation), path);
+    const likely = this.packs.hints.likeliest(manifest.packs, path, spanning(operation));
     return firstOf(likely, (pack) => this.packs.find(pack, path, wanted));
   }
 

@@ -8,7 +8,7 @@ import { LRUCache } from "lru-cache";
 import { Cache } from "../../memory/cache.js";
 import type { Content } from "../../model/content.js";
 import { composeAll, isFromBase, keyOf, type RevisionId, type Run } from "../../model/delta.js";
-import { type Manifest, packsOf } from "../manifest/manifest.js";
+import { type Manifest, spanning } from "../manifest/manifest.js";
 import { firstOf, isPackDamage } from "../packs/failures.js";
 import { isDelta, type PackedBody, type PackRef, type Piece } from "../packs/pack.js";
 import { heldIn } from "../packs/packed-change.js";
@@ -57,7 +57,7 @@ export class Layouts {
 
   /** Undefined if no pack has that revision with a content. Throws pack errors. */
   async find({ operation, path, revision }: RevisionId): Promise<PackedRevision | undefined> {
-    return await firstOf(this.packs.hints.likeliest(packsOf(this.manifest, operation), path), async (pack) => {
+    return await firstOf(this.packs.hints.likeliest(this.manifest.packs, path, spanning(operation)), async (pack) => {
       const found = await this.packs.find(pack, path, { revision });
       if (found?.record.operation !== operation) return undefined;
       const held = heldIn(found).find((each) => each.revision === revision);

@@ -1,7 +1,7 @@
 import { isOperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
-import { type ListedPack, type Manifest, packsOf } from "../manifest/manifest.js";
+import { type ListedPack, type Manifest, spanning } from "../manifest/manifest.js";
 import { isPackDamage } from "../packs/failures.js";
 import type { CoveredRange, PackedChange } from "../packs/pack.js";
 import { changeIn } from "../packs/packed-change.js";
@@ -56,8 +56,8 @@ export class RevisionAt {
   }
 
   private async changeOf({ operation, revision }: PackedHead): Promise<PackedChange | undefined> {
-    const packs = isOperationId(operation) ? packsOf(this.manifest, operation) : [];
-    for (const pack of this.packs.hints.likeliest(packs, this.path)) {
+    if (!isOperationId(operation)) return undefined;
+    for (const pack of this.packs.hints.likeliest(this.manifest.packs, this.path, spanning(operation))) {
       const found = await this.unlessDamaged(this.packs.find(pack, this.path, { revision }));
       if (found) return found;
     }
@@ -85,7 +85,9 @@ export class RevisionAt {
     const timeMs = snapshots?.find(({ generation }) => generation === this.generation)?.timeMs ?? 0;
     const distanceMs = ({ times }: ListedPack): number =>
       times ? Math.max(0, times.earliestMs - timeMs, timeMs - times.latestMs) : Number.MAX_SAFE_INTEGER;
-    return this.packs.hints.candidates(packs, this.path).sort((left, right) => distanceMs(left) - distanceMs(right));
+    return this.packs.hints
+      .candidates(packs, this.path)
+      .toSorted((left, right) => distanceMs(left) - distanceMs(right));
   }
 
   /** The answer from `ranges` alone. It is proven if that revision is visible and its direct successor is not. */
