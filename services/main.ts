@@ -20,8 +20,8 @@ import { asControlOwner } from "./volume/control-owner.js";
 import { stallDetector } from "./volume/stall-detector.js";
 
 /**
- * At exit, file calls that have been stalled for longer than this are not awaited: the process kills itself with
- * SIGKILL.
+ * If file system calls have been stalled for longer than this at exit, the volume is taken to hang. `exit` then kills
+ * the process with SIGKILL.
  */
 const HUNG_MS = 1_000;
 
@@ -41,7 +41,10 @@ function readConfig(): Config {
   }
 }
 
-/** Ends the process. An ordinary exit would wait for file calls, and those to a volume that hangs never end. */
+/**
+ * Ends the process. `process.exit` waits for the file system calls in the thread pool, and would block forever if the
+ * volume hangs. So in that case the process kills itself.
+ */
 function exit(code: number): never {
   if (stallDetector.silentMs > HUNG_MS) process.kill(process.pid, "SIGKILL");
   process.exit(code);
@@ -80,8 +83,9 @@ async function serve(config: Config): Promise<void> {
     };
     log.debug({ err: error }, "where the start has failed");
     log.fatal(facts, what);
-    // After a configuration error, shut down cleanly, so that no other replica has to clean up after this one. After
-    // other errors, exit as in a crash, because recovery may have stopped halfway.
+    // After a configuration error, shut down cleanly, so that no other replica has to recover this one. Any other error
+    // may have interrupted the crash recovery that runs at startup. Exit without a clean shutdown then, so that the
+    // next start treats this run as crashed.
     if (code === EXIT_CONFIG) await started?.stop().catch(() => false);
     return exit(code);
   };
@@ -107,7 +111,8 @@ async function serve(config: Config): Promise<void> {
 
 const [command, ...others] = process.argv.slice(2);
 if (command === "rebuild" && others.length === 1) {
-  // `safefile-server` has read the options, and hands them on as JSON.
+  // `safefile-server rebuild` (server/program.ts) has already parsed the command line, and passes the options as one
+  // JSON argument.
   const { runRebuild } = await import("./replica/rebuild-command.js");
   exit(await runRebuild(readConfig(), JSON.parse(others[0]!)));
 }
@@ -124,8 +129,9 @@ if (
 const config = readConfig();
 const asOwner = command && (await asControlOwner(config.volumeRoot));
 if (asOwner) {
-  // Re-execute the command as the owner of `.safefile`. That user can then signal the process, so disable SIGUSR1: it
-  // would open Node's debugger in a process that still has root's capabilities.
+  // This process runs as root, but `.safefile` belongs to another user. Re-execute as that user, keeping root's
+  // capabilities over files, so that new files get the right owner. That user can then send signals to the process.
+  // Disable SIGUSR1, which would open Node's debugger and so give that user the capabilities.
   const node = [process.execPath, "--disable-sigusr1", ...process.execArgv];
   process.execve!(asOwner[0], [...asOwner, ...node, ...process.argv.slice(1)], process.env);
 }

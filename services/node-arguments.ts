@@ -4,7 +4,10 @@ import { budgetBytesOf } from "./memory/governor.js";
 
 const here = (file: string): URL => new URL(file, import.meta.url);
 
-/** The largest default size of V8's young generation. The heap limit that V8 reports includes it. */
+/**
+ * The largest default size of V8's young generation. V8's `heap_size_limit` includes the young generation, so
+ * `heapLimitFor` adds this to the memory budget before comparing the two.
+ */
 const YOUNG_BYTES_MAX = 192 * 2 ** 20;
 
 /** Arguments of `node` for a process that moves many buffers. */
@@ -12,8 +15,9 @@ export const HEAP_ARGUMENTS: readonly string[] = [
   // Counts buffers towards the heap's size and limit. By default, V8 instead runs a full GC after every 64 MiB of new
   // buffers, which is very often during an upload or a download.
   "--external-memory-accounted-in-global-limit",
-  // Lets the heap, including buffers, at most double between full GCs. The default allows several times that, which
-  // costs 200 MiB with 64 uploads. A replica lowers the value as its memory budget fills (memory/governor.ts).
+  // Runs a full GC when the heap, including buffers, has doubled since the last one. By default V8 lets it grow several
+  // times as much, which costs 200 MiB with 64 concurrent uploads. A replica lowers the percentage at run time as it
+  // nears its memory budget (memory/governor.ts).
   "--heap-growing-percent=100",
   // Caps the young generation. By default it grows to 128 MiB under load, for hardly any gain in CPU time per write.
   "--max-semi-space-size=16",
@@ -49,8 +53,8 @@ export function heapLimitFor({ memoryBytesMax }: { readonly memoryBytesMax?: num
 }
 
 /**
- * The environment variables for a replica's process. They cannot come from its file of settings, because glibc and
- * telemetry start before that file is read.
+ * The environment variables that a replica's process must be started with. The replica cannot apply these settings
+ * itself, because glibc and the telemetry code initialize before it reads its configuration file.
  */
 export const nodeVariables = ({ metricsListen }: { readonly metricsListen?: string | undefined }) => ({
   // Limits glibc's malloc arenas. By default there are eight per core, and each new thread uses the next one. Each

@@ -20,8 +20,9 @@ export interface DevOptions {
 const REPLICAS = 3;
 const FREE_PORT = "127.0.0.1:0";
 /**
- * Environment overrides for all replicas but the first, which alone can listen at the user's addresses. An empty
- * variable counts as unset.
+ * Environment overrides for every replica but the first. Only one process can listen on an address that the user has
+ * configured. So the other replicas serve gRPC on a free port, and have no console, metrics or health listener. An
+ * empty variable counts as unset.
  */
 const FURTHER_REPLICA = {
   SAFEFILE_LISTEN: FREE_PORT,

@@ -16,15 +16,19 @@ import { RunFile } from "./run-file.js";
 import { StartError } from "./start-error.js";
 import { type SupervisedRun, supervise } from "./supervisor.js";
 
-/** How many heartbeat intervals the start waits to see whether another replica is alive. */
+/**
+ * At startup, the server watches the heartbeats on the volume for this many heartbeat intervals, to detect another
+ * running replica.
+ */
 const BEATS = 2;
 const SEVERAL_REPLICAS = `Several replicas need a shared Redis. End that server, and start each replica with:
   safefile-server DIR --redis redis://HOST:6379 --listen HOST:PORT
 For development, one command starts them all: safefile-server dev DIR --replicas 2`;
 
 /**
- * Serves a volume with a private Redis. Redis keeps its files on the volume, so a backup or a container needs no second
- * directory. And restoring an old copy of the volume also restores the matching index.
+ * Serves a volume with a private Redis, which runs as a child process and holds the index of the history. Redis keeps
+ * its files on the volume, so a backup or a container needs no second directory. It also means that a restored backup
+ * of the volume comes with the index that matches it.
  */
 export async function serveEmbedded(
   config: Config,
@@ -39,8 +43,9 @@ export async function serveEmbedded(
   const state = path.join(volume, ".safefile/server");
   const redisProgram = findRedis(process.env);
   const checkAddresses = () => checkListen(config.listen, "--listen 127.0.0.1:7430");
-  // For a new volume, check the ports first, so that a refused start leaves the directory untouched. For an existing
-  // volume the check must wait: an orphaned replica may hold the port until `takeVolume` ends it.
+  // For a new volume, check that the ports are free before anything is created, so that a failed start leaves the
+  // directory untouched. For a volume that was served before, check only after `takeVolume`. A killed server may have
+  // left its replica running on the port, and `takeVolume` terminates that replica.
   if (!existsSync(state)) await checkAddresses();
   const runFile = await takeVolume(config, volume, state, notices).catch((error: Error) => {
     if (error instanceof UnfinishedRebuildError) throw new StartError(`${error.message}.`);
@@ -59,8 +64,8 @@ export async function serveEmbedded(
 }
 
 /**
- * Locks the volume for this server, and throws if another replica serves it. That replica would use a different Redis,
- * and so would share neither leases nor the index.
+ * Locks the volume for this server, and throws if another replica serves it. Replicas of one volume coordinate through
+ * a shared Redis, and the other replica cannot be using this server's private one.
  */
 async function takeVolume(
   config: Config,
@@ -69,7 +74,8 @@ async function takeVolume(
   notices: SupervisedRun["notices"],
 ): Promise<RunFile> {
   await assertNotLost(config);
-  // Pass no handler for failed fsyncs: the failing file call also throws, and no client is served yet.
+  // `openPaired` takes an optional callback for failed fsyncs. None is needed here: the failing call also throws, which
+  // aborts the start before any client is served.
   const volume = await openPaired({ ...config, volumeRoot: root });
   await openFormat(volume);
   const { volume: reserved } = await Reserve.open(volume, config);

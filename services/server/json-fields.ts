@@ -1,4 +1,4 @@
-/** The fields of a JSON object; none for any other text. */
+/** Parses `text` as a JSON object. Returns an empty object if the text is not valid JSON or not an object. */
 export function jsonFields(text: string): Record<string, unknown> {
   try {
     const value: unknown = JSON.parse(text);

@@ -126,9 +126,9 @@ function replicaCount(value: string): number {
 }
 
 /**
- * Whether `safefile-server dev` means the directory ./dev, as it did up to 0.4.0, and not the subcommand. An old
- * command line must keep serving its volume. But an unrelated ./dev must not become a volume, so the ambiguous case
- * throws.
+ * Whether `safefile-server dev` means "serve the directory ./dev", as it did up to version 0.4.0, and not the
+ * subcommand. It does if ./dev is already a volume or a server option is given, so that old command lines keep working.
+ * If ./dev is some other directory, the intent is unclear, and this throws.
  */
 function isDevDirectory(options: Options): boolean {
   const advice = "Write `safefile-server ./dev` for the directory, or add `--replicas 3` for a development cluster.";

@@ -13,7 +13,10 @@ const LOCK_EX = 2;
 const LOCK_NB = 4;
 const flock = koffi.load("libc.so.6").func("int flock(int fd, int operation)");
 
-/** Describes the command that starts a server with its child processes (a *run*), for the messages of `RunFile`. */
+/**
+ * Describes the command that uses a `RunFile`, for messages. A *run* is one execution of that command, together with
+ * its child processes: Redis and the replicas.
+ */
 interface Launcher {
   /** The command's name, such as "make run". */
   readonly command: string;
@@ -44,14 +47,16 @@ function nameOf(pid: number): ProcessName | undefined {
 const isAlive = ({ pid, startTicks }: ProcessName): boolean => nameOf(pid)?.startTicks === startTicks;
 
 /**
- * A locked file that names this run and its child processes. It refuses a second run, also from another container, and
- * a later run uses it to end what a killed one left running. The kernel releases the lock when this process ends.
+ * A pid file that lists this process and its child processes. It is locked with flock(2), which keeps a second run from
+ * starting, even in another container. If this process is killed, the kernel releases the lock, and the next run reads
+ * the file to terminate the orphaned children.
  */
 export class RunFile {
   #children: ProcessName[] = [];
   /**
-   * Identifies the boot, the PID namespace and this file. The process ids in the file are valid only while all three
-   * are the same.
+   * The boot id, the PID namespace, and the device and inode of this file. It is stored with the pids, and a later run
+   * trusts those pids only if its own scope is the same. After a reboot, in another container or in a copy of the file,
+   * they would name unrelated processes.
    */
   readonly #scope: string;
 
@@ -90,12 +95,18 @@ export class RunFile {
     this.#write();
   }
 
-  /** Empties the file. If it were removed, two later runs could lock two different files of this name. */
+  /**
+   * Empties the file at shutdown. The file is not unlinked: another run may already have opened it, and would lock the
+   * unlinked inode while a third run creates and locks a new file.
+   */
   release(): void {
     ftruncateSync(this.fd, 0);
   }
 
-  /** Overwrites the old text with one padded write, so a kill leaves either the old text or the new one. */
+  /**
+   * Replaces the file's content with a single write. The text is padded with spaces to the old length, so no truncation
+   * is needed, and a kill leaves either the old content or the new.
+   */
   #write(): void {
     const text = JSON.stringify({ scope: this.#scope, pid: process.pid, children: this.#children });
     try {

@@ -24,7 +24,7 @@ const REDIS_STARTS_MAX = 5;
 /** How long to wait for Redis to become ready. Loading a large append-only file takes a while. */
 const REDIS_READY_MS_MAX = 60_000;
 const REDIS_STOP_MS_MAX = 10_000;
-/** How much longer a replica may take to stop than its settings allow for draining. */
+/** The time that a stopping replica gets on top of its configured drain times, before it is killed with SIGKILL. */
 const REPLICA_STOP_MS_MORE = 5_000;
 const REDIS_OUTPUT_CHARS_MAX = 4_096;
 /** What Redis logs before it ends because its files are damaged, or one of them is missing. */
@@ -50,7 +50,7 @@ export interface DevCluster {
   onSpawned(child: ChildProcess): void;
 }
 
-/** A replica across its restarts. */
+/** The supervisor's state for one replica. It is kept when the replica's process is restarted. */
 interface Supervised {
   readonly name: string;
   readonly variables: NodeJS.ProcessEnv;
@@ -60,7 +60,7 @@ interface Supervised {
   consoleUrl?: string;
 }
 
-/** One replica, or those of a development cluster, with a Redis of their own. */
+/** What `supervise` runs: a private Redis, and either one replica or the replicas of a development cluster. */
 export interface SupervisedRun {
   readonly config: Config;
   readonly volume: string;
@@ -135,7 +135,10 @@ class Supervisor {
     for (const replica of this.#replicas) await this.#startReplica(replica);
   }
 
-  /** Stops the replicas first, because they write to Redis until they end. Returns whether they ended in order. */
+  /**
+   * Stops the replicas and then Redis, because the replicas use Redis until they exit. Returns whether every replica
+   * that had become ready exited with code 0.
+   */
   async stop(): Promise<boolean> {
     this.#stopping = true;
     const msMax = this.run.config.drainMs * 2 + this.run.config.drainGraceMs + REPLICA_STOP_MS_MORE;
@@ -159,8 +162,8 @@ class Supervisor {
     if (this.#stopping) return;
     const dir = path.join(this.run.state, "redis");
     const durable = ["--appendonly", this.#isInMemory ? "no" : "yes", "--appendfsync", "always", "--save", ""];
-    // Keep hashes with longer values in the compact encoding. This old name of hash-max-listpack-value works in all
-    // versions.
+    // Save memory by letting Redis use its compact hash encoding for values of up to 128 bytes instead of 64. Redis 7
+    // renamed the option to hash-max-listpack-value, but the old name works in all versions.
     const compact = ["--hash-max-ziplist-value", "128"];
     const child = spawn(
       this.run.redisProgram,
@@ -176,7 +179,8 @@ class Supervisor {
         ...durable,
         ...compact,
       ],
-      // In its own process group: Ctrl-C signals the whole group of the terminal, but Redis must outlive the replica.
+      // `detached` gives Redis its own process group. Otherwise Ctrl-C would stop Redis at once, while the replicas
+      // still need it to shut down.
       { cwd: this.#isInMemory ? this.run.state : dir, detached: true, argv0: "redis-server" },
     );
     // Ignore a write error: it means that Redis has exited early, which is reported below.
@@ -193,7 +197,8 @@ class Supervisor {
       child.stderr?.on("data", keep);
     });
     const late = sleep(REDIS_READY_MS_MAX, "It was not ready in time.", { ref: false });
-    // Read stdout to its end: the last output of Redis may arrive after its exit event.
+    // Resolves, once Redis has ended, with whether it logged a full disk. It waits for the end of stdout and not for
+    // the exit event, because the last output may arrive after that event.
     const foundNoSpace = finished(child.stdout)
       .catch(() => undefined)
       .then(() => !this.#isInMemory && REDIS_FULL.test(output));
@@ -223,8 +228,9 @@ class Supervisor {
   }
 
   /**
-   * Switches Redis to memory only on a full volume. Reads and deletes need Redis, and all its data can be rebuilt from
-   * the volume (I8, I20).
+   * Makes Redis run without persistence from its next start, because the volume is full. Redis must keep running, so
+   * that users can still read files and delete them to free space (I20). Its files are dispensable, because its data
+   * can be rebuilt from the volume (I8).
    */
   async #giveUpFiles(): Promise<void> {
     this.#isInMemory = true;
@@ -257,8 +263,8 @@ class Supervisor {
     const { config, dev } = this.run;
     const url = `redis://:${this.#password}@127.0.0.1:${this.#redisPort}`;
     const child = spawn(process.execPath, [...NODE_ARGUMENTS, ...heapLimitFor(config), REPLICA_MAIN], {
-      // Use a separate process group. Otherwise Ctrl-C would signal the replica directly, and the second signal from
-      // `stop` would end it without draining.
+      // Give the replica its own process group. Otherwise it would get two signals on Ctrl-C, one from the terminal and
+      // one from `stop`. A replica that gets a second signal exits without finishing its calls.
       detached: true,
       stdio: ["ignore", "pipe", "inherit"],
       env: {
@@ -268,8 +274,8 @@ class Supervisor {
         SAFEFILE_VOLUME_ROOT: this.run.volume,
         SAFEFILE_REDIS_URLS: url,
         SAFEFILE_INDEX_URL: url,
-        // Log at least at level info, because the supervisor waits for the info line "ready". `#logged` filters the
-        // output.
+        // The replica must log at level info or lower, because the supervisor waits for its info message "ready".
+        // `#logged` applies the user's log level before it prints a line.
         SAFEFILE_LOG_LEVEL: config.logLevel === "debug" ? "debug" : "info",
         // A restarted replica keeps its ports, because clients know them.
         ...(replica.listen && { SAFEFILE_LISTEN: replica.listen }),

@@ -6,12 +6,15 @@ import { type ChildProcess, spawn, spawnSync } from "node:child_process";
  */
 const REMOVE = `for pause in 0 0 1 1 1; do sleep $pause; rm -rf -- "$1" && break; chmod -R u+rwX -- "$1"; done`;
 /**
- * A shell script that waits for the end of its stdin, which comes when this process dies. It then kills the pids on the
- * last line. Each line lists all children that are running.
+ * A shell script that reads lines from this process, each with the pids of all running children. Its stdin reaches EOF
+ * when this process ends. The script then kills the pids of the last line.
  */
 const KILL = `trap '' HUP INT TERM; pids=; while read -r line; do pids=$line; done; [ -z "$pids" ] || kill -KILL $pids`;
 
-/** A shell that kills the children of this process and removes its temporary directory, even after a SIGKILL. */
+/**
+ * Runs a background shell that cleans up after this process has ended, even by SIGKILL. The shell kills the watched
+ * child processes, and removes the directory `temporary` if one is given.
+ */
 export class Watchdog {
   readonly #pids = new Set<number>();
   readonly #pipe: NodeJS.WritableStream;

@@ -6,7 +6,10 @@ import { isMeant } from "./left-out.js";
 import { shellWord } from "./names.js";
 import { resultDocument } from "./shown.js";
 
-/** `adopt PATH [NAME]` */
+/**
+ * `adopt PATH [NAME]`: renames an entry whose name is awkward to address, such as a name that is not UTF-8 or not in
+ * NFC. The new name is NAME, or by default the old name in NFC.
+ */
 export async function adopt(
   context: CommandContext,
   typed: string,
@@ -28,8 +31,9 @@ export async function adopt(
 }
 
 /**
- * Returns the names in a directory that `adopt` could rename, as bytes. These are the names that a path can hold only
- * with escapes (such as names not in NFC), and the names that the service omits from its listing.
+ * Returns the names in a directory that `adopt` could rename, as raw bytes. There are two kinds. A name that is not
+ * UTF-8 or not in NFC is listed with escape sequences. A name that cannot be part of any valid path is missing from the
+ * listing, and the service reports it through `onLeftOut`.
  */
 async function oddNamesIn({ client, signal }: CommandContext, directory: string): Promise<Uint8Array[]> {
   const names: Uint8Array[] = [];

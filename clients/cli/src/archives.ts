@@ -38,7 +38,8 @@ export async function exportTree(context: CommandContext, typed: string, options
   const download = await client.exportTree(volumePath(typed), { asOf, include, exclude, allowIncomplete, signal });
   const { sizeBytes, warnings, unsteady } = download;
   output.pointNote(download.pointNote);
-  // With --json, progress would go to stdout, into the archive.
+  // With --json, progress is printed on stdout. If the archive goes there too, turn progress off, or it would corrupt
+  // the archive.
   const progress = isStdout && output.json ? { ...context, progress: false } : context;
   const chunks = counted(progress, "export", download, sizeBytes);
   try {

@@ -27,8 +27,8 @@ export interface LsOptions extends PointFlags {
 }
 
 /**
- * For a directory, `stat` also reports the entries that the service omits from listings. It gives up after this many
- * entries, so that it stays fast in a large directory.
+ * `stat` of a directory also names the entries that the service omits from listings, such as those with too long a
+ * path. To find them, it has to list the directory. It gives up after this many entries, so that it stays fast.
  */
 const ENTRIES_MAX = 10_000;
 const PAGE_SIZE = 1_000;
@@ -45,8 +45,8 @@ export async function ls(context: CommandContext, typed: string, options: LsOpti
     if (file.unsteady) output.note(unsteadyLines([file.path]).join());
     return shortLine(file, name);
   };
-  // Stat the path first, because it may be a single file. A listing at a point in the past needs no stat: if the path
-  // was not a directory, that listing returns the path's own entry.
+  // Stat the path first, because the service cannot list a live path that is a single file. A listing of a past state
+  // needs no such stat: for a file, it returns that file's own entry.
   if (path !== "" && !view.isPast) {
     const file = await view.stat(path);
     if (file.releasePath) return await ls(context, noteRelease(context, path, file.releasePath), options);

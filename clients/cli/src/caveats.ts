@@ -1,4 +1,8 @@
-/** The fields of a result's JSON document that cause a warning in text output, whichever command prints the result. */
+/**
+ * Optional fields of a command's JSON result that report a shortcoming, such as owners that were not preserved.
+ * `Output` passes the results that it prints to `caveatsOf`, which turns these fields into warnings for the text
+ * output.
+ */
 
 import { type Uncopied, uncopiedNotes } from "@safefile/client/internal/sync/uncopied";
 import { shownName } from "./names.js";

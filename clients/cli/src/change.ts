@@ -43,7 +43,9 @@ async function removeAll(context: CommandContext, paths: readonly string[], opti
       { ...change, keepFormat: !recursive },
     )
     .catch((error: unknown) => {
-      // Deleting a few files does not justify a format upgrade of the volume: fall back to an ordinary transaction.
+      // `changeTree` runs a large transaction, which may upgrade the volume's storage format. Deleting a few files does
+      // not justify that, so without -r the call sets `keepFormat`, and fails with UNIMPLEMENTED instead of upgrading.
+      // Fall back to an ordinary transaction then.
       if (!recursive && error instanceof SafefileError && error.status === "UNIMPLEMENTED")
         return client.transaction(steps, change);
       throw error;

@@ -9,7 +9,10 @@ export interface CommandContext {
   readonly client: SafefileClient;
   /** The address of the service, for messages. */
   readonly address: string;
-  /** From --volume, for requests that a command builds itself. */
+  /**
+   * The volume's name from --volume. The client's methods add it to their requests, but a command that sends a raw
+   * request with `client.call` must add it itself.
+   */
   readonly volume?: string;
   readonly output: Output;
   readonly progress: ProgressOptions;

@@ -11,11 +11,20 @@ import { baseName, type CommandContext, volumePath } from "./command-context.js"
 import { asOfFrom, type PointFlags } from "./commands/point.js";
 import { CliError, EXIT } from "./failure.js";
 
-/** Commands that print paths within the release. They receive the release's path instead of the typed one. */
+/**
+ * The commands whose path argument is always replaced by the path in the release, for example `site/a` by
+ * `site.releases/3/a`.
+ */
 const OF_RELEASE = ["du", "status", "capture", "export", "snapshot create", "get -r"];
-/** Commands that receive the release's path when they read at a point in the past. */
+/**
+ * The commands that read a path. For live files the service follows the link itself. For a past state, the path
+ * argument is first replaced by the path in the release that was current then.
+ */
 const READS = ["cat", "get", "ls", "stat"];
-/** Commands that keep the typed path. */
+/**
+ * The commands whose path argument is never replaced. They print a warning if they would reach only the link and miss
+ * the deployed files.
+ */
 const OF_LINK = ["retention", "prune", "purge", "watch", "cp -r"];
 
 interface Flags extends PointFlags {
@@ -26,8 +35,8 @@ interface Flags extends PointFlags {
 
 interface Resolution extends Omit<PathResolution, "$typeName"> {
   /**
-   * The replica is older than version 0.5 and follows no link. `releasePath` is then in the current release, even if a
-   * point in the past was requested.
+   * Set if the replica is older than version 0.5 and cannot resolve links, so that `resolutionOf` has read the live
+   * link instead. `releasePath` is then in the current release, even if a past state was requested.
    */
   readonly isOfOldReplica?: boolean;
 }
@@ -96,8 +105,8 @@ export async function withRelease(
   action: (args: readonly unknown[]) => Promise<void>,
 ): Promise<void> {
   await action(await argumentsFor(context, args, false)).catch(async (error: unknown) => {
-    // An older replica rejects a read through the link, so resolve the link now and retry. Resolving it in advance
-    // would cost every read an extra RPC.
+    // A replica before version 0.5 does not follow the link, and fails the read. In that case, resolve the link here
+    // and retry with the release's path. Doing so before the first attempt would cost every read an extra RPC.
     const isRead = READS.includes((args.at(-1) as Command).name());
     const resolved = isRead && hasMetLink(error) ? await argumentsFor(context, args, true) : args;
     if (resolved === args) throw error;
@@ -113,8 +122,8 @@ async function argumentsFor(context: CommandContext, args: readonly unknown[], i
   const at = command.registeredArguments.findIndex((each) => ["path", "source"].includes(each.name()));
   const typed = args[at];
   const isAtPoint = [...READS, "restore"].includes(name) && asOfFrom(flags) !== undefined;
-  // Without a point in the past, `restore PATH/file` acts on that file in the current release, while `restore PATH`
-  // acts on the link itself.
+  // This is a `restore` without --as-of or the like, for example with --revision. `restore PATH/file` is then
+  // redirected to that file in the current release, while `restore PATH` restores the link itself.
   const isOfHistory = name === "restore" && !isAtPoint;
   const takesLink = isOfHistory || OF_LINK.includes(name);
   const asksFirst = isAtPoint || takesLink || OF_RELEASE.includes(name);

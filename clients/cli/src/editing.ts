@@ -28,7 +28,10 @@ export async function editFile(context: CommandContext, typed: string, flags: Ch
   await new Editing(context, path, base, directory).run(editor, flags);
 }
 
-/** One file in an editor. Its local copies are removed unless they hold work that is not on the volume. */
+/**
+ * One editing session for one file. The editor works on a copy in a temporary directory. That directory is removed at
+ * the end, unless it holds edits that could not be written to the volume.
+ */
 class Editing {
   constructor(
     private readonly context: CommandContext,
@@ -70,7 +73,8 @@ class Editing {
       error.outcome === "NOT_COMMITTED" &&
       ["PRECONDITION_FAILED", "ALREADY_EXISTS"].includes(error.reason ?? "");
     const failure = failureOf(error, this.context.address);
-    // The suggested `put` has a precondition, so it is safe to run even if the failed write was in fact committed.
+    // The failed write may in fact have been committed. The suggested `put` is safe even then: it requires that the
+    // file is still at the version from before the edit, so it would fail without overwriting anything.
     const again = { advice: `Write it with ${this.#put(this.base)}.` };
     const reported = isConflict ? await this.#conflict().catch(() => again) : again;
     const details = [...(failure.details ?? []), `Your version is kept in ${yours}.`];

@@ -27,8 +27,8 @@ interface Line {
   readonly text: string;
   readonly origin: string;
   /**
-   * Whether the line comes from one of git's own files, such as `.gitignore`. A doubtful line from such a file causes a
-   * warning instead of an error.
+   * Whether the line comes from one of git's own files, such as `.gitignore`. If such a line probably does not match
+   * what its author meant, the command only warns, even where other lines make it fail.
    */
   readonly isOfGit?: boolean;
 }
@@ -79,8 +79,8 @@ export async function patternsOf(
     const why = grave ?? whyForeign(pattern);
     if (!why || line.text.startsWith(";")) continue;
     const sentence = `${line.origin} ${spelled(line.text).slice(0, 200)} ${why}`;
-    // If the command deletes files, the ineffective line may have been meant to protect some. So fail instead of
-    // warning.
+    // This line probably does not match the files that it was meant to exclude. With --delete or --delete-extra those
+    // files could then be deleted, so fail instead of warning.
     const mayDelete = flags.deleteExtra || (flags.delete && grave);
     if (mayDelete && !line.isOfGit) refuse(sentence);
     warn(sentence);
@@ -96,7 +96,10 @@ export async function patternsOf(
 
 const isWellFormed = (text: string): boolean => !/\p{Surrogate}/u.test(text);
 
-/** Why a pattern will not match what its writer expects, in any syntax. */
+/**
+ * Returns the reason why a pattern probably misses its intended files, or undefined. These checks apply to both git's
+ * and rsync's syntax.
+ */
 function whyUseless(pattern: string, root: PatternRoot): string | undefined {
   if (/^\.\.\/|^\.\/[/*]*$/.test(pattern)) return OUTSIDE;
   if (!isWellFormed(pattern)) return "is not in UTF-8, and matches only names with the same bytes";
@@ -118,14 +121,16 @@ function patternsIn(lists: readonly (readonly Line[])[], warn: (sentence: string
 }
 
 /**
- * Whether a list is in rsync's syntax. Normally one rsync rule suffices. A file with one of git's names, such as
- * `.gitignore`, counts as rsync only if every line is an rsync rule.
+ * Whether a list of lines is in rsync's syntax. Normally a single line that only rsync understands, such as `- *.o`,
+ * decides that. A file with one of git's names, such as `.gitignore`, counts as rsync only if every line begins with
+ * `- ` or `+ `.
  */
 const isForRsync = (lines: readonly Line[]): boolean =>
   lines[0]?.isOfGit ? lines.every(({ text }) => /^[-+] \S/.test(text)) : lines.some(({ text }) => isOfRsync(text));
 
 function linesIn(bytes: Buffer, name: string): Line[] {
-  // Like git and rsync, take the bytes as they are, unless zero bytes indicate UTF-16.
+  // Keep bytes that are not valid UTF-8, as git and rsync do, because file names may contain them. A file with zero
+  // bytes is probably UTF-16, and is decoded instead.
   return (bytes.includes(0) ? textOf(bytes, name) : rawTextOf(bytes))
     .split(LINE_END)
     .map((text, at) => ({ text: text.replace(/^\ufeff/, ""), origin: `${name}, line ${at + 1}:` }))

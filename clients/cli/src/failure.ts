@@ -40,7 +40,8 @@ export class CliError extends Error {
   /** Lines to print below the message. They cannot be part of `message`, because line breaks there are escaped. */
   readonly details: readonly string[] | undefined;
   /**
-   * If set, this is reported instead of the other fields. For example, it can be a service error with different advice.
+   * A complete description of the error. If set, `failureOf` returns it and ignores the other fields. Commands use it
+   * to report an error of the service with their own advice.
    */
   readonly failure: Failure | undefined;
 
@@ -85,8 +86,9 @@ const TLS_PROBLEM =
   /^No connection established\. Last error: (?:\w*Error(?: \[\w+\])?: )?(.*(?:certificate|cert's|SSL|TLS).*)$/m;
 
 /**
- * The exit code and the advice for each sync problem. The advice names command-line options, and replaces the advice of
- * the client library. A problem that is not listed exits with `conflict`.
+ * The exit code and the advice for each kind of SyncError, which the client library throws for `sync` and `deploy`.
+ * This advice replaces the library's own, so that it can name command-line options. A kind that is not listed exits
+ * with EXIT.conflict.
  */
 const SYNC_FAILURES: Readonly<Partial<Record<SyncProblem, readonly [exitCode: number, advice?: string]>>> = {
   "source-not-directory": [EXIT.usage, "write a file with `safefile put`"],
@@ -175,7 +177,8 @@ function sentence(error: SafefileError): string {
   if (problem !== undefined) {
     return `There is no TLS connection: ${problem}.${outcomeSentence(error.outcome ?? "NOT_COMMITTED")}`;
   }
-  // The outcome can be UNKNOWN: an earlier attempt of the call may have reached the replica before it went away.
+  // A refused connection does not prove that nothing was changed. The client retries calls, and an earlier attempt may
+  // have reached the replica before it went down. So use the error's outcome if it has one.
   if (isRefused(error))
     return `No Safefile replica answers at this address.${outcomeSentence(error.outcome ?? "NOT_COMMITTED")}`;
   if (error.reason !== undefined) return error.message;

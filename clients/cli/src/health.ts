@@ -36,8 +36,8 @@ export async function health(context: CommandContext, { wait = false }: { readon
   const who = address.includes(", ") ? `One of ${address}` : address;
   const limit = facts.storeReads === false ? STORE_UNREAD : facts.takesChanges === false ? NO_CHANGES : "";
   if (!unpublished) return await output.result(facts, `${who} is serving${limit}`);
-  // An unpublished change is reported, but the exit code stays 0. The replica still serves all other paths, so a health
-  // probe must not take it out of service.
+  // `unpublished` is about changes that are committed but cannot be applied to the live files. Report them, but keep
+  // the exit code 0. The replica still serves all other paths, so a health probe must not take it out of service.
   if (unpublished instanceof SafefileError)
     return await output.result(
       { ...facts, unpublishedError: unpublished.message },
@@ -55,9 +55,9 @@ export async function health(context: CommandContext, { wait = false }: { readon
 }
 
 /**
- * Lists the changes that are committed but cannot be applied ("published") to the live files. Returns undefined if
- * there are none. The list comes from the incidents that the caller may see, so it can be empty. Returns the error if
- * the health check fails.
+ * Asks whether any change is committed but cannot be applied ("published") to the live files. Returns undefined if
+ * there is no such change, and the error if the question fails. Otherwise returns the changes that the open incidents
+ * name. That list is empty if the caller may not see those incidents.
  */
 async function unpublishedAt({ client, signal }: CommandContext, deadlineMs: number) {
   const options = { signal, deadlineMs };

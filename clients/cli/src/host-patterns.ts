@@ -1,4 +1,7 @@
-/** Detects exclude patterns that are absolute paths of this host, which would silently match nothing. */
+/**
+ * Detects exclude patterns that were written as absolute paths of this host. A leading slash in a pattern means the
+ * root of the tree, not of the host, so such a pattern would silently match nothing.
+ */
 import { posix } from "node:path";
 import { hostEntry, locationsOf } from "./host-volume.js";
 
@@ -20,8 +23,8 @@ export function fromHostPath(pattern: string, { path, local }: PatternRoot): str
   const end = pattern.endsWith("/") ? "/" : "";
   const locations = locationsOf(posix.resolve(pattern));
   const inVolumes = locations.map((location) => below(path && `/${path}`, `/${location.path}${end}`));
-  // Suggest nothing if the pattern is ambiguous. For example, if a tree at /app has a subdirectory `app`, the pattern
-  // /app/cache may be correct as it is.
+  // Suggest nothing if the pattern also makes sense relative to the tree. For example, if the tree at /app has a
+  // subdirectory `app`, the pattern /app/cache may really mean the host's /app/app/cache.
   const tops = [...(local === undefined ? [] : [local]), ...locations.map(({ root }) => posix.join(root, path))];
   if (tops.some((top) => hostEntry(top, posix.resolve(top)))) return undefined;
   const readings = [local === undefined ? undefined : below(posix.resolve(local), pattern), ...inVolumes];

@@ -11,11 +11,17 @@ import { msOf } from "./shown.js";
 export interface HostLocation {
   /** The volume's root directory on this host, with symbolic links resolved. */
   readonly root: string;
-  /** The prefix of the host path that leads into the volume. */
+  /**
+   * The shortest prefix of the host path that lies in the volume, with symbolic links unresolved. For /mnt/data/a in
+   * the volume /mnt/data, it is /mnt/data.
+   */
   readonly entrance: string;
   /** The path in the volume. */
   readonly path: string;
-  /** The lstat result of the volume's `.safefile`, whose contents only the replicas' user may read. */
+  /**
+   * The lstat result of the volume's `.safefile`. Its inode identifies the volume. An id stored inside `.safefile`
+   * would not do, because only the replicas' user may read there.
+   */
   readonly store: BigIntStats;
 }
 
@@ -40,8 +46,8 @@ function realPathOf(path: string): string | undefined {
 const waysTo = (path: string): string[] => (path === "/" ? [path] : [...waysTo(posix.dirname(path)), path]);
 
 /**
- * The volumes that contain an absolute path, innermost first. Symbolic links on the way to a volume are resolved. Links
- * inside the volume are not, because a volume path names the link itself.
+ * Returns the volumes that contain an absolute path, innermost first. Symbolic links on the way to a volume are
+ * resolved. Links inside the volume are not, because a command such as `rm` must act on the link and not on its target.
  */
 export function locationsOf(absolute: string): HostLocation[] {
   const locations: HostLocation[] = [];
@@ -62,7 +68,10 @@ export function locationsOf(absolute: string): HostLocation[] {
   return locations;
 }
 
-/** Matches the host's volumes against the one that the replica serves. Caches each answer for the whole command. */
+/**
+ * Asks the replica about the volume that it serves: which directory of this host that volume is, and whether it has a
+ * given path. The answers are cached until the command ends.
+ */
 export class ServedVolume {
   private reported: Promise<GetVersionResponse | undefined> | undefined;
   private readonly known = new Map<string, Promise<boolean>>();
@@ -93,7 +102,8 @@ export class ServedVolume {
   private async lookFor(path: string): Promise<boolean> {
     const { client, signal } = this.context;
     const reported = await this.version();
-    // Skip paths that the caller may not read, because the denied call would be recorded in the audit trail.
+    // Answer "no" without a call if the caller may read nothing at or below `path`. The user did not ask for this
+    // lookup, so it must not appear as a denied call in the audit trail.
     const isNear = (tree: string) => tree === "" || `${path}/`.startsWith(`${tree}/`) || tree.startsWith(`${path}/`);
     if (reported?.storeInode && !reported.readablePaths.some(isNear)) return false;
     const answers = (call: Promise<unknown>): Promise<boolean> =>
@@ -118,8 +128,8 @@ export class ServedVolume {
 }
 
 /**
- * Errors that `hasOrHad` treats as "no". A replica without its index cannot list deleted paths, and answers
- * INDEX_UNAVAILABLE. Treating that as "no" keeps writes working. It cannot misdirect the restore of a deleted tree,
- * because such a restore needs the index, too.
+ * The errors that `hasOrHad` treats as "no". INDEX_UNAVAILABLE means that the replica cannot list deleted paths at
+ * present. Failing on it would block writes, which work without the index. A wrong "no" could make a restore of a
+ * deleted tree pick the wrong path, but that restore needs the index too, and so fails anyway.
  */
 const NO = ["PATH_NOT_FOUND", "PATH_INVALID", "PERMISSION_DENIED", "INDEX_UNAVAILABLE", "UNIMPLEMENTED"];

@@ -43,7 +43,8 @@ export class Interruption {
     // case SIGINT is raised again, too.
     const isStuck = process.getActiveResourcesInfo().some((resource) => resource.startsWith("FSReq"));
     if (signalName !== "SIGINT" || isStuck) dieOf(signalName);
-    // Node cannot exit with output pending on stdout either, so set a time limit.
+    // Otherwise let the process exit normally. Output that nobody reads from stdout could block that exit forever, so
+    // raise the signal after WIND_UP_MS_MAX.
     else dieLater(signalName);
   }
 
@@ -66,9 +67,9 @@ function dieOf(name: NodeJS.Signals): void {
 }
 
 /**
- * Lets pending signal handlers run, and throws if a signal has arrived. Ctrl-C also ends the other programs of a
- * pipeline, and Node may see their exit before its own SIGINT. Without this wait, their truncated output would look
- * complete.
+ * Lets pending signal handlers run, and throws if a signal has arrived. Call this after reading another program's
+ * output to its end. In `dump | safefile put - x`, Ctrl-C kills `dump` too, and Node may see the end of the input
+ * before its own SIGINT. Without this check, the truncated input would be stored as if it were complete.
  */
 export async function signalsSeen(signal: AbortSignal): Promise<void> {
   await nextTurn();

@@ -46,7 +46,10 @@ export class Invocation {
     return new Output(this.around, this.options.json ?? false, this.stdout, accessWords(this.program));
   }
 
-  /** Makes the action of a command that needs a client. */
+  /**
+   * Wraps `action` as a commander action for a command that calls the service. The wrapper opens a client, converts the
+   * typed paths to volume paths, and adds a more helpful message to errors.
+   */
   readonly connected =
     <A extends unknown[]>(action: (context: CommandContext, ...args: A) => Promise<void>) =>
     (...args: [...A, Command]): Promise<void> =>
@@ -68,8 +71,9 @@ export class Invocation {
     const access = await accessFor(this.program, env);
     this.address = access.addresses?.join(", ") ?? ADDRESS_DEFAULT;
     const options = await clientOptionsOf(access, signal);
-    // Inside nested `lock --run` commands, a change must fail if any enclosing lock is lost. This lists the outer
-    // locks. The innermost lock is passed separately, as --lock-id, which defaults to SAFEFILE_LOCK_ID.
+    // This command may run inside several nested `safefile lock --run` commands. A change must then fail if any of
+    // their locks has been lost, so the client sends the lock ids with it. `slice(1)` drops the innermost lock, which
+    // is already sent as --lock-id (by default from SAFEFILE_LOCK_ID).
     const fencingLockIds = lockScopeOf(env, this.address)?.lockIds.slice(1);
     const client = new SafefileClient({ ...options, volume, deadlineMs: timeoutMs, idleMs: timeoutMs, fencingLockIds });
     try {

@@ -1,4 +1,7 @@
-/** Packages that few commands need. Each is loaded at its first use, so that the others start without it. */
+/**
+ * Loads an npm package at its first use. Few commands need the packages below, so importing them statically would slow
+ * the start of all other commands.
+ */
 import { createRequire } from "node:module";
 
 const load = (name: string) => createRequire(import.meta.url)(name);

@@ -49,8 +49,9 @@ export async function leftOutIn(
 }
 
 /**
- * Called after the service has rejected `path` as missing or invalid. Searches the entries that the listing of the
- * parent directory omits for the one that the user meant. Returns undefined unless exactly one matches.
+ * Finds an entry that exists but has no valid path, for example because the path is too long. The service reports such
+ * entries separately, as "left out" of their directory's listing. If `refusal` says that `path` is missing or invalid,
+ * this returns the left-out entry that `path` refers to, provided that exactly one matches.
  */
 export async function nameless(
   context: CommandContext,
@@ -65,9 +66,9 @@ export async function nameless(
 }
 
 /**
- * Whether the user's input `typed` refers to the raw file name `name`. Three forms match: the name in NFC, the escaped
- * form that volume paths use, and the `$'…'` form that this command prints. The last form also matches if a shell
- * without `$'…'` quoting has stripped the quotes.
+ * Whether the user's input `typed` refers to the raw file name `name`. The user may type the name in NFC, with the
+ * escapes of volume paths, or as this command prints it, such as `$'a\xff'`. The last form is also accepted as `a\xff`,
+ * and as `$a\xff`, which is what a shell without `$'…'` quoting makes of it.
  */
 export function isMeant(name: Uint8Array, typed: string): boolean {
   const shown = shownName(name);

@@ -13,7 +13,8 @@ export interface LnFlags extends ChangeFlags {
 /** `ln -s TARGET PATH` */
 export async function ln({ client, output, signal }: CommandContext, target: string, typed: string, flags: LnFlags) {
   if (!flags.symbolic) throw new CliError("Safefile makes no hard links: add -s for a symbolic one", EXIT.usage);
-  // Decode escapes, so that a path copied from `ls` works as a target.
+  // `ls` prints unusual bytes of a name as escape sequences. Convert those back to bytes, so that a name copied from
+  // `ls` works as the link's target.
   const bytes = bytesOfSpelling(target);
   const path = filePath(typed.endsWith("/") ? `${typed}${baseName(target.replace(/\/+$/, ""))}` : typed);
   const result = await client.link(path, bytes, { ...changeOptions(flags), overwrite: flags.force ?? false, signal });

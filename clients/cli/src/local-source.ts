@@ -48,7 +48,8 @@ function streamOf(fd: number): Readable {
   const stats = fstatSync(fd);
   // `process.stdin` would be empty for a block device, so such a device is read through its descriptor below.
   if (fd === STDIN && !stats.isBlockDevice()) return process.stdin;
-  // `Socket` polls an idle pipe without blocking a thread, so it can be closed at any time.
+  // Read a pipe through `Socket`, which uses non-blocking I/O and can be closed at any time. A file stream would block
+  // a thread in read(2) until the pipe has data.
   return stats.isFIFO() ? new Socket({ fd, readable: true, writable: false }) : createReadStream("", { fd });
 }
 
@@ -78,7 +79,8 @@ export async function* withPulse(source: AsyncIterable<Uint8Array>): AsyncGenera
     }
   } finally {
     clearInterval(pulse);
-    // Not awaited: a blocked source returns only once it is closed.
+    // Do not await `return`. It waits for a pending read, which may end only when the caller closes the source after
+    // this generator has finished. Awaiting it could deadlock.
     pieces.return?.().catch(() => undefined);
   }
 }

@@ -29,7 +29,8 @@ export async function targetOf(local: string): Promise<LocalTarget> {
   for (let links = 0; links < LINKS_MAX; links++) {
     const directory = await realpath(onDisk(path.dirname(name)), "buffer").then(rawTextOf, () => undefined);
     if (directory === undefined) break;
-    // Never replace the file behind a descriptor: the program that holds it open would not see the data.
+    // A name such as /dev/fd/3 is written as a stream, even if it leads to a regular file. If that file were replaced
+    // by a rename, the program that has it open would keep the old inode and never see the data.
     if (DESCRIPTORS.test(directory)) return { kind: path.basename(name) === "1" ? "stdout" : "stream", path: name };
     const link = await readlink(onDisk(name), "buffer").then(rawTextOf, () => undefined);
     if (link === undefined) break;

@@ -48,7 +48,8 @@ export async function runUnder(
   signal.addEventListener("abort", onInterrupt, { once: true });
   try {
     const code = await group.ended();
-    // The shell may have exited with 0 before the signal killed its background jobs. Report the signal in that case.
+    // The shell may have exited with 0 while its background jobs were still running. If a signal then ended those jobs,
+    // the work is incomplete, so return 128 plus the signal's number instead of 0.
     return code === 0 && received ? 128 + constants.signals[received] : code;
   } finally {
     clearInterval(killing);

@@ -9,7 +9,8 @@ const interruption = new Interruption();
 // Keep working if stderr is closed.
 process.stderr.on("error", () => undefined);
 
-// If the event loop drains before the command finishes, the process must not exit with 0.
+// Start with a failure code, which is overwritten when the command finishes. If a promise never settles, Node exits
+// once the event loop is empty, and that must not look like success.
 process.exitCode = EXIT.failed;
 void runCommand(typedWords(), {
   stdout: processStdout(),

@@ -29,7 +29,10 @@ export async function withOtherSpelling(error: unknown, context: CommandContext)
   return undefined;
 }
 
-/** The variants of `path` in which one component and all later ones are in NFD. */
+/**
+ * Returns the variants of `path` to look up. Each keeps the first components as they are and has the rest in NFD, as if
+ * a Mac had created the tree from that component down.
+ */
 function decomposed(path: string): string[] {
   const names = path.split("/");
   const inNfd = names.map((name) => (name === name.normalize("NFD") ? name : spelled(name.normalize("NFD"))));

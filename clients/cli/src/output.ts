@@ -81,8 +81,8 @@ export class Output {
   }
 
   /**
-   * Prints a note of the service that concerns the requested point in the past, and not a single path. Each note is
-   * printed only once, on stderr, also with --json.
+   * Prints a remark of the service about a past state as a whole, for example that the files shown are those of an
+   * earlier capture. Each distinct remark is printed once, on stderr, even with --json.
    */
   pointNote(note: string): void {
     if (note === "" || this.#pointNotes.has(note)) return;
@@ -126,7 +126,8 @@ export class Output {
    * command reaches the same replica and volume.
    */
   proposal(texts: TemplateStringsArray, ...values: readonly (string | number | bigint)[]): string {
-    // Only a path can be empty or begin with a dash, so it is safe to write such a value as "." or with "./" in front.
+    // Write an empty value as ".", and put "./" before a value that begins with a dash and would look like an option.
+    // Only paths can have these forms, and the rewritten path means the same.
     const words = values.map(String).map((word) => shellWord(word.startsWith("-") ? `./${word}` : word || "."));
     const line = texts.map((text, at) => text + (words[at] ?? "")).join("");
     return `\`${["safefile", line, ...this.accessWords.map(shellWord)].join(" ")}\``;

@@ -23,7 +23,10 @@ interface Who {
   readonly caller: Caller;
 }
 
-/** What a permission is evaluated for: `path` itself, or with `isBelow` the paths below it that no rule names. */
+/**
+ * The target of a permission check. If `isBelow` is false, it is `path` itself. If true, it is any descendant of `path`
+ * that has no rule of its own.
+ */
 interface Where {
   readonly path: string;
   readonly isBelow: boolean;
@@ -32,8 +35,9 @@ interface Where {
 type Decided = readonly [action: Action, decision: Decision];
 
 /**
- * `policy check`: prints who may do what. It evaluates only the callers and paths that the rules name, because
- * permissions can change only at those.
+ * `policy check`: prints who may do what. By default it evaluates only the callers and paths that the rules mention.
+ * That covers all cases, because the rules cannot tell other callers apart, and other paths inherit from a mentioned
+ * ancestor.
  */
 export async function policy(file: string, volume = VOLUME, flags: PolicyFlags, output: Output): Promise<void> {
   const policies = await read(file, volume);

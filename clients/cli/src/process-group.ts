@@ -15,8 +15,9 @@ const END_POLL_MS = 25;
 const WATCHDOG = `while read -r line; do last=$line; done
 [ -z "$last" ] || { kill -s TERM -- $last; sleep 0.5; kill -s KILL -- $last; }`;
 /**
- * Prefixed to the command's script. It blocks on descriptor 3 until the shell's pid has been sent to the watchdog. If
- * this process dies before that, the command never starts.
+ * Shell code that runs before the command's script. It waits for a line on descriptor 3, which this process sends after
+ * it has given the shell's pid to the watchdog. If this process dies before that, the read fails and the shell exits.
+ * So the command never runs without the watchdog knowing it.
  */
 const START_GATE = "(read -r line) <&3 || exit; exec 3<&-; ";
 
@@ -83,10 +84,12 @@ export class ProcessGroup {
 
   /** Waits until the shell and all other members have ended. Returns the exit code of the shell. */
   async ended(): Promise<number> {
-    // Poll while the command runs, because ancestry is visible only while the parents are alive.
+    // In a shared process group, members are recognized by their parent pid, which changes when the parent exits. So
+    // poll while the command runs, to record children while their parents are still alive.
     const poll = this.#shared === undefined ? undefined : setInterval(() => this.#poll(), POLL_MS);
     await this.#exited.finally(() => clearInterval(poll));
-    // Poll twice: one poll misses a process whose parent forks it and exits during that poll.
+    // Stop only after two polls in a row find no member. A poll first lists the pids and then reads their details. If a
+    // member forks and exits between those steps, that poll sees neither it nor its child.
     for (let waitMs = END_POLL_MS; this.#poll() || this.#poll(); waitMs = Math.min(POLL_MS, waitMs * 2))
       await sleep(waitMs);
     this.#watchdog.stdin.end("\n");
@@ -117,8 +120,8 @@ export class ProcessGroup {
     const { pids, all } = processesOf((pid) => !this.#strangers.has(pid));
     const members = new Set<number>();
     const isMember = ({ pid, parent, group }: Process): boolean => {
-      // The shell may lead a group even if it was started in the shared one, because an interactive shell creates its
-      // own.
+      // Every process in the group that the shell leads is a member. Check this even if the shell was started in the
+      // group of this process, because an interactive shell moves itself into a new group.
       if (group === this.#shell.pid) return true;
       if (group !== this.#shared) return false;
       return this.#members.has(pid) || this.#members.has(parent) || members.has(parent) || this.#hasMark(pid);
@@ -128,8 +131,8 @@ export class ProcessGroup {
       before = members.size;
       for (const each of living) if (isMember(each)) members.add(each.pid);
     }
-    // A process of the shared group is never recorded as a non-member. Its environment is unreadable during exec, so
-    // this poll may have missed its `mark`.
+    // Later polls skip the pids in `#strangers`, so never put a process of the shared group there. It may be a member
+    // that this poll has missed, because its environment, which holds `mark`, is unreadable while it calls exec.
     const near = new Set(all.filter(({ group }) => group === this.#shared).map(({ pid }) => pid));
     this.#strangers = new Set(pids.filter((pid) => !members.has(pid) && !near.has(pid)));
     this.#keep(members);
@@ -168,13 +171,13 @@ function processesOf(isWanted: (pid: number) => boolean): { pids: number[]; all:
   return { pids, all: lines.filter((line) => line !== "").map(processOf) };
 }
 
-/** Reads id, state, parent and group. */
+/** Parses a line that begins with the fields pid, state, parent pid and process group. */
 function processOf(line: string): Process {
   const [pid, state = "", parent, group] = line.trim().split(/\s+/);
   return { pid: Number(pid), parent: Number(parent), group: Number(group), isZombie: /^[ZX]/.test(state) };
 }
 
-/** Empty when the process has ended, or belongs to another user. */
+/** Reads a file in /proc. Returns "" if that fails, because the process has ended or belongs to another user. */
 function textOf(file: string): string {
   try {
     return readFileSync(file, "latin1");

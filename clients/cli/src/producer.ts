@@ -6,8 +6,8 @@ import { signalsSeen, unlessInterrupted } from "./interruption.js";
 import { ProcessGroup } from "./process-group.js";
 
 /**
- * The shells to try, in order. Without --norc, bash may run a startup file, whose output would end up in the written
- * file.
+ * The shells that may run the command of `put --run`; the first that supports pipefail is used. Without --norc, bash
+ * may run a startup file, whose output would be uploaded together with the command's.
  */
 const SHELLS = [["/bin/sh"], ["bash", "--norc"]] as const;
 /**

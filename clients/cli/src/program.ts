@@ -58,7 +58,10 @@ export async function runCommand(args: readonly string[], around: Surroundings):
   }
 }
 
-/** Commander also throws after it has printed the help or the version. */
+/**
+ * Rethrows `error`, unless it is the exception with exit code 0 that commander throws after printing the help or the
+ * version.
+ */
 function unlessHelp(error: unknown): void {
   if (!(error instanceof CommanderError && error.exitCode === 0)) throw error;
 }

@@ -4,7 +4,10 @@ import { shownLine } from "./names.js";
 import type { Output } from "./output.js";
 import { sizeText } from "./shown.js";
 
-/** Undefined means: show a bar when stderr is a terminal. */
+/**
+ * Whether to show progress: true for --progress, false for --no-progress. If undefined, a bar is shown only when stderr
+ * is a terminal.
+ */
 export type ProgressOptions = boolean | undefined;
 
 export interface Counts {
@@ -13,7 +16,7 @@ export interface Counts {
   /** Undefined for work that counts no bytes. */
   readonly bytesTotal?: number;
   readonly bytesDone?: number;
-  /** For work in several passes: which one the counts are about. */
+  /** For work that has several phases, the name of the phase that these counts belong to, such as "send". */
   readonly phase?: string;
   /** The number of files seen so far. Set only while the totals are still unknown. */
   readonly filesExamined?: number;

@@ -8,7 +8,10 @@ import { TargetTree } from "@safefile/client/internal/sync/target-tree";
 import type { CommandContext } from "./command-context.js";
 import type { PutOptions } from "./put-file.js";
 
-/** Status codes of a rejected transaction after which per-file calls may still write the other files. */
+/**
+ * The status codes with which the service may reject a transaction although most of its files could be written. After
+ * one of these, `put -r` falls back to one call per file.
+ */
 const REFUSALS =
   /^(INVALID_ARGUMENT|FAILED_PRECONDITION|ALREADY_EXISTS|PERMISSION_DENIED|ABORTED|RESOURCE_EXHAUSTED|UNIMPLEMENTED)$/;
 
@@ -21,7 +24,10 @@ export interface Piece {
   readonly entry?: LocalFile | LocalLink;
 }
 
-/** Whether a transaction has changed nothing, for a reason that may concern only some of its files. */
+/**
+ * Whether `put -r` should retry file by file after a transaction has failed with `error`. That requires that the
+ * transaction certainly changed nothing, and that the cause may affect only some files, as a local read error does.
+ */
 export const isRefusal = (error: unknown): boolean =>
   error instanceof SafefileError
     ? error.outcome !== "UNKNOWN" && REFUSALS.test(error.status)

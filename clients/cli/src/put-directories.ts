@@ -14,8 +14,9 @@ const PARALLEL = 16;
 /** Whether files may be written into a directory of the volume. */
 interface State {
   /**
-   * The group and other permission bits that would become effective by the upload. Locally a parent directory locks
-   * these users out, but on the volume no parent does.
+   * The mode bits that a file in this directory must not have: 0o070 for the group, 0o007 for others. They are set if
+   * an enclosing directory keeps those users out locally, but not on the volume. For example, a 0644 file in a local
+   * 0700 directory is private, but would be readable by all in a 0755 directory of the volume.
    */
   readonly exposed: number;
   /**
@@ -29,8 +30,9 @@ interface State {
 const SHIELDED: State = { exposed: 0, reason: "" };
 
 /**
- * Creates the directories of a tree with their local modes before any file is written, so that a file protected only by
- * its directory's mode is never exposed.
+ * Creates the directories for `put -r` with their local modes, before any file is written. Otherwise the service would
+ * create them with mode 0755, and expose files that only their directory's mode protects. If a directory already exists
+ * with a wider mode, `obstacleTo` rejects the files that it would expose.
  */
 export class PutDirectories {
   /** If `way` is "plan": the transaction steps that create the missing directories, by path. */
@@ -82,7 +84,8 @@ export class PutDirectories {
     const mode = localMode | OWNER;
     if (path === "" || above.isMissing || (mode === USUAL_MODE && !isEmpty)) return above;
     const there = await this.#modeAt(path, mode, isEmpty);
-    // An existing top directory keeps its mode, as with `cp -r`, because the user chose it.
+    // Do not compare modes for the top directory. If it exists, the user has chosen it as the destination, so its mode
+    // is accepted as it is, as with `cp -r`.
     if (relative === "") return above;
     const opened = shutOutBy(mode) & ~shutOutBy(there);
     const modes = `${path} has mode ${modeText(there)} on the volume, and ${modeText(localMode)} here`;
@@ -94,8 +97,8 @@ export class PutDirectories {
   async #modeAt(path: string, mode: number, isEmpty: boolean): Promise<number> {
     const { client, signal } = this.context;
     const { label: labels, lockId } = this.options;
-    // Stat before creating, because a stat needs neither a lock nor write permission. Skip the stat if the parent is
-    // itself only planned.
+    // Check by a stat whether the directory exists, because a stat needs neither a lock nor write permission. If the
+    // parent is still to be created (it is in `steps`), the directory cannot exist, so skip the stat.
     const isInNew = this.steps.has(path.slice(0, path.lastIndexOf("/") + 1).slice(0, -1));
     const found = isInNew
       ? undefined
@@ -111,8 +114,9 @@ export class PutDirectories {
       const { file } = await client.makeDirectory(path, { mode, allowExisting: true, labels, lockId, signal });
       return file?.mode ?? mode;
     } catch (error) {
-      // A policy may allow writes below the directory but not its creation. Writing a file then creates the directory
-      // with the default mode. That is acceptable unless the directory is empty or should be private.
+      // An access policy may allow writing files below the directory, but deny `makeDirectory`. The first write then
+      // creates the directory implicitly, with USUAL_MODE. So ignore the denial, unless the directory is empty (no
+      // write would create it) or its local mode keeps users out.
       const isDenied = error instanceof SafefileError && error.status === "PERMISSION_DENIED";
       if (!isDenied || isEmpty || shutOutBy(mode) !== 0) throw error;
       return USUAL_MODE;

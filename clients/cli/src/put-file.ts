@@ -41,7 +41,10 @@ export function changeOf(file: SentFile, options: PutOptions, requestId: string)
   return { ...changeOptions(options), requestId, mode: options.mode ?? file.mode, ...modifiedTime };
 }
 
-/** Reports that files got more permissive modes, unless the user asked for that with `--mode`. */
+/**
+ * Returns the JSON field that counts the overwritten files whose mode became more permissive. The field triggers a
+ * warning, so it is omitted if the user chose the mode with `--mode`.
+ */
 export const widenedDocument = ({ modesWidened }: MutationResult, { mode }: PutOptions) =>
   modesWidened > 0n && mode === undefined ? { modesWidened: Number(modesWidened) } : undefined;
 
@@ -104,7 +107,10 @@ function uploadIdOf({ local }: SentFile, { stamp }: SourceFile): string {
   return `put.${createHash("sha256").update(about).digest("hex")}`;
 }
 
-/** Whether the volume has an identical file. Also false if a precondition fails, which the write then reports. */
+/**
+ * For --if-changed: whether the volume already has an identical file. Returns false if --etag or --if-revision does not
+ * match. The caller then attempts the write, and the service reports the failed precondition.
+ */
 async function isThere(
   context: CommandContext,
   path: string,

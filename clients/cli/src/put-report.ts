@@ -99,7 +99,8 @@ export class PutReport {
       {
         ...{ event: "end", files: this.filesTotal, bytes: this.bytesTotal, written, unchanged },
         ...{ failed: failed + leftOut, leftOut, skipped, skippedSymlinks: symlinks, skippedOthers: others },
-        // Kept for scripts. Always 0, because empty directories are created.
+        // Always 0, because empty directories are created and not skipped. The field remains so that existing scripts
+        // can still read it.
         skippedEmptyDirectories: 0,
         // `collisions` is always empty, and is kept for scripts.
         ...{

@@ -3,7 +3,10 @@ import { type FileWrite, type MutationResult, SafefileError } from "@safefile/cl
 import type { LocalFile } from "@safefile/client/internal/sync/local-tree";
 import type { CommandContext } from "./command-context.js";
 
-/** Status codes that reject one file, and would recur on a retry. Other errors may concern the whole stream. */
+/**
+ * The status codes that count as a refusal: the service has rejected one file, and would do so again on a retry. Any
+ * other error may concern the whole stream.
+ */
 const REFUSALS: ReadonlySet<Code> = new Set([
   Code.INVALID_ARGUMENT,
   Code.FAILED_PRECONDITION,
@@ -13,7 +16,10 @@ const REFUSALS: ReadonlySet<Code> = new Set([
 ]);
 
 export interface Streamed {
-  /** Undefined for a file that needs a call of its own. */
+  /**
+   * Builds the write request for a file. Returns undefined if the file cannot go on the stream, for example because it
+   * is too large.
+   */
   writeOf(file: LocalFile): (FileWrite & { readonly requestId: string }) | undefined;
   written(file: LocalFile, result: MutationResult): Promise<void>;
   refused(file: LocalFile, error: SafefileError): Promise<void>;
@@ -56,7 +62,8 @@ export async function putStream(
       if (error.outcome !== "NOT_COMMITTED") on.unknown(file, error);
     }
   } catch (error) {
-    // Safe to ignore: each pending write has already been answered with this error.
+    // Ignore a failure of the stream. Before `writeMany` throws, it yields the same error for each pending write, so
+    // the loop above has already handled those files.
     if (!(error instanceof SafefileError)) throw error;
   }
   return [...left];

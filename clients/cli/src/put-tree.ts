@@ -17,8 +17,9 @@ import { putSingly } from "./put-singly.js";
 import { isUnimplemented, observed, transfer } from "./sync/transfer.js";
 
 /**
- * Matches the suffix `.singly-N` of a request id. A tree is written in batches, each of which is one transaction. The
- * suffix records that a run fell back to per-file writes at batch N, so that a rerun does so at the same batch.
+ * Matches the suffix `.singly-N` of a request id. A tree is written in batches, each of which is one transaction. If
+ * batch N is rejected, the rest is written file by file, and the id that is printed for a rerun gets this suffix. The
+ * rerun then switches at the same batch, so it repeats the same requests and writes nothing twice.
  */
 const SINGLY = /\.singly-(\d+)$/;
 
@@ -42,8 +43,8 @@ export async function putTree(
 }
 
 /**
- * Writes a tree in one transaction, or in several if it exceeds their size limit. If one is rejected, the rest is
- * written file by file.
+ * Writes a tree in one transaction, or in several if the tree is too large for a single transaction. If the service
+ * rejects a transaction, all remaining files are written individually.
  */
 class TreePut {
   readonly #run: string;
@@ -133,8 +134,9 @@ class TreePut {
       this.report.operationIds.push(result.operationId);
       this.report.countCaveats(result, options);
     } catch (error) {
-      // REQUEST_ID_REUSED counts as success. The id is derived from exactly these files, so an earlier run has written
-      // them. This request differs only in that it lacks the steps for the directories which that run created.
+      // REQUEST_ID_REUSED means that the service knows this id from a request with other steps. Here that counts as
+      // success. The id is a digest of the file steps, so an earlier run has written exactly these files. That run also
+      // had steps to create directories, which this run omits because they now exist.
       if (!isReason(error, "REQUEST_ID_REUSED")) throw error;
     }
   }

@@ -82,7 +82,8 @@ async function putPieces(
     mode: options.mode,
     signal,
   };
-  // No progress bar by default: it would interleave with typed input, or with the messages of the piping program.
+  // Show a progress bar only with --progress. The bar would garble what the user types on stdin, or the messages of the
+  // program that feeds the pipe.
   const quiet = { output, progress: context.progress ?? false };
   const result = await client.upload(path, withPulse(counted(quiet, baseName(path), source, 0)), change);
   await output.result(resultDocument(result), changedLine(path, result));

@@ -1,6 +1,7 @@
 /**
- * Improves error messages. The service reports what a call lacks, such as a revision. For a command about one file, a
- * stat often finds the underlying cause: the path is a directory, has no history, or does not exist.
+ * Replaces an error message of the service with one that names the underlying cause. For example, `rollback` of a
+ * directory fails because the revision is not found. A stat after the failure often shows why: the path is a directory,
+ * has no history, or does not exist.
  */
 import { type FileInfo, FileType, isReason, SafefileError } from "@safefile/client";
 import type { Command } from "commander";
@@ -76,7 +77,8 @@ async function linkCauseOf(
   const found = await resolutionOf(context, metadata.path ?? "");
   if (!found) return undefined;
   const { linkPath, linkTarget, releasePath } = found;
-  // For a purge of a deployed path, keep the service's error, which already has the right advice.
+  // `releasePath` is set if the link was made by `safefile deploy`. For `purge` through such a link, the service's own
+  // error already has the right advice, so keep it.
   if (releasePath && command.name() === "purge") return undefined;
   const rule = releasePath ? "this call does not follow it" : "the service follows no link";
   const sentence = `${linkPath} is a symbolic link to ${shownName(linkTarget)}, and ${rule}.`;

@@ -36,7 +36,10 @@ export function spaceLines({ room, contentsDropped, bytesDropped }: RestoreProgr
   return lines;
 }
 
-/** If a plan drops data, asks for confirmation. Throws if the user declines or there is no terminal. */
+/**
+ * Asks the user to confirm if applying the dry run `planId` would permanently drop data. Throws if the user declines,
+ * or if there is no terminal to ask on.
+ */
 export async function confirmDrops(context: CommandContext, planId: string): Promise<void> {
   const { request, progress } = await context.client.getRestore(planId, { signal: context.signal });
   // Reject a plan whose dry run is still running. It could find more data to drop after the user has confirmed.

@@ -48,8 +48,9 @@ async function restoreDirectory(
   output.note(`${shownName(path)} was a directory. It comes back as it was before its deletion.`);
   const failure = await restoreAt(context, path, { ...flags, asOf: new Date(pointMs), tree: true }).catch(
     (error: unknown) => {
-      // The directory may have been deleted in stages, and this restores only the last stage, which may have had no
-      // file. So hold these errors back until the code below has checked for earlier stages.
+      // Return a "not found" or "partial" error instead of throwing it. Successive captures may each have recorded a
+      // part of the directory's deletion. This restore brings back only the last part, which may contain no file at
+      // all. The code below then prints the commands that restore the earlier parts, and otherwise rethrows the error.
       if (error instanceof CliError && (error.exitCode === EXIT.notFound || error.exitCode === EXIT.partial))
         return error;
       throw error;

@@ -73,8 +73,9 @@ export async function restoreAt(context: CommandContext, typed: string, flags: R
   if (planId) return await applyPlan(context, planId, flags);
   let started: StartRestoreResponse | undefined;
   try {
-    // If `asks` is set here, the dry run found nothing to drop and the user confirmed nothing. So turn `makeRoom` off,
-    // to keep the real run from dropping anything.
+    // `asks` means that the user must confirm before --make-room drops any data. If it is set here, the dry run found
+    // nothing to drop, so no question was asked. Turn `makeRoom` off then: if free space has shrunk since, the real run
+    // must not drop data without confirmation.
     started = await start(asks ? { makeRoom: false } : {});
     if (flags.makeRoom && !asks && !started.restore?.request?.makeRoom)
       context.output.doubt(path, "this replica is too old for --make-room, and drops nothing");
@@ -186,8 +187,8 @@ export async function watchRestore(
 }
 
 /**
- * Whether the job is a dry run. Returns false if the lookup fails, as it does on an older replica. A real problem is
- * reported by the watch that follows.
+ * Whether the job is a dry run. Returns false if the lookup fails, because an older replica does not implement
+ * GetRestore. Other errors are not lost: the caller watches the job next, and that call fails in the same way.
  */
 async function isDryRun({ client, signal }: CommandContext, restoreId: string): Promise<boolean> {
   const found = await client.getRestore(restoreId, { signal }).catch(() => undefined);

@@ -25,7 +25,8 @@ export async function diff(
   const hasLink = [found.base, found.target].some((side) => side?.linkTarget.length);
   if (output.json) await output.result({ base: older, target: newer, identical, binary, diff: text, truncated, note });
   else if (text !== "") await output.bytes(Buffer.from(output.streams.stdout.isTTY ? shownContent(text) : text));
-  // Printed on stdout, so that a script never mistakes differing files for identical ones.
+  // The files differ, but there is no diff to print, as for binary files. Say so on stdout and not on stderr, because a
+  // script would take empty output to mean that the files are identical.
   else if (!identical)
     await output.result({}, `${binary && !hasLink ? "Binary files" : "Files"} a/${basePath} and b/${path} differ`);
   const unsteady = [found.base, found.target].flatMap((side) =>

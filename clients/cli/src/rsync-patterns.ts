@@ -9,8 +9,8 @@ const DOUBLE_STARS_MAX = 6;
 const RULE = /^([-+]) (.*)$/s;
 
 /**
- * Matches the other rules of rsync's filter files, such as `protect /a`. In an exclude file, rsync reads them as file
- * names, so they would match nothing.
+ * Matches the rules of rsync's filter syntax other than `- ` and `+ `, such as `protect /a`. They are not valid in an
+ * exclude file: rsync would take the whole line as a file name, so the rule would have no effect.
  */
 const FILTER_RULE =
   /^(?:[-+][/!Csrpx,]+ |[PHSR] [/.*]|[.:][-+Cenw,]* |(?:exclude|include|protect|risk|hide|show|merge|dir-merge)(?:,\S*)? [/.*]|dir-merge )/;
@@ -25,7 +25,10 @@ export function ruleOf(line: string): { includes: boolean; pattern: string } {
   return { includes: sign === "+", pattern: pattern.replace(/(?<!\\) +$/, "") };
 }
 
-/** Patterns that together match what `pattern` matches in rsync. Undefined if that takes too many. */
+/**
+ * Converts one rsync pattern to .gitignore patterns that together match the same paths. Returns undefined if the
+ * pattern has more than DOUBLE_STARS_MAX `**`.
+ */
 export function translated(pattern: string): string[] | undefined {
   if (pattern.endsWith("/***")) {
     const directory = translated(pattern.slice(0, -3));

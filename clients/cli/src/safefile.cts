@@ -72,15 +72,16 @@ function writeCache(file: string, script: vm.Script): void {
 
 const filename = path.join(__dirname, "main.js");
 const source = fs.readFileSync(filename, "utf8");
-// The first line of the bundle is a comment with its digest.
+// Name the cache file after the bundle's digest, so that each build has its own cache. The bundle begins with
+// `// <digest>`, and the slice takes 16 characters of that digest.
 const name = `code-${source.slice(3, 19)}-${process.version}-${process.arch}`;
 const directory = cacheDirectory();
 const file = directory && path.join(directory, name);
 const cachedData = file ? readCache(file) : undefined;
 const script = new vm.Script(source, { filename, cachedData });
 if (file && (cachedData === undefined || script.cachedDataRejected)) {
-  // Write the cache only after a run that connected to a replica. Other runs, such as `--help`, have not compiled the
-  // functions that an RPC needs.
+  // The cache holds only the functions that V8 has compiled during this run. So write it only after a run that
+  // connected to a replica. A cache from a run such as `--help` would lack all the RPC code.
   let hasConnected = false;
   channels.subscribe("net.client.socket", () => {
     hasConnected = true;

@@ -50,7 +50,10 @@ export function fileDocument(file: FileInfo) {
   };
 }
 
-/** The `linkTarget` field, present only for a symbolic link. It is encoded like an extended attribute's value. */
+/**
+ * The `linkTarget` field, present only for a symbolic link. The target is a string if it is UTF-8, and otherwise
+ * base64.
+ */
 export const linkDocument = (target: Uint8Array): { linkTarget?: ReturnType<typeof xattrDocument> } =>
   target.length > 0 ? { linkTarget: xattrDocument(target) } : {};
 
@@ -94,8 +97,8 @@ export function revisionDocument(revision: Revision) {
     baseRevision: Number(revision.baseRevision),
     sourceRevision: Number(revision.sourceRevision),
     operationId: revision.operationId,
-    // A change by another program has no identity. As in version 0.3.0, this field then names whoever started the
-    // capture.
+    // A change that another program made directly on the volume has no caller identity. For compatibility with version
+    // 0.3.0, this field then names the caller who started the capture that recorded the change.
     identity: revision.identity || revision.capturedBy,
     ...(revision.outside && { outside: true }),
     ...(revision.capturedBy && { capturedBy: revision.capturedBy }),

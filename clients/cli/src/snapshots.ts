@@ -131,8 +131,9 @@ function documentOf(snapshot: Snapshot) {
 }
 
 /**
- * Describes how a snapshot relates to an alarm. An alarm keeps a snapshot of the last good state. That snapshot is
- * created when the damage is detected but holds older files, so the note gives the time of those files.
+ * Returns a remark on how a snapshot relates to an alarm, if it does. When a capture detects damage, it opens an alarm
+ * and keeps the state from before the damage as a snapshot. That snapshot's creation time is later than the state that
+ * it holds, so the remark gives the time of the state.
  */
 function alarmNote(snapshot: Snapshot, alarms: readonly Incident[]): string | undefined {
   const own = alarms.find(({ alarm }) => alarm?.snapshot === snapshot.name)?.alarm;

@@ -6,8 +6,8 @@ import { onDisk, shownName } from "./names.js";
 
 const PIECE_BYTES = 1024 * 1024;
 /**
- * The file is read in pieces of PIECE_BYTES, and then a second time for verification. That second read sends no data,
- * so after every PULSE_PIECES pieces it yields an empty piece to keep the upload alive.
+ * The keepalive interval, in pieces. SourceFile reads the file a second time for verification, and sends no data
+ * meanwhile. So that the upload does not time out as idle, it yields an empty piece after every PULSE_PIECES pieces.
  */
 const PULSE_PIECES = 16;
 
@@ -25,7 +25,10 @@ export class SourceFile {
   private constructor(
     private readonly local: string,
     private readonly sizeBytes: number,
-    /** The file's device, inode, size and times. Some writes change none of these, so equal stamps are only a hint. */
+    /**
+     * The file's device, inode, size and times, as one string. `put` derives the upload id from it, to resume an upload
+     * of the same file. Equal stamps do not prove equal content, because some writes change none of these values.
+     */
     readonly stamp: string,
   ) {}
 

@@ -4,19 +4,30 @@ import { hostname } from "node:os";
 import path from "node:path";
 import { onDisk } from "./names.js";
 
-/** A temporary name has the host and process id of its writer, so that a later command can tell if that has died. */
+/**
+ * Matches the name of a temporary file of a download. The name holds a hash of the writer's host and the writer's pid,
+ * so that a later command can tell whether the writer has died.
+ */
 const STAGED = /^\.safefile-([0-9a-f]{12})-(\d+)-[0-9a-f]{13,}\.part$/;
-/** A process of another host or container cannot be probed. Its file is abandoned once it is unchanged for so long. */
+/**
+ * A temporary file that has not changed for this long counts as abandoned. This covers writers on another host or in
+ * another container, whose pid cannot be checked.
+ */
 const UNCHANGED_MS_MAX = 24 * 3_600_000;
 
 const HOST = createHash("sha256").update(`${hostname()} ${pidNamespace()}`).digest("hex").slice(0, 12);
 const PREFIX = `.safefile-${HOST}-${process.pid}-${randomBytes(6).toString("hex")}`;
 let stagedCount = 0;
 
-/** A temporary name in the directory of `file`. It is not made from that name, which may have the maximum length. */
+/**
+ * Returns a new temporary path in the directory of `file`. It does not include the base name of `file`, because that
+ * name may already have the maximum length.
+ */
 export const stagedBeside = (file: string): string => `${path.dirname(file)}${path.sep}${PREFIX}${++stagedCount}.part`;
 
-/** Removes the temporary files that killed commands have left in a directory, as far as the caller may. */
+/**
+ * Removes the temporary files that killed commands have left in a directory. Files that cannot be removed are skipped.
+ */
 export function removeAbandoned(directory: string): void {
   for (const name of namesIn(directory)) {
     const [, host, pid] = STAGED.exec(name) ?? [];
@@ -26,7 +37,7 @@ export function removeAbandoned(directory: string): void {
       if ((host === HOST && hasEnded(Number(pid))) || Date.now() - lstatSync(file).ctimeMs > UNCHANGED_MS_MAX)
         unlinkSync(file);
     } catch {
-      // It is gone, or belongs to another user.
+      // Ignore the error: the file has been removed already, or belongs to another user.
     }
   }
 }

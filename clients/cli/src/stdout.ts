@@ -37,7 +37,10 @@ export class Stdout {
     this.#isOnlyWork = true;
   }
 
-  /** Returns when the data has left the process, or at a signal. */
+  /**
+   * Writes `data`, and waits until the operating system has accepted it. Stops waiting if `signal` aborts, as on
+   * Ctrl-C.
+   */
   async write(data: string | Uint8Array): Promise<void> {
     if (this.#failure === undefined) {
       const written = new Promise<void>((resolve) => {

@@ -1,7 +1,10 @@
 import { textOf as decode, TextError } from "#services/config/text.js";
 import { CliError, EXIT } from "./failure.js";
 
-/** Decodes a file as the server decodes its own: in UTF-8 or UTF-16, with any line ends. `name` is for the error. */
+/**
+ * Decodes a text file by the same rules as the server uses for its configuration files: UTF-8 or UTF-16, with any line
+ * endings. `name` is the file's name for error messages.
+ */
 export function textOf(bytes: Buffer, name: string): string {
   try {
     return decode(bytes);

@@ -3,14 +3,15 @@ import { runInNewContext } from "node:vm";
 import { spend } from "#services/model/spent-buffers.js";
 
 /**
- * Garbage collection is forced only after this many bytes. A smaller transfer ends before V8 would run a full
- * collection.
+ * The number of transferred bytes from which garbage collection is forced. A smaller transfer gains nothing from that,
+ * because it ends before V8 would run an expensive full collection.
  */
 const BYTES_MIN = 8 * 1024 * 1024;
 
 /**
- * Triggers garbage collection of a transfer's used buffers early, as a replica does. Left to V8, collection takes a
- * third of the transfer's time.
+ * Frees the used buffers of an upload or download early, by forcing a cheap minor garbage collection every few MiB
+ * (through `spend`). Otherwise the buffers pile up and cause repeated full collections, which take a third of the
+ * transfer's time.
  */
 export class TransferGarbage {
   #bytesDone = 0;
@@ -24,8 +25,9 @@ export class TransferGarbage {
 }
 
 /**
- * Obtains `gc` at run time, because the command cannot choose Node's arguments. The flag is then reset, because V8
- * rejects code that was cached under other flags.
+ * Returns V8's `gc` function, although Node was started without --expose-gc. Setting the flag at run time makes `gc`
+ * appear in new contexts. The flag is then cleared again: the command writes a V8 code cache at exit (safefile.cts),
+ * and the next run would reject a cache that was written under other flags.
  */
 function exposedGc(): typeof globalThis.gc {
   setFlagsFromString("--expose-gc");

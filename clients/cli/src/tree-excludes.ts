@@ -32,7 +32,8 @@ export async function treeExcludes(
     if (!(error instanceof SafefileError)) throw error;
     if (error.status === "UNIMPLEMENTED" && patterns.length > 0)
       throw new CliError("This replica is too old for --exclude-from. Nothing was done; upgrade it.", EXIT.usage);
-    // Other errors are ignored here: the command's own call reports a bad path, permission or glob.
+    // Rethrow only if the replica does not answer. This call merely collects warnings. If the path, a permission or a
+    // glob is wrong, the command's main call fails next and reports that.
     if (error.status === "UNAVAILABLE" || error.status === "DEADLINE_EXCEEDED") throw error;
     return error.status === "RESOURCE_EXHAUSTED" ? ["The replica is too busy to try the excludes."] : [];
   });
@@ -40,7 +41,10 @@ export async function treeExcludes(
   return exclude;
 }
 
-/** Drops warnings about exclude patterns, which `treeExcludes` has already printed with file and line. */
+/**
+ * Filters the warnings in an answer of the service. Those about exclude patterns are dropped, because `treeExcludes`
+ * has already printed them.
+ */
 export const withoutRepeats = (warnings: readonly string[] = []): string[] =>
   warnings.filter((each) => !isExcludeWarning(each));
 

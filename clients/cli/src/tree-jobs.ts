@@ -140,8 +140,8 @@ function resultOf(output: Output, job: TreeJob): string {
 }
 
 /**
- * The deepest common ancestor of two paths. The suggested undo is limited to it, because an undo by label reads the
- * history of the whole tree that it is given.
+ * Returns the deepest common ancestor of two paths. The suggested `undo` command is limited to that directory to make
+ * it faster: an undo by label scans the history of the whole tree that it is given.
  */
 function treeAround(one: string, other: string): string {
   const names = one.split("/");

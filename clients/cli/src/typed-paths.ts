@@ -47,14 +47,18 @@ const CHANGES: Readonly<Record<string, (flags: OptionValues) => boolean>> = {
 };
 
 /**
- * `capture` and `snapshot create`. They change no file, but also warn about a host path outside the volume. Otherwise
- * the user might believe that the host's directory is protected.
+ * The commands that store a tree in the history: `capture` and `snapshot create`. Like those in CHANGES, they warn if a
+ * path looks like a host path outside the volume. Otherwise a user who types `capture /home` might believe that the
+ * host's /home is protected.
  */
 const STORES = ["capture", "create"];
 
 const FROM_ROOT = "Paths count from the root of the volume";
 
-/** Keeps a trailing slash, which means "into this directory". */
+/**
+ * Returns the converted volume path `path` as an argument. A trailing slash of `typed` is kept, because it means "into
+ * this directory". The root becomes "/".
+ */
 const inVolume = (path: string, typed: string): string => (path === "" || typed.endsWith("/") ? `${path}/` : path);
 
 /** The paths of one command line. */
@@ -88,8 +92,8 @@ export class TypedPaths {
       given[at] = argument.variadic ? meant : meant[0];
       command.args.splice(at, meant.length, ...meant);
     }
-    // Without a path, these commands act on the whole volume. So ask for the same confirmation as if "." had been
-    // typed.
+    // Without a path, these commands act on the whole volume, but a user in a subdirectory may expect them to act only
+    // there. Check "." as if it had been typed, which asks for confirmation in that case.
     if (["prune", "unschedule"].includes(command.name()) && !given[0] && this.context.output.isAttended)
       await this.meantBy(".");
     for (const option of command.options.filter(({ flags }) => flags.endsWith("<path>"))) {
@@ -125,8 +129,9 @@ export class TypedPaths {
   }
 
   /**
-   * Whether a relative path makes sense only as a host path. For example, the user types `data/a` in /mnt, and the
-   * volume is /mnt/data. The result is true if the volume has or had `a`, but never a `data` of its own.
+   * Whether a relative path makes sense only as a path from the working directory. For example, the volume is
+   * /mnt/data, and the user types `data/a` in /mnt. That could mean the volume path `a` or `data/a`. The result is true
+   * if the volume has or had `a`, and has never had a top-level entry `data`.
    */
   private async leadsOnlyInto(location: HostLocation, typed: string, directory: string): Promise<boolean> {
     const { volume } = this;
@@ -171,8 +176,9 @@ export class TypedPaths {
     const what = path === "" ? "the whole volume" : shownName(posix.join(root, path));
     const meaning = `means ${what}, not ${shownName(posix.resolve(directory, typed))}`;
     const advice = `${FROM_ROOT}: write ${other} for the latter, or ${shellWord(`/${path}`)} for the former.`;
-    // A script may not change the whole volume by ".". These commands are exempt, because for them `./` only names the
-    // directory that receives one entry.
+    // If nobody is asked, the ambiguity normally causes only a warning. But a change of "." fails, because it would
+    // affect the whole volume instead of the working directory. The commands in `isInto` only warn even then: as in
+    // `mv a ./`, they just put one entry into that directory.
     const isInto =
       ["mv", "cp", "ln"].includes(command.name()) || (command.name() === "put" && !command.opts().recursive);
     if (!isAsked && !(changes && path === "" && !isInto)) return output.doubt(path, `this ${meaning}. ${advice}`);
@@ -221,10 +227,12 @@ async function hostPathMeant(
   const served = await volume.among(locations);
   const isServed = typeof served === "object";
   const { root, entrance, path } = isServed ? served : locations[0]!;
-  // If the volume at /data has its own directory `data`, then /data/a is ambiguous. It is read as `data/a`, as it was
-  // up to version 0.3.0. The choice depends only on that directory, not on which of the two files exists. Otherwise a
-  // second `rm /data/a` would delete the other file. The directory is also looked up on the host, because the replica
-  // hides it from a caller who may only write.
+  // Suppose that the volume is mounted at /data and has a top-level directory `data`. Then /data/a could mean the
+  // volume path `a` or `data/a`. It is read as `data/a`, as it was up to version 0.3.0.
+  //
+  // The choice depends only on whether `data` exists or has existed, not on which of the two files exists. Otherwise
+  // running `rm /data/a` twice would delete both files. `data` is looked up on the host as well as through the replica,
+  // because the replica hides it from a caller without read permission.
   const hasOwn = async () => (isServed && hostEntry(root, entrance)) || (await volume.hasOrHad(volumePath(entrance)));
   if (typed.startsWith("/") && entrance !== "/" && (await hasOwn())) {
     const other = `For the host's ${shownName(typed)}, write ${shellWord(path || "/")}`;

@@ -4,8 +4,8 @@ import { shownName } from "./names.js";
 import { excludeText } from "./tree-excludes.js";
 
 /**
- * Limits of `uncapturedIn`, which probes for live files that the history lacks. It stops early, because its result is
- * only a warning and a full comparison can take minutes.
+ * The time and the number of found files after which `uncapturedIn` stops. That function searches for live files whose
+ * current state is not in the history. Its result is only a warning, and a full search can take minutes.
  */
 const PROBE_MS_MAX = 2_000;
 const FILES_MAX = 1_000;
@@ -16,7 +16,10 @@ export interface Uncaptured {
   readonly example: string | undefined;
   /** False if the probe stopped before it had covered the whole volume. */
   readonly isCounted: boolean;
-  /** The globs that schedules exclude. The probe skips those files, and the history lacks them. */
+  /**
+   * The exclude globs of the capture schedules. Matching files are not counted in `files`, although scheduled captures
+   * do not store them.
+   */
   readonly storedExclude?: readonly string[];
   /** The service's error reason, if the comparison was rejected or failed. */
   readonly problem: string | undefined;
@@ -30,8 +33,9 @@ export async function uncapturedIn({ client, signal }: CommandContext): Promise<
     for await (const { event } of client.captures.status("", options)) {
       if (event.case === "summary") return { ...found, isCounted: true, storedExclude: event.value.storedExclude };
       if (event.case !== "entry" && event.case !== "problem") continue;
-      // A directory without a revision is no loss. A write creates its parent directories without revisions, and a
-      // rebuild creates them again in the same way.
+      // Do not count a directory that has no revision (UNPROTECTED). That is normal, because a write creates missing
+      // parent directories without revisions, and a rebuild from the mirror recreates them. Also do not count entries
+      // that captures always skip.
       const isNoLoss =
         event.case === "entry"
           ? event.value.type === FileType.DIRECTORY && event.value.state === EntryState.UNPROTECTED
@@ -52,7 +56,8 @@ export async function uncapturedIn({ client, signal }: CommandContext): Promise<
 export function uncapturedText(found: Uncaptured, output: CommandContext["output"]): string {
   const { files, example = "", isCounted, problem, storedExclude = [] } = found;
   const status = output.proposal`status`;
-  // The excluded globs are known only if the comparison reached its summary.
+  // The service sends the excluded globs in its last message. If the search stopped early, they are unknown, so use a
+  // general wording.
   const excluded = isCounted
     ? `what a schedule excludes: ${storedExclude.map(excludeText).join(", ")}`
     : "any files that a schedule excludes";

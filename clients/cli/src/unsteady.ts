@@ -7,7 +7,10 @@ export const UNSTEADY = "kept changing while it was read, so its content may mix
 export const unsteadyDocument = ({ unsteady }: { readonly unsteady: boolean }): { unsteady?: true } =>
   unsteady ? { unsteady } : {};
 
-/** One line for each of `paths`, and one for the rest of the `count` files. */
+/**
+ * Returns one warning line for each of `paths`. `count` is the total number of unsteady files. If `paths` names only
+ * some of them, a last line gives the number of the others.
+ */
 export function unsteadyLines(paths: readonly string[], count: number | bigint = paths.length): string[] {
   const more = Number(count) - paths.length;
   return [

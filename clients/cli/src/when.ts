@@ -4,7 +4,10 @@ import { durationOf, parseWhen as parseTime, type Tense } from "#services/model/
 
 /** The largest --timeout. Node's timers overflow at just under 25 days. */
 const TIMEOUT_MS_MAX = 24 * 86_400_000;
-/** The longest retention period that is accepted. It is of the order of the longest duration that the API can carry. */
+/**
+ * The longest accepted retention period, about 3,000 years. It fits into a protobuf Duration, which holds up to 10,000
+ * years.
+ */
 const KEEP_MS_MAX = 1e14;
 
 export function parseWhen(text: string, now: Date, tense?: Tense): Date {
@@ -36,8 +39,8 @@ export const parseTimeout = (text: string): number =>
   parseDuration(withUnit(text), 1, TIMEOUT_MS_MAX, "a duration from 1ms to 24d, as 500ms, 5s, 2min");
 
 /**
- * Rejects `6m`: restic and borg read it as months, and reading it as minutes would delete history. Next to hours or
- * seconds, as in `1h30m`, it is unambiguous.
+ * Rejects the unit `m` in a retention period. A user of restic or borg means six months by `6m`, and keeping only six
+ * minutes would delete history. Next to hours or seconds, as in `1h30m`, `m` clearly means minutes and is accepted.
  */
 function refuseMonths(text: string): void {
   if (/\d ?m(?![a-z])/i.test(text.replace(/h ?[\d.]+ ?m|m ?[\d.]+ ?s/, "")))

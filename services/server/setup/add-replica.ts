@@ -58,8 +58,9 @@ function lastNumberOf(layout: SetupLayout): number {
 }
 
 /**
- * Adds the new replica's address to each client profile that lists the last replica, with the same host name. Does
- * nothing if the file of profiles is missing, since the administrator may have moved it.
+ * Updates the client profiles in `file`. Each profile that has the address of the `last` replica gets one more address:
+ * the same host name with the port of `next`. Does nothing if `file` is missing, since the administrator may have moved
+ * it.
  */
 function addToProfiles(file: string, last: ReplicaAddresses, next: ReplicaAddresses): void {
   if (!existsSync(file)) return;

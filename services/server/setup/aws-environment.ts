@@ -1,4 +1,7 @@
-/** Carries the shell's settings for S3 over to the replicas, which have another user, home and environment. */
+/**
+ * Collects the AWS settings of the shell that runs `safefile-server init`, for the replicas' environment file. The
+ * replicas need them to reach a mirror on S3, and do not inherit them, because systemd starts them as another user.
+ */
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import path from "node:path";
@@ -25,14 +28,17 @@ const USUAL_FILES: Readonly<Record<string, string>> = {
   AWS_CONFIG_FILE: "config",
   AWS_SHARED_CREDENTIALS_FILE: "credentials",
 };
-/** The names that the command `aws` has for the same settings. */
+/**
+ * Maps a variable that the replicas read to the variable that the AWS CLI uses for the same setting. The CLI's variable
+ * is the fallback if the first is not set.
+ */
 const OTHER_NAMES: Readonly<Record<string, string>> = {
   AWS_REGION: "AWS_DEFAULT_REGION",
   NODE_EXTRA_CA_CERTS: "AWS_CA_BUNDLE",
 };
 /**
- * The proxy variables. They are always copied under upper-case names, which gRPC ignores, so that calls to the replicas
- * do not go through the proxy.
+ * The variables that name a proxy for S3. They are always written in upper case, even if the shell has them in lower
+ * case. gRPC reads only the lower-case names, so gRPC calls to the replicas do not go through the proxy.
  */
 const PROXIES = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"];
 

@@ -54,7 +54,10 @@ export function checkOpenssl(): void {
 export const newKey = (): string =>
   String(generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey.export({ type: "pkcs8", format: "pem" }));
 
-/** Creates the CA certificate. Its name is unique, so that a client can trust the authorities of several set-ups. */
+/**
+ * Creates the self-signed CA certificate. Its subject has a random suffix, so that a client can trust the CAs of
+ * several installations without a name clash.
+ */
 export const newAuthority = (layout: SetupLayout): string =>
   certificate(
     ["-key", layout.at("authorityKey"), "-subj", `/CN=Safefile authority ${randomBytes(4).toString("hex")}`],
@@ -63,7 +66,10 @@ export const newAuthority = (layout: SetupLayout): string =>
     ["basicConstraints=critical,CA:TRUE,pathlen:0", "keyUsage=critical,keyCertSign,cRLSign"],
   );
 
-/** Issues the server certificate. It expires no later than its CA, so that the replicas' expiry warning covers both. */
+/**
+ * Issues the server certificate. It expires no later than its CA. Replicas warn before their own certificate expires,
+ * so that warning then also comes before the CA expires.
+ */
 export function newServerCertificate(layout: SetupLayout, hosts: readonly string[]): string {
   const { validToDate } = new X509Certificate(readFileSync(layout.at("authority")));
   const days = Math.min(SERVER_DAYS, Math.floor((validToDate.getTime() - Date.now()) / DAY_MS));

@@ -106,7 +106,10 @@ function checkReadable(account: Account, file: string): void {
   );
 }
 
-/** Makes a directory ready for the replicas. It never changes the owner of users' files. */
+/**
+ * Ensures that the replicas' user can write to `directory`, and throws otherwise. A missing directory is created. An
+ * existing directory is chowned only if it is empty and owned by root, as a new mount is. Returns the lines to print.
+ */
 function prepare(directory: string, mode: number, account: Account, files: NewFiles): string[] {
   const { name, uid, gid } = account;
   const mayUse = (): boolean => (["read", "write", "execute"] as const).every((right) => account.may(right, directory));

@@ -49,7 +49,9 @@ export class NewFiles {
     }
   }
 
-  /** Removes what it has made. A directory stays if something else has come into it. */
+  /**
+   * Removes the files and directories that this object has created. A directory is kept if it has other entries by now.
+   */
   undo(): void {
     for (const each of this.#made.toReversed()) {
       const found = fs.lstatSync(each, { throwIfNoEntry: false });

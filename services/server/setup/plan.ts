@@ -143,8 +143,9 @@ function located(program: string): string {
 }
 
 /**
- * The command lines for the units. An installed package has launcher scripts, which locate the bundled Node and keep
- * their paths across upgrades. These do not work in a Git clone, so there Node is called directly.
+ * Returns the command lines with which the systemd units run `safefile-server` and `safefile`. An installed package
+ * with a bundled Node has launcher scripts in `bin/`. They are preferred, because their paths stay the same across
+ * upgrades. Elsewhere, as in a Git clone, Node is called directly.
  */
 function programs(): Pick<SetupPlan, "server" | "command"> {
   const here = (file: string): string => fileURLToPath(new URL(file, import.meta.url));

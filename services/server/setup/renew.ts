@@ -7,8 +7,8 @@ import { SetupLayout } from "./layout.js";
 import { replaceFile } from "./new-files.js";
 
 /**
- * Renews the server certificate. The key is reused, so one atomic rename suffices, and no replica can read a
- * certificate and a key that do not match.
+ * Renews the server certificate, and keeps the private key. Only the certificate file changes, by an atomic rename. If
+ * the key changed too, a running replica could reload between the two renames and get a pair that does not match.
  */
 export async function renew(directory: string, more: string | undefined): Promise<string[]> {
   const layout = new SetupLayout(directory);

@@ -1,4 +1,4 @@
-/** The contents of a set-up's settings, callers, policies and profile. */
+/** Generates the contents of the configuration files that `safefile-server init` writes. */
 import { hash } from "node:crypto";
 import { stringify } from "yaml";
 import { hostAndPortOf } from "../../config/address.js";

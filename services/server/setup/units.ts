@@ -12,7 +12,10 @@ ProtectKernelModules=yes
 ProtectControlGroups=yes
 RestrictNamespaces=yes
 LockPersonality=yes`;
-/** What a service in that sandbox cannot see, and what it cannot write. */
+/**
+ * HIDDEN matches the paths that a service with these options cannot see (PrivateTmp). READ_ONLY matches the paths that
+ * it cannot write (ProtectSystem).
+ */
 export const HIDDEN = /^\/(tmp|var\/tmp)(\/|$)/;
 export const READ_ONLY = /^\/(usr|etc|boot|efi)(\/|$)/;
 
@@ -29,7 +32,8 @@ const mounts = (volume: string, history: string | undefined): string =>
   history === undefined ? word(volume) : `${word(volume)} ${word(history)}`;
 
 /**
- * The text of each unit, by the suffix of its name. `user` runs the replicas, and `owner` may read the authority's key.
+ * Returns the text of each unit, keyed by the end of its name, such as `redis.service`. `user` runs the replicas and
+ * Redis. `owner` runs the certificate renewal, because only that user can read the CA's private key.
  */
 export function unitsOf(plan: SetupPlan, user: string, owner: string): Map<string, string> {
   const units = new Map(plan.replicas.map((each, at) => [`${at + 1}.service`, replica(plan, user, at + 1, each)]));

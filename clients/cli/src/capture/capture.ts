@@ -54,7 +54,8 @@ export async function watchCapture(context: CommandContext, captureId: string): 
     const details = [ended.error?.message ?? ""];
     throw new CliError(`The capture could not go on. What was captured stays; ${rest}`, EXIT.failed, { details });
   }
-  // A replica up to version 0.4.0 sends no `incompleteError`, so fall back to a generic message.
+  // `incompleteError` is the service's explanation of what the capture lacks. A replica up to version 0.4.0 does not
+  // send it, so fall back to a generic message.
   const what = incompleteError?.message ?? "The capture is not complete.";
   throw new CliError(`${what} ${rest}`, state === CaptureState.PARTIALLY_FAILED ? EXIT.partial : EXIT.failed);
 }
@@ -78,7 +79,8 @@ async function follow(context: CommandContext, captureId: string): Promise<Captu
         const line = `at most ${entries(progress.entriesTotal)} to capture, in ${spaceText(room)}`;
         await output.item({ event: "room", ...spaceDocument(room) }, line);
       }
-      // A capture that is over at once needs no bar.
+      // Create the bar only if the capture is still running after it has counted its entries. A very short capture thus
+      // shows no bar.
       if (progress.state === CaptureState.RUNNING && !progress.counting)
         bar ??= new Progress(output, "capture", context.progress);
       await bar?.update(countsOf(progress));

@@ -3,8 +3,9 @@ import type { CommandContext } from "../command-context.js";
 import { alarmLines } from "../incidents.js";
 
 /**
- * The open alarms at, above and below `path`. Errors of the service, such as a denied permission, are ignored, because
- * the alarms only supplement other output.
+ * Returns the open alarms for `path`, its ancestors and its descendants. An alarm is an incident that a capture opens
+ * when it finds signs of an accident, such as a mass deletion. Errors of the service, such as a denied permission, are
+ * ignored, because the alarms only supplement other output.
  */
 export async function openAlarms({ client, signal }: CommandContext, path: string): Promise<Incident[]> {
   const alarms: Incident[] = [];

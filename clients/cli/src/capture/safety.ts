@@ -22,7 +22,10 @@ import { treeText } from "./shown.js";
 
 /** The maximum number of trees that the text output lists. `--json` lists all trees. */
 const TREES_MAX = 5;
-/** Shown to non-administrators instead of "none": a parent tree may have captures or alarms that they may not see. */
+/**
+ * The text that a non-administrator gets if no capture or no alarm is found. A plain "none" could be false, because the
+ * service hides the captures and alarms of a parent tree that the caller may not read.
+ */
 const NONE_SEEN = "none that you may see";
 
 interface Part {
@@ -34,8 +37,8 @@ const titled = (title: string, texts: readonly string[]): string[] =>
   texts.map((text, at) => (at === 0 ? title : "").padEnd(16) + text);
 
 /**
- * Collects all sections. A section that cannot be fetched is shown as "not known" and does not affect the exit code,
- * which comes from the comparison of the live tree with its history.
+ * Fetches all sections. A section that cannot be fetched is shown as "not known" instead of failing the command. The
+ * exit code of `status` does not depend on these sections (see status.ts).
  */
 export async function safetyOf(context: CommandContext, path: string): Promise<Part> {
   const notKnown: Record<string, string> = {};

@@ -14,7 +14,8 @@ export type KeepFlags = Readonly<Partial<Record<`keep${Capitalize<(typeof RULES)
 /** The retention rules from the `--keep-*` options. Undefined if none is given. */
 export function keepOf({ keepLast, keepHourly, keepDaily, keepWeekly, keepMonthly }: KeepFlags) {
   const keep = { last: keepLast, hourly: keepHourly, daily: keepDaily, weekly: keepWeekly, monthly: keepMonthly };
-  // Clamp each count to int32. The service enforces a far lower limit, and its error states that limit.
+  // Clamp each count so that it fits the request's int32 field. This hides no mistake: the service's own limit is far
+  // lower, so it still rejects the clamped count, with an error that states the limit.
   const given = Object.entries(keep).flatMap(([rule, count]) => (count ? [[rule, Math.min(count, 2 ** 31 - 1)]] : []));
   return given.length > 0 ? (Object.fromEntries(given) as ScheduleOptions["keep"]) : undefined;
 }

@@ -18,7 +18,10 @@ export function spaceText({ neededBytes, freeBytes }: CaptureRoom): string {
   return neededBytes > freeBytes ? `${text}, so it may stop early, before the volume is full` : text;
 }
 
-/** `name` is a string, or base64 if it is not UTF-8. When `name` is present, `path` is its parent directory. */
+/**
+ * The JSON form of an entry that a capture could not store. Usually `path` is the entry's path. If the entry has no
+ * valid path, `path` is its parent directory and `name` is its name: a string, or base64 if it is not UTF-8.
+ */
 export const problemDocument = ({ path, name, reason, skipped }: CaptureProblem) => ({
   path,
   ...(name.length > 0 && { name: textOfName(name) ?? { base64: Buffer.from(name).toString("base64") } }),

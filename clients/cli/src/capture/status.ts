@@ -16,7 +16,10 @@ import { unsteadyDocument } from "../unsteady.js";
 import { safetyOf, withHint } from "./safety.js";
 import { entries, problemDocument, problemLine, spaceDocument, spaceText, treeText } from "./shown.js";
 
-/** The maximum number of lines for each entry state in text output, unless `--all` is given. */
+/**
+ * The maximum number of entries that the text output lists per state (unprotected, changed or deleted), unless `--all`
+ * is given.
+ */
 const LINES_MAX = 20;
 
 export interface StatusFlags extends ExcludeFlags {
@@ -41,13 +44,14 @@ export async function status(context: CommandContext, typed: string | undefined,
   const { entriesExamined, entriesFailed, entriesSkipped, room, gone, storedExclude } = summary;
   const differing = differingIn(summary);
   const unlisted = differing + entriesFailed + entriesSkipped - listed;
-  // A replica before version 0.5 does not set `protection`, so the verdict is then derived from the counts.
+  // `protection` is the service's verdict on whether the history has the current state of every entry. A replica before
+  // version 0.5 does not set it, so the verdict is then derived from the counts.
   const isJudged = summary.protection !== Protection.UNSPECIFIED;
   const isProtected = isJudged ? summary.protection === Protection.COMPLETE : differing + entriesFailed === 0n && !gone;
   const command = `${output.proposal`capture ${path}`.slice(0, -1)}${excludeWords(flags)}\``;
   const safety = await safetyOf(context, path);
-  // After a capture has stored damaged files, the tree matches its history again and would be called "protected". That
-  // would mislead, so an open alarm is reported instead.
+  // An alarm means that a capture has found signs of damage, such as a mass deletion. Once the capture has stored the
+  // damaged state, the tree matches its history again. Calling it "protected" would mislead, so name the alarm instead.
   const verdict = summary.alarmOpen || safety.document.alarms?.length ? "has an open alarm" : "is protected";
   await output.item(
     {

@@ -2,7 +2,10 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Invocation } from "../invocation.js";
 import type { McpFlags } from "../mcp/server.js";
 
-/** The agent's name becomes a label value, and this is the service's length limit for those. */
+/**
+ * The maximum length of an agent's name. The name is stored as a label of each change, and this is the service's length
+ * limit for a label's value.
+ */
 const NAME_LENGTH_MAX = 256;
 
 /** Adds the command for agents. */
@@ -15,7 +18,7 @@ export function addAgents(program: Command, { connected }: Invocation): void {
     .option("--read-only", "offer no tool that changes a file")
     .action(
       connected(async (context, flags: McpFlags) => {
-        // Loaded here, so that other commands start without the SDK.
+        // Import the server lazily, so that other commands do not spend time loading the MCP SDK.
         const { serve } = await import("../mcp/server.js");
         await serve(context, flags);
       }),

@@ -82,8 +82,8 @@ export function addCapture(program: Command, invocation: Invocation): void {
 }
 
 /**
- * Parses `--every`. A number without a unit is rejected, because a user of cron would mean minutes, while other options
- * of this command read it as seconds.
+ * Parses `--every`. A number without a unit is rejected as ambiguous: a user of cron would mean minutes, but options
+ * such as --timeout read a bare number as seconds.
  */
 const interval = (text: string): number =>
   parseDuration(text, INTERVAL_MS_MIN, INTERVAL_MS_MAX, "a duration from 1s to 7d, as 10min, 1h30min, 1d");

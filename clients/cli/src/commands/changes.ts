@@ -63,7 +63,8 @@ const merging = (command: Command): Command =>
 /** Adds the commands that change files. */
 export function addChanges(program: Command, { connected, around }: Invocation): void {
   excluding(changing(program.command("put <local> [path]")))
-    // With --run, the path is the only operand.
+    // <path> is declared optional only because `put --run` takes a single operand. The usage line shows the normal
+    // form, which needs both operands.
     .usage("[options] <local> <path>")
     .description("write a file, a pipe, a device, stdin (-) or, with -r, a directory with all that is in it")
     .addOption(

@@ -57,7 +57,10 @@ const DEPENDENCES: readonly Dependence[] = [
   },
 ];
 
-/** Checks the command line before any action runs. `note` receives the UTC value of each time given in local time. */
+/**
+ * Installs hooks that check the command line before any action runs. For each time that the user typed without a time
+ * zone, `note` is called with a line that shows the time in UTC.
+ */
 export function checkCommandLine(program: Command, args: readonly string[], note: (line: string) => void): void {
   const typed = new Map<Option, Set<string>>();
   const watch = (_: Command, command: Command): void => {
@@ -91,8 +94,9 @@ function refuse(sentence: string): never {
 }
 
 /**
- * Rejects an option that has consumed the next option as its value. With an empty, unquoted `$GLOB`,
- * `--exclude $GLOB --dry-run` would otherwise not be a dry run.
+ * Rejects an option whose value is itself an option. For example, if `$GLOB` is empty, the shell turns
+ * `--exclude $GLOB --dry-run` into `--exclude --dry-run`. Commander would take `--dry-run` as the glob, and the command
+ * would make real changes.
  */
 function refuseSwallowed(args: readonly string[], options: readonly Option[]): void {
   const optionOf = (word = "") => options.find(({ long, short }) => word === short || word.split("=")[0] === long);
@@ -131,12 +135,12 @@ function refuseRepeated(option: Option): void {
 }
 
 /**
- * Rejects option values that are not UTF-8, such as an edit or a label, because encoding would alter them. An operand
- * that names a file may have any bytes.
+ * Rejects option values that are not valid UTF-8, such as the text of --edit or --label. They are sent as UTF-8, which
+ * would silently replace the invalid bytes. Operands are exempt on Linux, because a file name may have any bytes.
  */
 function refuseMisread(args: readonly string[], command: Command): void {
-  // Only on Linux can the command recover argument bytes that are not UTF-8. On other systems Node has already replaced
-  // them with U+FFFD, so look for that character.
+  // Node replaces invalid bytes in arguments with U+FFFD. On Linux, typed-words.ts recovers those bytes as lone
+  // surrogates, which `isWellFormed` detects. On other systems the bytes are lost, so look for U+FFFD.
   const isMisread = (word: string): boolean =>
     process.platform === "linux"
       ? !word.isWellFormed() && !command.args.includes(word)

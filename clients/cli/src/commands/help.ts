@@ -1,4 +1,7 @@
-/** `safefile --help` shows the daily commands on one screen, `help --all` all of them, and `help COMMAND` one. */
+/**
+ * Formats the help. `safefile --help` lists the most used commands on one screen, `safefile help --all` lists every
+ * command, and `safefile help COMMAND` explains a single command.
+ */
 import type { Command, Help } from "commander";
 import { CliError, EXIT, EXIT_CODES } from "../failure.js";
 import { shownName } from "../names.js";
@@ -14,7 +17,10 @@ const DAILY: Readonly<Record<string, readonly string[]>> = {
   Operate: ["jobs", "incidents", "report"],
 };
 
-/** Every command stands in one group. A summary has at most 49 characters, so that its line fits a terminal of 80. */
+/**
+ * The one-line summary of each command, grouped by the headings of `help --all`. A summary has at most 49 characters,
+ * so that its line fits a terminal of 80 columns.
+ */
 export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   Protect: {
     status: "tell whether a tree is safe",

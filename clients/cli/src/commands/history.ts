@@ -11,7 +11,10 @@ import { diff, pin, undelete, unpin } from "../revisions.js";
 import { parseKeepWithin } from "../when.js";
 import { identified, positive, whole } from "./options.js";
 
-/** Adds the commands about single revisions, and about which revisions stay. */
+/**
+ * Adds the commands that work on single revisions (diff, undelete, pin, unpin), and those that remove history
+ * (retention, prune, purge).
+ */
 export function addHistory(program: Command, { connected, around }: Invocation): void {
   const side = (text: string) => parseSide(text, around.now());
   program

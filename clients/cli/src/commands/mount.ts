@@ -40,8 +40,8 @@ export function addMount(program: Command, invocation: Invocation): void {
 }
 
 /**
- * Finds the mount program. The server's archive has it in `bin/`, and this bundle in `lib/cli/bundle/`. Other
- * installations use the PATH.
+ * Finds the mount program. In the server's release archive, the program is in `bin/` and this code is in
+ * `lib/cli/bundle/`, so a relative path leads to it. In any other installation it is looked up on the PATH.
  */
 function programFile(): string {
   const isInstalled = import.meta.url.endsWith("/lib/cli/bundle/commands/mount.js");

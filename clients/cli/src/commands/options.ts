@@ -13,7 +13,10 @@ export function identified(command: Command): Command {
   );
 }
 
-/** Adds --label and --lock-id. A command that makes several calls uses this, because it cannot take --request-id. */
+/**
+ * Adds --label and --lock-id, but not --request-id. This is for commands that make several calls, such as `deploy`: a
+ * request id is the idempotency key of a single call.
+ */
 export function labelled(command: Command): Command {
   return command
     .option("--label <key=value>", "stored with the revision; may be repeated", pair)

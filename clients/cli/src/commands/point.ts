@@ -27,7 +27,7 @@ export function atPoint(command: Command, around: { now(): Date }): Command {
     );
 }
 
-/** Undefined if the flags name no point. */
+/** Returns the past state that the flags select: a snapshot, an operation or a time. Undefined means the live files. */
 export function asOfFrom({ asOf, asOfOperation, snapshot }: PointFlags): AsOf | undefined {
   if (snapshot !== undefined) return { snapshot };
   return asOfOperation === undefined ? asOf : { operation: asOfOperation };

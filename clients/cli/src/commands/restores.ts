@@ -94,7 +94,10 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .action(connected(undo));
 }
 
-/** Parses `key=value` like `pair`, but rejects every repeated key, because a change has only one value per label. */
+/**
+ * Parses one `--label key=value` of `undo`, and rejects a key that was given before. `undo` selects the changes that
+ * have all given labels, and a change has only one value per key, so two values could match nothing.
+ */
 function distinctPair(text: string, before: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
   const labels = pair(text, before);
   if (Object.keys(labels).length > Object.keys(before).length) return labels;

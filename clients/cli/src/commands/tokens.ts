@@ -5,7 +5,10 @@ import type { CreateFlags, RevokeFlags, TokenFlags } from "../tokens/tokens.js";
 import { parseEnd } from "../when.js";
 import { repeated } from "./options.js";
 
-/** The path to which `safefile-server init` writes the identity file in the setup of docs/production.md. */
+/**
+ * The default of --identity-file, the file that lists the hashes of all valid tokens.
+ * `safefile-server init /etc/safefile` creates it at this path.
+ */
 const IDENTITY_FILE = "/etc/safefile/identities.yaml";
 /**
  * Global options that `token` rejects. A user who gives them expects `token` to call a replica or to write the token
@@ -56,7 +59,10 @@ export function addTokens(program: Command, invocation: Invocation): void {
     .action(async (name: string, flags: RevokeFlags) => await (await tokens()).revokeToken(invocation, name, flags));
 }
 
-/** Converts `--expires` to the format of the identity file, in which a date without a time is in UTC. */
+/**
+ * Converts the value of `--expires` to the form that the identity file stores. A bare date stays as it is, and means
+ * midnight UTC. Any other value becomes a UTC timestamp.
+ */
 function expiry(text: string, now: Date): string {
   const isDay = /^\d{4}-\d\d-\d\d$/.test(text);
   const end = parseEnd(isDay ? `${text}T00:00Z` : text, now);

@@ -7,7 +7,10 @@ import { sync } from "../sync/sync.js";
 import { cancelTreeJob, treeJobs, watchTreeJob } from "../tree-jobs.js";
 import { excluding, identified, labelled, positive } from "./options.js";
 
-/** Adds the commands that make a tree of the volume equal to a local one, and those for jobs in batches. */
+/**
+ * Adds `sync`, `deploy` and `releases`. Also adds the commands that list, watch and cancel the jobs which `mv`, `rm`
+ * and `cp` start with --in-batches.
+ */
 export function addTrees(program: Command, { connected }: Invocation): void {
   compared(identified(program.command("sync <local> <path>")))
     .description("make a directory equal to a local one, in one transaction; sends only what differs")

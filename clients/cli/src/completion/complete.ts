@@ -10,13 +10,16 @@ import { quotedForBash, type TypedLine, typedLine } from "./typed-line.js";
 /** The deadline for fetching candidates. It is short, because the user is waiting at the prompt. */
 const LIST_MS_MAX = 2_000;
 /**
- * Placeholders in the help, such as `<file>`, whose values are completed as local files. Those in SNAPSHOTS are
- * completed as snapshot names.
+ * Completion chooses candidates by the placeholder of an argument or option, such as `file` in `--ca <file>`. The
+ * placeholders in LOCAL take local file names, and those in SNAPSHOTS take snapshot names.
  */
 const LOCAL = new Set(["local", "file", "dir", "edits"]);
 const SNAPSHOTS = new Set(["snapshot", "snapshots", "point"]);
 
-/** What is expected at the cursor: one of `choices`, or a value of the kind that the placeholder `name` denotes. */
+/**
+ * What can be typed at the cursor. `choices` is a fixed list of words. `name` is the placeholder of the expected value,
+ * such as `path` or `file`.
+ */
 interface Slot {
   readonly name?: string;
   readonly choices?: readonly string[];
@@ -27,8 +30,9 @@ interface Slot {
 /**
  * `__complete LINE [PIECE]`: prints the completion candidates for LINE, the command line up to the cursor.
  *
- * Bash replaces only the part of a word after `:`, `=` or a quotation mark, and does not quote what it inserts. So the
- * bash script passes that part as PIECE, and receives quoted replacements for just that part.
+ * Only the bash script passes PIECE. It is the end of the current word that bash will replace, which begins after the
+ * last `:`, `=` or opening quote. For `--to=te`, PIECE is `te`. Each candidate is then printed as a replacement for
+ * PIECE alone, and is shell-quoted, because bash inserts it as it is.
  */
 export async function complete(program: Command, invocation: Invocation, [text = "", piece]: string[]): Promise<void> {
   const line = typedLine(text);
@@ -49,7 +53,7 @@ export async function complete(program: Command, invocation: Invocation, [text =
 function slotOf(program: Command, { words, current }: TypedLine): Slot {
   const operands: string[] = [];
   let command: Command | undefined = program;
-  // `jobs` alone is `jobs list`.
+  // `jobs` without a subcommand runs its first subcommand, `list`, so offer the options of `list`.
   const own = () => (command?.name() === "jobs" ? command.commands[0] : command)?.options ?? [];
   const options = () => [...(command === program ? [] : own()), ...program.options];
   const withValue = (flag: string) => options().find((each) => each.required && [each.long, each.short].includes(flag));
@@ -102,8 +106,9 @@ async function snapshotsOf(program: Command, invocation: Invocation, words: read
 }
 
 /**
- * Applies the global options of the typed line, and returns whether completion may call the service. Returns false if
- * the token would come from an external command, because the Tab key must not start a login.
+ * Parses the global options in `words`, such as --address, and returns whether completion may call the service. It may
+ * not if the access token comes from an external command. That command could start an interactive login, which must not
+ * happen on the Tab key.
  */
 async function mayCall(program: Command, invocation: Invocation, words: readonly string[]): Promise<boolean> {
   program.parseOptions(words.filter((word) => word !== "--version" && word !== "-V"));

@@ -13,8 +13,9 @@ const SHOWN_MAX = 5;
 const CEPH_TYPES = [0xc36400, 0x65735546];
 
 /**
- * Finds rename boundaries: directories into which no file can be renamed from `.safefile`, such as other mounts and
- * quota projects. The check only reads, because a trial rename would change the directories' times.
+ * Finds directories into which no file can be renamed from `.safefile`, such as other mounts and quota projects. A
+ * replica stages each write in `.safefile` and renames it into place, so writes fail there. The check only reads
+ * attributes, because a trial rename would change the modification times of the user's directories.
  */
 export const renameBoundaries: Check = {
   name: "rename-boundaries",
@@ -27,7 +28,8 @@ export const renameBoundaries: Check = {
     for (let at = 0; at < directories.length && isRead; at += BATCH)
       isRead = await read(scratch.dir, directories.slice(at, at + BATCH), found);
     const probed = `${isWhole ? "" : "the first "}${directories.length} directories`;
-    // A directory below a boundary inherits it, and needs no line of its own.
+    // Report only the topmost directories. Subdirectories inherit their parent's quota project or encryption, and would
+    // repeat the same finding.
     const tops = [...found].filter(([directory]) => !found.has(path.dirname(directory)));
     if (tops.length > 0) {
       const named = tops.slice(0, SHOWN_MAX).map(([at, why]) => `${path.relative(scratch.volume, at)} (${why})`);
@@ -68,8 +70,9 @@ const outputOf = (program: string, words: readonly string[]): Promise<string | u
   );
 
 /**
- * Adds to `found` each directory whose quota project or encryption differs from that of the scratch directory `own`.
- * `own` stands in for `.safefile`, since both are created in the volume's root. Returns false if `lsattr` is missing.
+ * Adds to `found` each directory that is in another quota project than `own`, or that is encrypted while `own` is not.
+ * `own` is the doctor's temporary directory. It stands in for `.safefile`, which may not exist yet, because both
+ * inherit their attributes from the volume's root. Returns false if `lsattr` is not installed.
  */
 async function projects(own: string, directories: readonly string[], found: Map<string, string>): Promise<boolean> {
   const output = await outputOf("lsattr", ["-dp", own, ...directories]);

@@ -28,7 +28,8 @@ export const fail = (seen: string, follows: string): Finding => ({ result: "fail
 const CHECK_MS_MAX = 60_000;
 
 /**
- * Runs a check. An error or a timeout counts as a failed check, because the volume did not show what Safefile needs.
+ * Runs a check. An error or a timeout counts as a failed check, because the property that Safefile needs was not
+ * confirmed.
  */
 export async function examine(check: Check, scratch: Scratch, msMax = CHECK_MS_MAX): Promise<Examined> {
   const follows = "Safefile needs this. Do not use the directory as a volume before this check succeeds.";

@@ -60,7 +60,8 @@ export const clockSkew: Check = {
     await disk.writeFile(file, "");
     const afterMs = Date.now();
     const fileMs = Number((await disk.stat(file, { bigint: true })).mtimeNs / NS_PER_MS);
-    // A time between the start and the end of the write shows no skew.
+    // If the clocks agree, the file's mtime lies between `beforeMs` and `afterMs`. The skew is its distance from that
+    // interval.
     const skewMs = fileMs < beforeMs ? fileMs - beforeMs : Math.max(0, fileMs - afterMs);
     const seen = `the volume's clock is ${Math.abs(skewMs)} ms ${skewMs < 0 ? "behind" : "ahead of"} this host's`;
     return Math.abs(skewMs) > SKEW_MS_MAX

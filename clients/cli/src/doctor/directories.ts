@@ -4,8 +4,9 @@ const RIVALS = 8;
 const ROUNDS = 25;
 
 /**
- * Checks two properties: exactly one of several concurrent mkdirs succeeds, and rmdir fails while a file in the
- * directory is being renamed. Replicas rely on both to keep at most one ownership record (baton) per path.
+ * Checks two properties: exactly one of several concurrent mkdirs succeeds, and rmdir never finds a directory empty
+ * while its only file is being renamed within it. A path's ownership record (baton) is such a file in a directory of
+ * its own. Without these properties, a path could get a second baton or lose the one that is in use.
  */
 export const directoryExclusive: Check = {
   name: "directory-exclusive",

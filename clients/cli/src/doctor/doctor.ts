@@ -56,7 +56,8 @@ export async function doctor(dir: string, output: Output, checks: readonly Check
   for (const check of checks) {
     const examined = await examine(check, scratch);
     found.push(examined);
-    // People see each result as it comes, because a check may take a second.
+    // In text mode, print each result at once, because a check may take a second. With --json, all results are printed
+    // as one document at the end.
     if (!output.json) await show(examined, output);
   }
   const number = (result: Verdict) => found.filter((examined) => examined.result === result).length;

@@ -34,8 +34,8 @@ const RISKS: readonly (readonly [RegExp, string])[] = [
 interface Advice {
   readonly type: RegExp;
   /**
-   * Recommended mount options for a volume shared by several hosts. A recommendation is not shown if one of the current
-   * mount options matches `set`.
+   * The mount options that are recommended if several hosts share the volume. `set` matches the mount options that
+   * already satisfy a recommendation, which is then not shown.
    */
   readonly options: readonly { readonly option: string; readonly set?: RegExp; readonly why: string }[];
   /** Further advice. */
@@ -99,7 +99,8 @@ export function judge({ point, type, source, options }: Mount): Finding {
   }
   const risks = RISKS.filter(([pattern]) => options.some((option) => pattern.test(option))).map(([, risk]) => risk);
   const change = risks.length > 0 ? [`Change the mount options: ${risks.join("; ")}.`] : [];
-  // NFS 4.2 is tested, but still gets a warning, because this host cannot see the server's export options.
+  // NFS 4.2 is tested, so it does not get the "not tested" sentence below. It still ends with a warning, the text in
+  // ADVICE, because this host cannot see whether the server exports with `sync`.
   const isTestedNfs = type === "nfs4" && options.includes("vers=4.2");
   if (type === "overlay")
     change.push("An overlay copies files on their first change; use a directory of a real file system.");

@@ -7,7 +7,10 @@ export interface ReaderReport {
   readonly reads: number;
   /** Reads that found no file. */
   readonly missing: number;
-  /** Reads of a file that the file server dropped when it was replaced. */
+  /**
+   * Reads that failed because the file server had already deleted the replaced file: ESTALE, or ENOENT after a
+   * successful open.
+   */
   readonly dropped: number;
   /** Reads that failed for any other reason, and what the first of them said. */
   readonly failed: number;

@@ -84,7 +84,7 @@ class Rehearsal {
   private async fill(handle: FileHandle, content: Buffer): Promise<void> {
     await handle.write(content, 0, content.length, 0);
     const { uid, gid } = await handle.stat();
-    // A replica tolerates EPERM from chown, and then remains the file's owner.
+    // Ignore EPERM, as a replica does. If a replica may not chown a file, it keeps the file under its own user.
     await handle.chown(uid, gid).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== "EPERM") throw error;
     });
@@ -112,7 +112,10 @@ class Rehearsal {
     expect((await this.read(live)).equals(Buffer.from("new")), "it holds other bytes than were published");
   }
 
-  /** Several files are staged in a directory, whose rename commits them all. */
+  /**
+   * Imitates a transaction of several files. The files are staged in one directory, and the rename of that directory is
+   * the commit point. Each file is then renamed to its live path.
+   */
   private async commitSeveral(staged: string, live: string): Promise<void> {
     this.step = "committing several files by the rename of their directory";
     const committed = this.scratch.at(this.name, "committed", "several");

@@ -39,8 +39,8 @@ export const renameAtomic: Check = {
       );
     }
     // If the target of a rename is open on the same mount, the NFS client first moves the target aside ("silly
-    // rename"), so its name is briefly missing. This is only a warning, because a replica closes its own readers before
-    // it renames.
+    // rename"), so the name is briefly missing. A replica avoids this by closing its own descriptors of the file before
+    // it renames. Only other programs on the same mount can trigger it, so this is a warning and not a failure.
     if (torn === 0 && missing > 0 && (await disk.statfs(scratch.dir)).type === NFS) {
       return warn(
         seen,
@@ -68,7 +68,8 @@ export const renameAtomic: Check = {
 
 /**
  * Checks that a rename fails when its source is gone, and that exactly one of several concurrent renames of a file
- * succeeds. A replica relies on this to fence off a stale writer, by renaming that writer's staged file away.
+ * succeeds. Fencing relies on this. A writer commits by renaming its staged file into place, so another replica can
+ * stop it by renaming that file away first.
  */
 export const renameSource: Check = {
   name: "rename-source-gone",

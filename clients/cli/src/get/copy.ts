@@ -16,9 +16,9 @@ import { StagedFile } from "./staged-file.js";
 import { syncfs } from "./syncfs.js";
 
 /**
- * A download is staged under a temporary name, and must be flushed before it replaces an existing file. These constants
- * limit the number and the size of the staged files that wait for one shared flush. Waiting files take extra disk
- * space, and stay behind if the process is killed.
+ * A download is written under a temporary name, and must be flushed before it replaces an existing file. Such files are
+ * collected and flushed together, as soon as their number or total size reaches these limits. The limits exist because
+ * the temporary files take extra disk space, and stay behind if the process is killed.
  */
 const WAITING_MAX = 1000;
 const WAITING_BYTES_MAX = 128 * 1024 * 1024;
@@ -54,7 +54,10 @@ export interface Arriving {
  * the rename, so a power cut cannot lose both versions. Everything else is flushed by `finish` at the latest.
  */
 export class Copy {
-  /** The paths that are finished. The value is the size, for a file that was written. */
+  /**
+   * The volume paths that have been handled. The value is the file's size if a file was written, and undefined
+   * otherwise.
+   */
   readonly #done = new Map<string, number | undefined>();
   /** Local directories that could not be created. The entries below them, which arrive later, are skipped. */
   readonly #missing = new Set<string>();
@@ -171,7 +174,8 @@ export class Copy {
     this.#waitingBytes = 0;
     if (waiting.length === 0) return;
     try {
-      // Force a new flush. A flush that is already running may have begun before the last waiting file was written.
+      // Clear `#isFlushed`, so that `#flush` does not return early. `#flush` sets that flag when it starts, so the flag
+      // may stem from a concurrent flush that has not finished yet.
       this.#isFlushed = false;
       await this.#flush();
     } catch (error) {
@@ -206,7 +210,11 @@ export class Copy {
     await this.#flush();
   }
 
-  /** Also after a failure. It follows the last flush, which has to open directories. */
+  /**
+   * Sets the final modes of the directories that were kept accessible to their owner during the copy, deepest first.
+   * Call this even if the copy has failed. It must come after the last flush, which opens directories and may be unable
+   * to under their final modes.
+   */
   async setFinalModes(): Promise<void> {
     const failures = new Map<string, unknown>();
     for (const [into, mode] of [...this.names.finalModes].reverse())

@@ -6,9 +6,15 @@ const MODE_DEFAULT = 0o644;
 export interface Entry {
   readonly path: string;
   readonly type: "file" | "directory" | "symlink" | "other";
-  /** The mode for the local copy, adjusted for the fact that the copy gets no ACL. */
+  /**
+   * The mode for the local copy. It can be narrower than the mode on the volume: the copy gets no ACL, and nobody may
+   * gain a permission that the ACL denied.
+   */
   readonly mode: number;
-  /** The entry has attributes that the copy does not get. */
+  /**
+   * Whether the entry has ACLs, extended attributes, or setuid, setgid or sticky bits. The local copy does not get
+   * these.
+   */
   readonly isStripped?: boolean;
   readonly ownership?: Pick<FileInfo, "uid" | "gid" | "selinuxType"> | undefined;
   readonly sizeBytes: number;

@@ -23,7 +23,10 @@ const TYPES: Readonly<Record<string, Entry["type"]>> = { 0: "file", 1: "file", 2
 const RECORDS_BYTES_MAX = 1024 * 1024;
 
 export interface ExportedEntry extends Entry {
-  /** In hexadecimal. A file without a revision has none. */
+  /**
+   * The SHA-256 of the content, in hexadecimal. Undefined if the service has no stored digest, as for a file that
+   * another program wrote and that is not in the history yet.
+   */
   readonly sha256: string | undefined;
   /** For a hard link: the path of the earlier entry that it links to. */
   readonly hardLinkOf: string | undefined;
@@ -39,7 +42,10 @@ export class ExportReader {
   #paddingBytes = 0;
   hasEnded = false;
 
-  /** Yields each entry, then exactly `sizeBytes` bytes of content. Throws NoExportError. */
+  /**
+   * Parses the next chunk of the archive. Yields each entry, followed by its content in one or more buffers, which may
+   * continue in later calls. Throws NoExportError if the data is not in the format of ExportTree.
+   */
   *take(chunk: Uint8Array): Generator<ExportedEntry | Uint8Array> {
     const data = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
     let rest = this.#held.length > 0 ? Buffer.concat([this.#held, data]) : data;

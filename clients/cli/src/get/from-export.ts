@@ -21,8 +21,9 @@ export async function fromExport({ client, output, signal }: CommandContext, cop
       signal,
     });
     copy.report.losses.defaults = download.defaultOwnership;
-    // "Unsteady" files changed while they were captured, and each needs a warning. The export names only the first few.
-    // If there are more, fall back to the listing, which marks all of them.
+    // "Unsteady" files changed while they were captured, and the user must be warned about each of them. The export
+    // reports their number, but names only the first few. If there are more, return false: the caller then lists the
+    // tree, and a listing flags every such file.
     if (download.unsteady.count > download.unsteady.paths.length) return false;
     output.pointNote(download.pointNote);
     return (await new Unpacking(copy, download).run()) && download.warnings.length === 0;
@@ -88,8 +89,9 @@ class Unpacking {
   }
 
   /**
-   * Writes to the current file, and checks its SHA-256 after the last byte. A file without a digest in the archive is
-   * accepted, because the replica sends the last byte only after it has verified the whole content.
+   * Writes to the current file, and checks its SHA-256 after the last byte. If the archive has no digest for the file,
+   * the arrival of the last byte suffices: the replica holds that byte back until it has verified the whole content
+   * itself.
    */
   async #write(data: Uint8Array): Promise<void> {
     const open = this.#open;

@@ -21,7 +21,10 @@ export async function fromListing(view: View, copy: Copy, parallel: number): Pro
     if (!isExcluded(relativeOfLeftOut(entry, from), entry.type === FileType.DIRECTORY)) leftOut.push(leftOutOf(entry));
   };
   const files: WithLocalPath<Listed>[] = [];
-  /** For each `hardLinkId`, a path that has been copied already. */
+  /**
+   * Paths that are hard links to the same file have the same `hardLinkId`. This maps each id to a path that has been
+   * copied already, to which the other paths can be linked.
+   */
   const firstNames = new Map<string, string>();
   for await (const info of view.list(from, true, onLeftOut)) {
     if (info.path === from) throw new CliError(`${from} was no directory then; get it without -r.`, EXIT.usage);
@@ -66,7 +69,10 @@ export async function fromListing(view: View, copy: Copy, parallel: number): Pro
   await eachParallel(further, parallel, get);
 }
 
-/** Downloads one file. Returns true if that succeeded and its `hardLinkId` is still the listed one. */
+/**
+ * Downloads one file. Returns whether other paths with the same `hardLinkId` may be linked to this copy. They may not
+ * if the download failed, or if the file's `hardLinkId` has changed since the listing.
+ */
 async function read(view: View, copy: Copy, file: WithLocalPath<Listed>, onBytes: (bytes: number) => Promise<void>) {
   let arriving: Arriving | undefined;
   let isListed: boolean;
@@ -90,8 +96,9 @@ async function read(view: View, copy: Copy, file: WithLocalPath<Listed>, onBytes
 }
 
 /**
- * Gets an entry's permissions by a stat, because a listing does not show ACLs. If the stat fails, assumes an ACL and
- * drops the group's permissions, so that the copy grants no more than the original.
+ * Gets an entry's permissions by a stat, because a listing does not show whether the entry has an ACL. With an ACL, the
+ * group bits of the mode are the ACL's mask, and may exceed what the group is allowed. So if the stat fails, the group
+ * bits are dropped to be safe.
  */
 async function rightsAt(view: View, info: FileInfo): Promise<Rights> {
   try {

@@ -3,10 +3,15 @@ import path from "node:path";
 import { onDisk } from "../names.js";
 import { removeAbandoned } from "../staged-names.js";
 
-/** The owner has these rights to a directory while the command fills it. */
+/**
+ * The owner's rwx bits. A local directory keeps them while `get -r` writes into it, even if its final mode lacks them.
+ */
 export const OWNER = 0o700;
 
-/** An answer without a mode has 0, which must not lock the owner out of the copy. */
+/**
+ * The service reports mode 0 if it has no mode for a directory. Use 0700 then, because mode 0 would lock the user out
+ * of the local copy.
+ */
 const knownMode = (mode: number): number => mode || OWNER;
 
 /**
@@ -28,9 +33,9 @@ export function foundAt(local: string) {
 }
 
 /**
- * Checks the local paths that `get -r` writes. Their names come from the volume, where other users chose them. So the
- * command neither follows nor replaces a local link, pipe or device. Only `root`, the destination directory, may be a
- * link, because the user named it.
+ * Creates and checks the local paths that `get -r` writes. Their names come from the volume, so another user could
+ * choose a name that hits a local symbolic link, pipe or device. The command therefore neither writes through such an
+ * entry nor replaces it with a file. Only `root`, the destination directory, may be a link, because the user named it.
  */
 export class LocalNames {
   /**
@@ -40,12 +45,21 @@ export class LocalNames {
   readonly #directories = new Map<string, "new" | "found">();
   /** The local paths that this command has written, keyed by `foldedName`. */
   readonly #written = new Map<string, string[]>();
-  /** A directory of each file system below the root, by device. */
+  /**
+   * Maps the device number of each file system that the copy writes to, to one directory on it. `Copy` flushes each
+   * file system through that directory.
+   */
   readonly fileSystems = new Map<number, string>();
-  /** The modes that lack a right of the owner, and so are set last. A directory comes before those below it. */
+  /**
+   * The final mode of each directory whose mode lacks one of the owner's rwx bits. Such a mode could block the copy, so
+   * `Copy` sets it only at the end. Parents come before their subdirectories.
+   */
   readonly finalModes = new Map<string, number>();
 
-  /** `root` must exist, and be normalized like a result of `path.dirname`. */
+  /**
+   * `root` must exist. It must be in the form that `path.dirname` returns, because `linkAt` walks upwards until a path
+   * equals `root`.
+   */
   constructor(
     private readonly root: string,
     isNew: boolean,
@@ -61,7 +75,11 @@ export class LocalNames {
     return above ?? (foundAt(directory)?.isSymbolicLink() ? directory : undefined);
   }
 
-  /** A new directory gets the mode. One that exists loses the bits of 0755 that the mode lacks. */
+  /**
+   * Creates a directory with `reportedMode`, its mode on the volume. If the directory exists, its mode is only
+   * narrowed: each bit of 0755 that `reportedMode` lacks is cleared. So private files do not become readable through
+   * it.
+   */
   makeDirectory(local: string, reportedMode: number): void {
     const mode = knownMode(reportedMode);
     this.checkCollisions(local);
@@ -70,7 +88,10 @@ export class LocalNames {
     this.add(local);
   }
 
-  /** Creates the parent of `local`, because a listing omits directories that the caller may only traverse. */
+  /**
+   * Creates the parent directory of `local` if it has not been seen yet. That happens because the service can list a
+   * file without its parent, if the caller may only traverse the parent.
+   */
   makeParent(local: string): void {
     const parent = path.dirname(local);
     if (!this.#directories.has(parent))
@@ -85,7 +106,10 @@ export class LocalNames {
     throw new NameTaken(`${local} is ${what}; remove it, or get this file by itself`);
   }
 
-  /** Throws NameTaken if `local` was written under another name, as on a file system that ignores case. */
+  /**
+   * Throws NameTaken if `local` is the same file as another path that this command has written. For example, `a` and
+   * `A` are one file on a file system that ignores case.
+   */
   checkCollisions(local: string): void {
     for (const collision of this.#written.get(foldedName(local)) ?? []) {
       const [one, other] = collision === local ? [] : [foundAt(collision), foundAt(local)];
@@ -99,7 +123,11 @@ export class LocalNames {
     this.#written.set(folded, [...(this.#written.get(folded) ?? []), local]);
   }
 
-  /** Makes a directory ready for entries. One of another user keeps the rights of its owner. */
+  /**
+   * Prepares a directory for writing. `finalModeOf` computes its final mode from its current mode. The bits for group
+   * and others are applied at once. If this user owns the directory, the owner's bits are rwx until the copy ends (see
+   * `finalModes`); otherwise they are left unchanged.
+   */
   #prepare(directory: string, isNew: boolean, finalModeOf = (now: number) => now): void {
     const { dev, mode, uid } = statSync(onDisk(directory));
     this.#directories.set(directory, isNew ? "new" : "found");

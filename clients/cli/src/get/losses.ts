@@ -2,11 +2,14 @@ import type { Download } from "@safefile/client";
 import { hasChosenOwner, type Uncopied, withoutZeros } from "@safefile/client/internal/sync/uncopied";
 import type { Rights } from "./entry.js";
 
-/** Counts the entries whose local copies lack an attribute or their owner. */
+/**
+ * Counts the entries for which `get` could not reproduce the owner, or an attribute such as an ACL. An owner or SELinux
+ * label counts as lost only if it differs from the volume's default (`defaults`).
+ */
 export class Losses {
   /**
-   * Counts of entries, grouped by mode and ownership. The groups are compared with the volume's default ownership
-   * (`defaults`) only at the end, because that is not known before the first download.
+   * The number of entries for each combination of mode and ownership. `add` cannot yet decide what is lost, because
+   * `defaults` arrives only with the first download. So `counts` decides that at the end, per group.
    */
   readonly #groups = new Map<string, Rights & { count: number }>();
 

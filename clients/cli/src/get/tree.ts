@@ -43,9 +43,9 @@ export async function getTree(
   const isNew =
     (await mkdir(onDisk(local), { recursive: true, mode: isDirectory ? rightsOf(top).mode | OWNER : 0o777 })) !==
     undefined;
-  // `root` must equal the `path.dirname` of its entries, so `local` is normalized in the same way. If `local` has ".."
-  // after a symbolic link, `root` may differ from the directory that was just created. So a path with ".." is never
-  // treated as a new, empty directory.
+  // Normalize `local` by the same functions that later compute the parents of entries, because LocalNames compares
+  // those parents with `root` as strings. `path.join` removes ".." textually, so for `link/../out` the result is not
+  // the directory that mkdir has just created. `isNewRoot` below is therefore false for any path with "..".
   const root = path.dirname(path.join(local, "entry"));
   const report = new Report(context, from, links);
   if (isNew && top) report.losses.add(rightsOf(top));
@@ -96,8 +96,9 @@ async function topOf(view: View, from: string): Promise<FileInfo | undefined> {
 }
 
 /**
- * Whether the state of every path is certain, as it is in the live tree and in a complete snapshot. At other points in
- * the past, paths can have warnings. The export does not report those, so the tree must be listed, too.
+ * Whether the service knows the requested state of every path for certain. That holds for the live tree and for a
+ * complete snapshot. For any other past state, the service may have warnings about single paths. Only a listing returns
+ * those warnings, so the caller must then list the tree in addition to exporting it.
  */
 async function hasNoDoubts({ client, signal }: CommandContext, flags: PointFlags): Promise<boolean> {
   const asOf = asOfFrom(flags);

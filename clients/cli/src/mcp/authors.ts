@@ -5,7 +5,7 @@
 import { FileType, isReason, type RestoreItem, type Revision, RevisionKind } from "@safefile/client";
 import type { AgentContext } from "./tool.js";
 
-/** Beyond this many revisions of a path, the author is treated as unknown. */
+/** The maximum number of revisions that are read for one path. Older changes are attributed to an unknown author. */
 const REVISIONS_MAX = 2_000;
 const MOVES_MAX = 100;
 const PAGE_SIZE = 50;
@@ -13,7 +13,10 @@ const PAGE_SIZE = 50;
 const PROGRAM = "another program";
 const UNKNOWN = "an unknown caller";
 
-/** Names the author in the same words as the service's undo does. */
+/**
+ * Returns the name of a revision's author, such as `agent=NAME` or "another program". The service uses the same names
+ * in the messages of an undo.
+ */
 function authorOf({ kind, labels, identity, outside }: Revision): string {
   if (outside || kind === RevisionKind.EXTERNAL || kind === RevisionKind.EXTERNAL_DELETE) return PROGRAM;
   if (kind === RevisionKind.LOST) return UNKNOWN;
@@ -60,17 +63,19 @@ export async function lastOwnChange(context: AgentContext, path: string): Promis
 }
 
 /**
- * `item` is one path in the plan of a restore to `snapshot`. Returns the authors, other than this agent, whose changes
- * of that path the restore would revert.
+ * Returns the authors, other than this agent, whose changes would be reverted if `item` were restored. `item` is one
+ * path from the dry run of a restore to `snapshot`.
  */
 export async function otherAuthors(context: AgentContext, item: RestoreItem, snapshot: string): Promise<string[]> {
   const { client, signal } = context;
   const live = await client.stat(item.path, { signal }).catch(asMissing);
   const isDirectory = item.type === FileType.DIRECTORY;
-  // The author of a directory is not known. So a directory is checked only if restoring it would replace a file.
+  // Skip a directory, because the history does not reliably say who made it. The exception is that a file is now at its
+  // path (`live.etag` is set): the restore would replace that file, so its authors matter.
   if (isDirectory && !live?.etag) return [];
   const authors = new Set(live?.etag && live.revision === 0n ? [PROGRAM] : []);
-  // If the file is missing but its newest revision has content, another program deleted it.
+  // If no file is at the path, its newest revision should be a deletion, which has an empty etag. If it is not, another
+  // program has deleted the file without Safefile, and the loop counts that program as an author.
   let mustBeDeletion = !live?.etag;
   const open: { path: string; newest?: bigint; kept: bigint }[] = [
     { path: item.path, kept: isDirectory ? 0n : item.sourceRevision },
@@ -84,7 +89,9 @@ export async function otherAuthors(context: AgentContext, item: RestoreItem, sna
         authors.add(UNKNOWN);
         continue;
       }
-      // Stop at the newest change that left the path as the snapshot has it: with that content, or absent.
+      // `kept` is the path's revision in the snapshot, or 0 if the snapshot has no file there. Stop at a change that
+      // returned the path to that state, by restoring revision `kept` or by deleting the file. All older changes were
+      // already reverted by it.
       if (kept > 0n ? change.sourceRevision === kept : change.etag === "" && change.kind !== RevisionKind.LOST) break;
       authors.add(authorOf(change));
       // After a move, the authors under the file's former name are included, too.

@@ -55,8 +55,9 @@ export async function plannedWrite(context: AgentContext, { path: typed, text, e
 }
 
 /**
- * The file's text, or undefined if it cannot be read. The caller goes on without the text, because an agent may
- * overwrite its own file without read permission. If the file is missing, the write reports that.
+ * Returns the file's current text, or undefined if it cannot be read. Callers need the text only to keep its line
+ * endings or to show a diff, so they go on without it. For example, an agent without read permission may still
+ * overwrite a file that it wrote. If the file is missing, the write itself reports that.
  */
 export async function textIfReadable(context: AgentContext, path: string): Promise<string | undefined> {
   try {
@@ -88,8 +89,8 @@ export const patch = tool({
     const attempt = async () => {
       const { path, edits, condition } = await plannedPatch(context, input);
       const { file } = await client.patch(path, edits, { ...condition, labels, signal });
-      // Return the new etag only if the agent gave an etag. Otherwise the agent does not know the whole content, and
-      // the etag would let it overwrite text that it has not seen.
+      // An etag lets the agent overwrite the whole file with `write`. So return the new etag only if the agent passed
+      // the old one. Otherwise the patched file may contain changes of others that the agent has never read.
       return { path, revision: Number(file?.revision), etag: etag && file && seen.patched(path, etag, file.etag) };
     };
     return repeated(attempt, () => etag === undefined, signal);
@@ -103,7 +104,11 @@ export async function plannedPatch(context: AgentContext, { path: typed, edits, 
   return { path, edits: editsOf(live.text, edits), condition, old: live.text };
 }
 
-/** Retries after a failed precondition, if `mayRepeat` confirms that the agent gave no etag for that file. */
+/**
+ * Runs `attempt`, and retries it with a random backoff if another writer has changed a file meanwhile
+ * (PRECONDITION_FAILED). `mayRepeat` must return false if the agent itself supplied the failed etag, because a retry
+ * would fail in the same way.
+ */
 export async function repeated<T>(
   attempt: () => Promise<T>,
   mayRepeat: (conflict: SafefileError) => boolean,

@@ -52,9 +52,13 @@ export function filterOf(globs: readonly string[]): (relative: string) => boolea
   return (relative) => filters.some((matches) => matches(relative));
 }
 
-/** The part of a tree that a glob can match: its literal directory prefix, and whether it matches in subdirectories. */
+/**
+ * Returns what must be listed to find all matches of a glob: the directory before the first wildcard, and whether its
+ * subdirectories are needed. For example, `src/*.ts` gives `src`, not recursive.
+ */
 export function reachOf(glob: string): { directory: string; recursive: boolean } {
-  // With `|`, an alternative may have a different prefix, so none is extracted.
+  // In a glob such as `a/x|b/y`, the alternatives may begin with different directories. So keep a glob with `|` in one
+  // piece, which gives an empty `directory`.
   const names = glob.includes("|") ? [glob] : glob.split("/");
   const wild = names.findIndex((name) => /[*?[\]{}()"\\]/.test(name));
   const directories = names.splice(0, wild < 0 ? names.length - 1 : wild);

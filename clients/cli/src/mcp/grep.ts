@@ -126,7 +126,10 @@ class Search {
     }
   }
 
-  /** Returns the position to resume at if the answer is full. */
+  /**
+   * Adds the matches in one file to the answer. If the answer reaches its size limit, returns the position at which the
+   * next call resumes.
+   */
   private searchFile({ path }: FileInfo, { text, etag = "" }: TextFile, position: Position): Position | undefined {
     const { contextLines, filesOnly, limit } = this.input;
     const { key, inside } = this.walk.from;

@@ -16,8 +16,9 @@ export const adviceFor = (typed: unknown): string | undefined =>
     : undefined;
 
 /**
- * Throws if `typed` looks like a host path and its parent is missing, because the write would recreate the host's
- * directories in the volume. `/team/notes.md` is accepted if the volume has `team`.
+ * Checks the path of a new entry. Throws if `typed` looks like a host path and its parent directory is not in the
+ * volume. A write creates missing parents, so `/mnt/shared/a.md` would otherwise create `mnt/shared` inside the volume.
+ * `/team/notes.md` is accepted if the volume has `team`.
  */
 export async function checkNewPath({ client, signal }: CommandContext, typed: string, path: string): Promise<void> {
   if (typed.endsWith("/")) throw new CliError(`${typed} names a directory. Nothing was changed; add the file's name.`);

@@ -49,8 +49,9 @@ export class Job {
     try {
       return await new Job(this.context, restoreId, false).follow();
     } catch (error) {
-      // The job has started, but the message of a broken connection would claim that nothing was changed. So every
-      // error except a CliError is replaced.
+      // The job has started and continues on the server, even if watching it fails. The usual message for a broken
+      // connection says "Nothing was changed", which would be false here, so replace it. A CliError already describes
+      // the job's state, and is passed on.
       if (error instanceof CliError) throw error;
       throw new CliError(
         `The job ${restoreId} has begun, and its end is not known. It goes on when a replica runs; look at the files before you repeat it.`,
@@ -82,7 +83,8 @@ export class Job {
     const notListed = this.changeCount + this.counts.left + this.counts.failed - listed;
     return {
       complete: this.isComplete,
-      // `why` is needed only if the counts of left and failed paths do not explain the result.
+      // If the job is incomplete although no path was left unchanged or failed, the counts do not show the cause. Add
+      // the service's message in that case.
       ...(this.incomplete && this.counts.left + this.counts.failed === 0 && { why: this.incomplete.message }),
       ...this.counts,
       notListed: notListed || undefined,

@@ -53,14 +53,15 @@ export class LineEnds {
   }
 
   /**
-   * Adapts the line endings of `text`, which replaces a range of the file. An unchanged or modified line keeps its old
-   * ending, and a new line gets its neighbour's. An ending given with a CR is kept as it is.
+   * Converts the "\n" line endings in `text`, which replaces the range [start, end) of the file, to the endings that
+   * the file uses there. An unchanged or modified line keeps its old ending, and an inserted line gets the ending of
+   * its neighbour. Endings in `text` that already have a CR are not converted.
    */
   fitted(text: string, start: number, end: number): string {
     if (!this.file.includes("\r")) return text;
     const old = linesOf(this.file.slice(start, end), this.ending);
-    // The last line of the range has its ending after the range, so look for it there. At the end of the file there may
-    // be none; then use the file's last line ending.
+    // Splitting gives one ending fewer than lines, because the range's last line ends outside the range. Use the first
+    // line ending after the range for it. If there is none, use the file's last line ending.
     old.ends.push(this.file.slice(end).match(this.ending)?.[0] ?? this.file.match(this.ending)?.at(-1) ?? "\n");
     const { lines, ends } = linesOf(text, this.ending);
     const sources = new Set(old.ends).size > 1 ? sourcesOf(old.lines, lines) : [];
@@ -69,7 +70,10 @@ export class LineEnds {
   }
 }
 
-/** For each new line, the number of the old line that it repeats, replaces or follows. */
+/**
+ * For each of the new `lines`, returns the index of the `old` line whose ending it should get. That is the same line if
+ * it is unchanged, the line that it replaces if it is modified, and the preceding line if it is inserted.
+ */
 function sourcesOf(old: string[], lines: string[]): number[] {
   const changes = diffArrays(old, lines, { timeout: DIFF_MS_MAX });
   if (!changes) return lines.map((_, at) => Math.min(at, old.length - 1));

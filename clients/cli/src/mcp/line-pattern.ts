@@ -15,8 +15,9 @@ export interface Match {
 }
 
 /**
- * Writes a character as `\xNN`. Language models put a backslash before any punctuation, as other regex dialects allow.
- * JavaScript's Unicode mode rejects such escapes, so they are rewritten in this form.
+ * Returns the regex escape `\xNN` for a punctuation character. Language models often write escapes such as `\-` or
+ * `\"`, which other regex dialects allow but JavaScript's Unicode mode rejects. The constructor below replaces them
+ * with this form.
  */
 const coded = (character: string): string => `\\x${character.charCodeAt(0).toString(16)}`;
 

@@ -1,8 +1,9 @@
 import { CliError } from "../failure.js";
 
 /**
- * Prefixed to the etag that an agent gets when it has read only part of a file. The mark is part of the etag, and not
- * just kept in memory, because the MCP host may restart this process between calls.
+ * The prefix of an etag that an agent gets after reading only part of a file. The `write` tool rejects such an etag
+ * until the agent has read the rest. The prefix keeps that rule working if the MCP host restarts this process between
+ * calls, which loses the state of `Seen`.
  */
 const PART = "part:";
 /**

@@ -36,7 +36,10 @@ const CHANGES: Readonly<Record<string, Tool>> = {
   snapshot,
   restore,
 };
-/** Tools that only add. All other changing tools are marked destructive, so that the MCP host can ask its user. */
+/**
+ * The tools that only create something, and never overwrite or delete. All other tools in CHANGES are annotated as
+ * destructive, so that the MCP host can ask its user before it runs them.
+ */
 const ADDITIONS: ReadonlySet<Tool> = new Set([mkdir, snapshot]);
 /**
  * The size limit of an incoming MCP message; a longer message ends the connection. It leaves room for JSON escapes,

@@ -115,13 +115,15 @@ export const restore = tool({
     const labels = { ...context.labels, [RESTORE_LABEL]: randomUUID() };
     const options = { asOf: { snapshot: name }, tree: true, deleteExtra: true, exclude, labels, signal };
     const plan = await Job.plan(context, await client.startRestore(path, { ...options, dryRun: true }));
-    // Limit the size of the plan, because the authors of every change must be looked up before the MCP host times out.
+    // Limit the number of changes. The code below reads the history of every changed path to find its authors, and must
+    // finish before the MCP host times out the call.
     if (plan.changeCount > ITEMS_MAX)
       throw new CliError(
         `The restore has ${plan.changeCount} changes, and this tool takes ${ITEMS_MAX}. Nothing was changed; give a narrower path, or exclude.`,
       );
-    // Look up the authors after planning, so that no concurrent change is reverted unnoticed. A change from before the
-    // plan is seen here. A later change makes the job skip that path.
+    // Find out whose changes the restore would revert. Doing this after the dry run leaves no race. A change made
+    // before the dry run is found by this lookup. A change made after it is not reverted, because applying a plan skips
+    // every path that has changed since.
     const others = await othersIn(context, plan, name);
     const remarks = new Map([...others].map(([path, authors]) => [path, `changed by ${authors.join(", ")}`]));
     const unnamed = [...new Set([...others.values()].flat())].filter((each) => !alsoChangesOf.includes(each)).sort();

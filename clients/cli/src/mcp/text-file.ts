@@ -14,7 +14,10 @@ export const PART_BYTES_MAX = 50_000;
 export interface TextFile {
   /** With its byte-order mark and line ends as they are. */
   readonly text: string;
-  /** 0 for a live file that another program wrote. */
+  /**
+   * The revision number of this content. It is 0 if another program wrote the live file, and the history does not have
+   * that content yet.
+   */
   readonly revision: number;
   /** Set only for the live file, not for a past revision. */
   readonly etag?: string;
@@ -93,7 +96,11 @@ export function rangeOf(whole: string, offset: number, limitBytes: number): { st
   return { start, end };
 }
 
-/** The answer for a range of a text. A partial one is marked, and has `nextOffset` if it ends before `wantedEnd`. */
+/**
+ * Builds the fields of a tool's answer for the range [start, end) of `whole`. If the range is not the entire text, the
+ * answer has `partial`. If the range ends before `wantedEnd`, the answer also has `nextOffset`, at which the agent can
+ * continue.
+ */
 export function partOf(whole: string, { start, end }: { start: number; end: number }, wantedEnd = whole.length) {
   const text = whole.slice(start, end);
   if (text.length === whole.length) return { text };

@@ -47,7 +47,8 @@ export const defaulted = <T extends string | number | boolean>(schema: z.ZodType
 
 export const OFFSET = defaulted(z.int().min(0), 0).describe("The nextOffset of the answer before");
 /**
- * The argument that limits an answer's text, in bytes. Any character fits into the minimum, so paging always advances.
+ * The argument that limits the size of an answer's text, in bytes. Its minimum of 16 is enough for any single
+ * JSON-escaped character, so every page holds at least one character and paging always advances.
  */
 export const LIMIT = defaulted(z.int().min(16).max(PART_BYTES_MAX), PART_BYTES).describe(
   "The most bytes of text in the answer. Raise it only if long answers reach you uncut",

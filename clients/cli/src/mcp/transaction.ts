@@ -76,8 +76,9 @@ async function attempt(context: AgentContext, input: Input): Promise<Answer> {
     const { text } = preview;
     return { dryRun: true, changes: steps.length, ...partOf(text, rangeOf(text, input.offset, input.limit)) };
   }
-  // Return a single etag: all files of a transaction share it, and a list of hundreds would not fit into an answer. If
-  // the agent has read any of the files only in part, prefer the etag that is marked "part:".
+  // Return a single etag, because all files of one transaction get the same etag. `etagOf` prefixes it with "part:" for
+  // a file that the agent has not read completely (see seen.ts). Prefer that form if it occurs, so that the etag cannot
+  // be used to overwrite unread text.
   const etags = items.flatMap(({ file }, at) => (file && planned[at]?.etagOf?.(file)) ?? []);
   return { committed: true, changes: steps.length, etag: etags.find((each) => each.startsWith("part:")) ?? etags[0] };
 }

@@ -39,8 +39,8 @@ export const undo = tool({
 });
 
 /**
- * Reverts the whole operation or restore job that made `change`. The exception is a restore with `whole` false, which
- * is reverted only within the directory `change.path`.
+ * Reverts `change` together with the other changes of the same operation or restore job. If `change` was made by a
+ * restore job and `whole` is false, only the job's changes in the directory `change.path` are reverted.
  */
 async function undoCall(
   context: AgentContext,

@@ -15,7 +15,10 @@ export interface Position {
   readonly pageToken: string;
   /** The entry's path as a latin1 string, with one character per byte, so that strings compare in byte order. */
   readonly key: string;
-  /** Set to resume within a file: the index of the next line, and a digest that identifies the version it refers to. */
+  /**
+   * Set to resume within a file. `line` is the index of the next line to search. `digest` is a hash of the file's etag,
+   * which shows whether the file has changed since.
+   */
   readonly inside?: readonly [line: number, digest: string];
 }
 
@@ -37,7 +40,9 @@ export const digestOf = (text: string): string => createHash("sha256").update(te
 const orderOf = ({ key }: Position): string => key.replaceAll("/", "\0");
 
 /**
- * The part of a tree search that one tool call does. It can stop at any entry, and records the entries that it skips.
+ * Walks a tree for one call of the `glob` or `grep` tool. A large search takes several calls: each can stop at any
+ * entry, and returns a cursor from which the next call resumes. The walk also collects the entries that could not be
+ * searched.
  */
 export class Walk {
   readonly from: Position;
@@ -53,7 +58,8 @@ export class Walk {
     cursor: string,
   ) {
     const [position = ""] = cursor.split(".");
-    // A language model may miscopy the cursor. The checksum keeps such a mistake from skipping files.
+    // A cursor is `<position>.<checksum>`, as built by `sealed`. Verify the checksum: a language model may miscopy the
+    // cursor, and a wrong position would silently skip files.
     if (cursor !== "" && cursor !== this.sealed(position))
       throw new CliError("The cursor is not from this search. Copy it exactly, and leave the other arguments alone.");
     const [pageToken = "", key = "", inside] = cursor ? JSON.parse(Buffer.from(position, "base64url").toString()) : [];

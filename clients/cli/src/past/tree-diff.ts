@@ -16,8 +16,9 @@ export interface TreeDiffFlags {
 
 const OPERATION = /^[0-9A-HJKMNP-TV-Z]{26}\.\d+$/;
 /**
- * Unambiguous times: a time of day with an optional date, or a short duration such as `2h`. Other forms, such as a bare
- * date, may also be snapshot names.
+ * Matches the values of --from and --to that are always read as times: a time of day with an optional date, or a short
+ * duration such as `2h`. Other forms, such as a bare date, could also name a snapshot, so `pointOf` first looks for a
+ * snapshot of that name.
  */
 const TIME = /^\s*((\d{4}-\d\d-\d\d[Tt ])?\d\d?:\d|(\d+[smhdw])+( ago)?\s*$)/;
 const LETTERS: Readonly<Partial<Record<DiffKind, string>>> = {

@@ -16,20 +16,23 @@ export async function logAny(
 ): Promise<void> {
   const path = volumePath(typed);
   if (options.operations) {
-    // For a path that does not exist and has no history, `stat` throws the "not found" error.
+    // If no operation was found and the path is unknown, it is probably mistyped. Call `stat` only to make it throw the
+    // service's "not found" error.
     if ((await logTree(context, path, options)) === 0 && (await typeOf(context, path)) === "unknown")
       await context.client.stat(path, { signal: context.signal });
     return;
   }
   const type = options.revisions || options.follow !== undefined ? "file" : await typeOf(context, path);
-  // With --json, print the directory's own revisions if it has any, because scripts written for 0.2.0 expect them.
+  // Version 0.2.0 printed a directory's own revisions (its creation and removal), not the operations on the files below
+  // it. Scripts may rely on that, so with --json keep doing so if the directory has such revisions.
   const isAsReleased = type === "directory" && context.output.json && (await hasRevisions(context, path));
   if (type === "file" || isAsReleased) return await log(context, typed, options);
   const shown = await logTree(context, path, options).catch((error: unknown) => {
     // An older replica cannot list operations. Fall back to the directory's own revisions.
     if (path === "" || !(error instanceof SafefileError) || error.status !== "UNIMPLEMENTED") throw error;
   });
-  // For a path that does not exist and has no history, `log` throws the "not found" error.
+  // Fall back to the revision log in two cases: the replica cannot list operations (`shown` is undefined), or the path
+  // is unknown. In the second case, `log` throws the service's "not found" error.
   if (shown === undefined || (shown === 0 && type === "unknown")) await log(context, typed, options);
   else if (shown === 0) {
     const { output } = context;
@@ -38,8 +41,9 @@ export async function logAny(
 }
 
 /**
- * The type of the path, or its last type if it is deleted. Most errors give "file", because the log of a file will then
- * hit the same error and report it.
+ * Returns the type of the path, or its last type if it is deleted, or "unknown" if it neither exists nor has a
+ * revision. After most other errors it returns "file". The caller then runs `log`, which gets the same error and
+ * reports it.
  */
 async function typeOf({ client, signal }: CommandContext, path: string): Promise<"file" | "directory" | "unknown"> {
   if (path === "") return "directory";

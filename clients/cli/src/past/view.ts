@@ -44,7 +44,10 @@ export function viewOf({ client, output, signal }: CommandContext, flags: PointF
   };
 }
 
-/** Converts a path whose past state is unknown into an omitted entry, so that both are reported alike. */
+/**
+ * Converts a path for which the history cannot tell the past state into a LeftOutEntry, the type for entries that a
+ * live listing omits. Callers can then report both cases through the same `onLeftOut` callback.
+ */
 function leftOutOf({ path, note }: PathNote): LeftOutEntry {
   const at = path.lastIndexOf("/");
   const directory = path.slice(0, Math.max(0, at));

@@ -34,7 +34,8 @@ const counts = (of: Readonly<Record<string, bigint>> = {}): string =>
     .join(", ") || "none";
 
 /**
- * Names a replica by its address. Before 0.5.0 there is none, so use the host and the end of the process's unique id.
+ * Names a replica by its address. A replica before version 0.5.0 does not report its address, so it is named by its
+ * host and the last characters of its incarnation id.
  */
 const replicaName = ({ address, host, incarnation }: ReplicaReport): string =>
   address || `${host}/${incarnation.slice(-4)}`;

@@ -1,4 +1,7 @@
-/** Shows the progress, the notices and the failures of the library's transfers. */
+/**
+ * Connects the client library's tree transfers (sync, deploy and large transactions) to the command's output. It prints
+ * their progress and notices, and converts their errors.
+ */
 import { SafefileError, SyncError, type TreeStep } from "@safefile/client";
 import type { SyncContext } from "@safefile/client/internal/sync/context";
 import { transfer as send } from "@safefile/client/internal/sync/transfer";
@@ -48,7 +51,8 @@ export function observed({ client, signal, timeoutMs, output, progress: options 
         case "warning":
           return output.doubt(notice.path, notice.message);
         case "note":
-          // Notes about uncopied attributes are printed with the summary instead.
+          // A note with `uncopied` counts the local attributes, such as ACLs, that were not sent. Skip it here, because
+          // those counts are printed with the final summary (see `summaryOf` in report.ts).
           return notice.uncopied ? undefined : output.note(`safefile: ${notice.message}`);
       }
     },

@@ -12,7 +12,10 @@ import { textOf } from "../text.js";
 /** How long to wait for the lock file. Another command holds it only for about the time of an fsync. */
 const LOCK_WAIT_MS_MAX = 10_000;
 const LOCK_POLL_MS = 25;
-/** A new identity file is world-readable: it holds no secret, and the replicas' user is not known here. */
+/**
+ * The mode of a new identity file. It is world-readable because the replicas must read it, and this command does not
+ * know which user they run as. That is safe, since the file holds only hashes of tokens.
+ */
 const NEW_MODE = 0o644;
 
 interface NewToken {
@@ -45,8 +48,9 @@ export class TokenList {
   }
 
   /**
-   * Edits the file and replaces it atomically, keeping its mode, owner and group. The temporary file is also the lock.
-   * Without a lock, a `create` could write back a token that a concurrent `revoke` has just removed.
+   * Edits the file and replaces it atomically, keeping its mode, owner and group. The new content is written to
+   * `<file>.lock`, which is created exclusively and so also serves as a lock. Without the lock, `token create` could
+   * write back a token that a concurrent `token revoke` has just removed.
    */
   static async change(
     file: string,
@@ -56,7 +60,8 @@ export class TokenList {
   ): Promise<TokenList> {
     const target = await realpath(file).catch(async (error: NodeJS.ErrnoException) => {
       if (error.code !== "ENOENT") throw error;
-      // A dangling symbolic link is not replaced.
+      // If `realpath` finds nothing but `lstat` does, the name is a dangling symbolic link. Report the file as missing
+      // instead of replacing the link with a new file.
       if (!mayBeNew || (await lstat(file).catch(() => undefined))) throw missing(file);
       return file;
     });
@@ -112,7 +117,7 @@ export class TokenList {
       return found;
     }
     const list = this.#document.createNode([]);
-    // A file that holds only comments has no map yet.
+    // A YAML file that is empty or has only comments has no top-level map. Create one, so that `tokens` can be set.
     if (this.#document.toJS() === null) this.#document.contents = this.#document.createNode({});
     this.#document.set("tokens", list);
     return list;

@@ -42,7 +42,8 @@ export async function createToken(
   }
   const token = randomBytes(TOKEN_BYTES).toString("hex");
   const sha256 = createHash("sha256").update(token).digest("hex");
-  // Save the secret first, so that a failure cannot leave a valid token that nobody has.
+  // Write the token to the --output file before adding its hash to the identity file. In the other order, a failed
+  // write would leave a valid token that nobody knows.
   if (file !== undefined) await writeSecret(file, token);
   const edit = (list: TokenList): void => {
     if (!another && list.content.tokens.some((each) => each.name === name)) {

@@ -72,7 +72,10 @@ export async function undoLast(
   return found;
 }
 
-/** A replica that predates undo rejects the request for its missing `point`. Report that as "too old". */
+/**
+ * Rethrows the error of an undo request. An undo is sent as a restore whose `point` field has the case "undo". An older
+ * replica does not know that case, and complains that `point` is missing. That error is replaced by TOO_OLD.
+ */
 function asTooOld(error: unknown): never {
   throw error instanceof SafefileError && error.metadata.field === "point" ? new CliError(TOO_OLD) : error;
 }
