@@ -47,7 +47,10 @@ const PINS = new Shares("pins", {});
  */
 const PURGE_WAIT_FACTOR = 3;
 
-/** Keeps the history small: compaction and retention, and the policies, pins and holds that steer them. */
+/**
+ * Keeps the history small. Compaction "packs" the journals: it moves their "resolved" (committed or aborted) records
+ * into pack files. Retention removes old revisions, as far as policies, pins and holds (see `hold`) allow.
+ */
 export class History {
   readonly manifests: Manifests;
   readonly packs: Packs;
@@ -77,12 +80,13 @@ export class History {
     return name ? manifest.policies : await firstPolicies(this.dependencies.volume);
   }
 
-  /** Replaces the policies atomically, and schedules the trees `due` for retention. `change` may run repeatedly. */
+  /** Replaces the policies atomically. `change` may run repeatedly. Retention will recheck the trees in `due`. */
   async setPolicies(
     change: (now: readonly Policy[]) => readonly Policy[],
     due: readonly string[] = [],
   ): Promise<readonly Policy[]> {
-    // Forgetting deleted paths needs format 3: older versions would drop the rule, and ignore reservations.
+    // A policy that removes the whole history of deleted paths needs format 3. That format shuts out older versions,
+    // which would drop the rule, and could write to a path while its history is being removed.
     if (forgetsAny(change(await this.policies()))) await this.upgrade();
     await upgradeTo2(this.dependencies);
     let policies: readonly Policy[] = [];
@@ -239,7 +243,7 @@ export class History {
     return incomplete ? { ...done, incomplete } : done;
   }
 
-  /** The packed heads at and below `tree`. */
+  /** The newest packed change of each path at and below `tree`. */
   headsIn(tree: string) {
     return this.dependencies.archive.headsIn(tree);
   }
@@ -267,14 +271,15 @@ export class History {
     });
   }
 
-  /** Runs `work` for a `restore --make-room`, whose hold is `id`. Needs format 3. */
+  /** Lets a `restore --make-room` purge revisions to free space. `id` names that restore's hold. Needs format 3. */
   dropping<T>(id: string, signal: AbortSignal, work: (drops: StoredDrops) => Promise<T>): Promise<T> {
     const settle = () => this.settle(signal);
     return this.maintain("purge", signal, (run) => work(new StoredDrops(this.dependencies, run, settle, id)));
   }
 
   /**
-   * Rewrites a pack, with copies in place of damaged contents. Throws PackDamagedError if it would only lose records.
+   * Rewrites a damaged pack, and replaces damaged contents by the copies that `copyOf` finds. Throws PackDamagedError
+   * if records are lost and none of them can be recovered.
    */
   repack(name: string, copyOf: CopyOf, signal?: AbortSignal): Promise<{ repaired: number; lost: number }> {
     return this.maintain("repair of the store", signal, (run) =>
@@ -286,7 +291,7 @@ export class History {
   }
 
   /**
-   * One periodic run. Every replica seals its journal segment, and the elected replica also packs and applies
+   * One periodic run. Every replica starts a new journal segment, and the elected replica also packs and applies
    * retention. Returns true if more batons (ownership files of paths) are waiting to be removed.
    */
   async runPeriodic(signal?: AbortSignal): Promise<boolean> {
@@ -294,7 +299,7 @@ export class History {
     const due = await this.upgrades.due();
     if (due === "nothing") return false;
     await this.barrier.seal();
-    // A replica that has found a damaged head table continues even if it is not elected, since no other knows of it.
+    // A replica that has found a damaged head table must rebuild it even if not elected: no other replica knows.
     const hasMetDamage = dependencies.archive.tables.damageIn(this.manifests.known.manifest).length > 0;
     if (!hasMetDamage && !(await isOnDuty(dependencies))) {
       this.retirement.abandon();
@@ -355,19 +360,19 @@ export class History {
     return this.maintain("packing", signal, (run) => run.compact());
   }
 
-  /** Retires the batons of idle paths. False if there were none, in which case no barrier was passed. */
+  /** Deletes the batons of those paths that are idle, which includes a `settle`. False if there was nothing to do. */
   retire(hashes: readonly PathHash[], signal?: AbortSignal): Promise<boolean> {
     return this.retirement.now(hashes, () => this.settle(signal), signal);
   }
 
-  /** Passes a new barrier, or throws BarrierHeldError. */
+  /** Runs a barrier: waits until every change that any replica has begun is packed. Throws BarrierHeldError. */
   settle(signal: AbortSignal | undefined, pack = () => this.pack(signal)): Promise<void> {
     const { limits } = this.dependencies;
     const waitMs = PURGE_WAIT_FACTOR * Math.max(limits.incarnationDeadMs, limits.heartbeatMs);
     return this.barrier.settle(pack, waitMs, signal);
   }
 
-  /** Packs all resolved records, and retires the batons that this allows. */
+  /** Packs all resolved records, then deletes the batons of idle paths. True if more batons await deletion. */
   private packAndRetire(run: Maintenance, signal: AbortSignal | undefined): Promise<boolean> {
     return this.retirement.around(() => run.compact(), signal);
   }

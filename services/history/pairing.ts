@@ -121,8 +121,8 @@ export async function assertNotShared({ tree, history, historyPath }: Roots, hea
 }
 
 /**
- * For a tree whose format says that it has no history root: whether it is an outdated copy, made before its history was
- * moved to this root.
+ * Whether the tree is an outdated copy, made before its history was moved to the history root. Call it for a tree whose
+ * format says that it has no history root. Each side's `Witness` has the number of the last manifest that it saw.
  */
 export const isFromBeforeMove = async ({ tree, history }: Roots): Promise<boolean> =>
   (await new Witness(tree).epoch()) < (await new Witness(history).epoch());
@@ -213,7 +213,10 @@ class Pairing {
     await assertUnused(roots, true);
   }
 
-  /** Whether a replica of this tree has written the manifest. */
+  /**
+   * Whether the history root belongs to this tree, judging by its manifest: the name of the manifest's pointer file has
+   * the id of the replica that wrote it, and that replica must be registered in the tree.
+   */
   private async knowsWriterOf({ tree, history }: Roots): Promise<boolean> {
     const known = new Set([...(await membersLeft(tree)), ...(await namesIn(tree, "closed"))]);
     return (await namesIn(history, HISTORY)).some((name) => name.startsWith(BATON) && known.has(name.split(".")[2]!));

@@ -43,8 +43,9 @@ function batonOf(records: Records, path: FilePath, isClosed: IsClosed): Baton {
   };
   if (!newest || newest.epoch <= (packed?.epoch ?? 0)) return finished(packed?.operation);
   if (records.isAborted(newest.operation)) return finished(newest.baseOperation);
-  // Use the record's exact epoch, without EPOCH_MARGIN. Crash recovery would take a higher epoch as proof that this
-  // operation had lost the baton and was aborted.
+  // A finished baton gets EPOCH_MARGIN added, to exceed any epoch that the lost baton may have had. An unfinished one
+  // must have the record's exact epoch. Crash recovery would take a higher epoch as proof that this operation had lost
+  // the baton and was aborted.
   const open = { ...location, epoch: newest.epoch, owner: newest.operation, last: newest.baseOperation };
   return isClosed(open) ? finished(newest.operation) : open;
 }

@@ -24,9 +24,12 @@ type OfFormat =
 export type Capability =
   /** Revisions of symbolic links. An older version would take them for regular files. */
   | "links"
-  /** Revisions that give a directory new rights. */
+  /** Revisions that change the owner or permissions of a directory. */
   | "directoryRights"
-  /** Group commit. An older version would treat a follower in an aborted group as committed. */
+  /**
+   * Group commit, in which several changes commit together with one leading change. If the leader is aborted, an older
+   * version would still treat the other changes as committed.
+   */
   | "groups"
   | "loans"
   | "blockSums"

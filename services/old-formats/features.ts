@@ -16,7 +16,7 @@ const NAMES: Record<Feature, string> = { exactTrees: EXACT_TREES, pathOrder: PAT
  */
 const PATH_ORDER_PATHS_MIN = 10_000;
 
-/** The features that `.safefile/format` must list beside this manifest. */
+/** The names of the features that `manifest` has enabled. The file `.safefile/format` must list them too. */
 export const featuresOf = (manifest: Manifest): string[] =>
   Object.entries(NAMES).flatMap(([feature, name]) => (allows(manifest, feature as Feature) ? name : []));
 

@@ -45,7 +45,10 @@ export class Format2Batons implements BatonLayout {
     return { hash, isFormat2: true };
   }
 
-  /** As `BatonFiles.take`. A path without a baton gets its first one, from a file that is named after `maker`. */
+  /**
+   * Takes the path's baton, in the state that `claim` asks for. Undefined if `claim` declines, or another writer was
+   * faster. A path without a baton gets its first one, for which `maker` supplies an operation id (see `createFirst`).
+   */
   async take(hash: PathHash, maker: () => OperationId, claim: Claiming): Promise<Baton | undefined> {
     const seen = await this.probe(hash);
     const wanted = await claim(seen ?? firstBaton(hash));
@@ -82,7 +85,7 @@ export class Format2Batons implements BatonLayout {
     return seen ? this.keepBorn(hash) : this.createAgain(maker(), hash);
   }
 
-  /** The batons in one of their directories. */
+  /** The batons of all paths that share `directory`. */
   async allIn(directory: string): Promise<Baton[]> {
     const names = (await this.disk.list(this.disk.control(directory))) ?? [];
     const found: Baton[] = [];
@@ -98,9 +101,10 @@ export class Format2Batons implements BatonLayout {
    * Creates the first baton of a path as `first`, and returns true. If another operation has begun the creation, it
    * completes that instead, and returns false.
    *
-   * A path must never get two batons. So each creator writes a single-use file that contains its own name, and tries to
-   * hard-link it as `.born`. Only one link succeeds. All creators then rename the file that `.born` names to the baton,
-   * and only one rename succeeds.
+   * A path must never get two batons. An exclusive create cannot ensure that, because a baton's name keeps changing. So
+   * each creator writes a single-use file that contains its own name, and tries to hard-link it as `.born`, a name that
+   * never changes. Only one link succeeds. All creators then read the winning file's name from `.born`, and try to
+   * rename that file to the baton. Only one rename succeeds.
    */
   async createFirst(operation: OperationId, hash: PathHash, first = firstBaton(hash)): Promise<boolean> {
     const { disk } = this;
@@ -124,7 +128,8 @@ export class Format2Batons implements BatonLayout {
   }
 
   /**
-   * Replaces a lost baton. First renames `.born` away, since it blocks creation. Only one replica's rename succeeds.
+   * Makes it possible to replace a lost baton. It first completes any interrupted creation. If there is still no baton,
+   * it removes `.born`, which would keep the next writer from creating one.
    */
   private async createAgain(operation: OperationId, hash: PathHash): Promise<void> {
     const { disk } = this;

@@ -53,7 +53,8 @@ export class OldReplicas {
       if (!this.firstBeats.has(incarnation)) this.firstBeats.set(incarnation, beatNs);
       if (this.host.isProvenAlive(identity) || this.firstBeats.get(incarnation) !== beatNs)
         return new OldReplicaError(incarnation, identity.host, identity.pid);
-      // If clock skew makes a live replica seem dead, a later poll still sees its next heartbeat.
+      // This comparison is subject to clock skew, and may take a live replica for dead. That is tolerable, since a
+      // later poll sees that replica's heartbeat advance.
       if (Math.abs(Date.now() - Number(beatNs / 1_000_000n)) < this.deadMs) found = "unsure";
     }
     return found;

@@ -20,8 +20,10 @@ export async function isFromFormat1(volume: Volume): Promise<boolean> {
 
 /**
  * The retention policies for the first manifest of a volume before format 3. Only a new volume gets the default policy.
- * A volume that comes from format 1 or was served before gets none, which keeps everything. It may have lost a manifest
- * with a longer retention, and format 2 cannot detect that (I19).
+ * A volume that comes from format 1 or was served before gets none, which keeps everything.
+ *
+ * A volume that was served may have lost its manifest, which format 2 cannot detect. The default policy could then
+ * remove revisions that the lost policies kept (I19).
  */
 export const firstPolicies = async (volume: Volume): Promise<Policy[]> =>
   (await isFromFormat1(volume)) || (await namesIn(volume, "closed")).length > 0 ? [] : [DEFAULT_POLICY];
@@ -62,9 +64,9 @@ export async function upgradeTo2({
 }
 
 /**
- * Copies the entries of `generations/` to a new directory, and removes the old one. Versions that know only format 1
- * cannot start without it. Renaming the directory would not be enough: a network client that has it cached would go on
- * using it.
+ * Moves the entries of `generations/` to a new directory, and removes `generations/`. The only purpose is to shut out
+ * versions that know only format 1, which cannot start without that directory. Renaming it would not be enough: a
+ * network client that has it cached would go on using it.
  */
 async function moveGenerations(volume: Volume): Promise<void> {
   await succeeded(volume.makeDirectory(volume.control(MOVED)), ["EEXIST"]);

@@ -35,7 +35,8 @@ export async function upgradeTo3(
   if ((await manifests.current()).manifest.epochFloor !== undefined) return;
   await shutOutOlder(dependencies);
   await manifests.update((now) => (now.format === 3 ? undefined : { ...now, format: 3 }));
-  // Do the slow work before pausing writes. EPOCHS_PER_MS bounds how far epochs grow meanwhile.
+  // Do the slow work before pausing writes. That includes finding the highest epoch, although writers keep raising
+  // epochs meanwhile. `epochFloor` below makes up for that by adding EPOCHS_PER_MS for each elapsed millisecond.
   if (!(await manifests.current()).manifest.heads) await buildHeads(dependencies);
   const startMs = performance.now();
   const highest = await highestOldEpoch(dependencies, signal);

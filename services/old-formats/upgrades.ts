@@ -30,7 +30,10 @@ export class Upgrades {
     return !(await archive.manifests.current()).name && (await isFromFormat1(volume));
   }
 
-  /** The refusal of a dry run that would have to upgrade the volume. */
+  /**
+   * The error with which to refuse a dry run on a volume of format 1; undefined for newer formats. Even a dry run packs
+   * the journals, which would upgrade such a volume.
+   */
   async refusalOfDryRun(field: keyof typeof NO_DRY_RUN): Promise<Error | undefined> {
     const { version } = await openFormat(this.dependencies.volume);
     return version === 1 ? new ArgumentInvalidError({ field, problem: NO_DRY_RUN[field] }) : undefined;
@@ -46,7 +49,10 @@ export class Upgrades {
     return !batons.cold.isOn && (await this.isDue(3)) ? "upgrade" : "work";
   }
 
-  /** Whether all replicas have known `format` for `upgradeAfterMs`, or an upgrade to it has begun. */
+  /**
+   * Whether to upgrade to `format` now. All replicas must support it. They must also have done so for `upgradeAfterMs`,
+   * unless the upgrade has begun already.
+   */
   private async isDue(format: 2 | 3): Promise<boolean> {
     const { volume, limits } = this.dependencies;
     if (await olderMember(volume, format)) {

@@ -28,7 +28,10 @@ export const NO_BODY = { object: "" };
 /** A path before the transaction. */
 export interface TreeBase {
   readonly path: FilePath;
-  /** The path's row in the head tables, which index the packs. Undefined without a history, or without a claim. */
+  /**
+   * The path's row in the head tables, which index the packs. Undefined if the path has no history, or the transaction
+   * is validate-only.
+   */
   readonly entry: HeadEntry | undefined;
   /**
    * The record of the head. If the trees are claimed, it is loaded only for a file or link, and only if it is readable.
@@ -62,8 +65,9 @@ export const isHeadOf = (
 const NOTHING_THERE: LiveProbe = { stat: undefined, isChangeable: false, sha256: undefined };
 
 /**
- * Whether a live file provably equals its head: by ctime, inode and mtime, or else by digest and metadata. The probe
- * supplies `sha256` only for a file without extended attributes and ACL.
+ * Whether a live file provably equals its head. If its ctime is unchanged, it is enough to compare inode and mtime.
+ * Otherwise the digest `sha256` and the metadata must match. `prefetch` obtains a digest only for a file without
+ * extended attributes and ACL, so the comparison can assume that the live file has none.
  */
 function isProven(entry: HeadEntry | undefined, { change: { content } }: Head, stat: Stat, sha256?: Uint8Array) {
   if (entry?.type !== "file" || stat.type !== "file" || stat.sizeBytes !== entry.sizeBytes) return false;
@@ -133,8 +137,11 @@ export class Bases {
 
   /**
    * Determines the base of `path`. `isMissing` says that the parent directory does not exist, which saves the stat.
-   * `etag` is the client's precondition. If it is the etag of an externally modified file, another replica has seen a
-   * modification, so the file is compared more strictly. Throws NotPlainError.
+   * Throws NotPlainError.
+   *
+   * `etag` is the client's precondition. A file that another program has modified gets a special etag
+   * (`outsideEtagOf`). If the client has that etag, some replica has already seen a modification, so the file is
+   * compared with its head more strictly.
    */
   async of(path: FilePath, isMissing = false, etag?: string): Promise<TreeBase> {
     const { volume, heads, limits } = this.dependencies;
@@ -142,8 +149,9 @@ export class Bases {
     const { entry, head } = ahead ?? (await this.headOf(path));
     const hadContent = head ? head.change.content !== undefined : entry?.type === "file" || entry?.type === "link";
     const hadDirectory = head ? head.change.kind === "MAKE_DIRECTORY" : entry?.type === "directory";
-    // Implicit parent directories have no revisions, so an unrecorded directory is no change. A recorded directory that
-    // is missing was removed by another program.
+    // Whether the path has not changed, given that it holds no file or link now and held none at its head. A directory
+    // without a revision is no change, since parent directories are created without one. But if the head is a directory
+    // and nothing is there, another program has removed it.
     const isStillEmpty = (stat: Stat | undefined) => !hadContent && !hasContent(stat?.type) && !(hadDirectory && !stat);
     const probe = isMissing ? NOTHING_THERE : ahead?.probe;
     if (probe && !(hadContent && probe.stat))

@@ -75,8 +75,8 @@ export class LargeCommit {
         policies,
       };
       this.isOffered = true;
-      // The head table's expiry times were computed from the manifest `first`. If revisions may now expire earlier,
-      // mark the trees for a new retention scan.
+      // The head table says when retention must next check each path, computed from the manifest `first`. If policies,
+      // pins or snapshots have changed since, those times may be too late, so have retention check the whole trees.
       const due = treesFreed(first, now).length > 0 ? claim.trees : [];
       return withDue(withClaim(next, operation, { ...claim, state: "committed", pages }), due);
     };
@@ -92,7 +92,10 @@ export class LargeCommit {
     for (const { name } of table ? [...packs, table] : packs) await this.unlink(name).catch(() => undefined);
   }
 
-  /** Among the moves whose source has a retention policy, the targets that have no history. */
+  /**
+   * The move targets that have no history yet. Such a target may get the source's retention policy even if that keeps
+   * less, since no existing revisions are affected. Moves whose source has no policy are skipped.
+   */
   private async unusedOf(moves: ReturnType<typeof movesIn>): Promise<Set<string>> {
     const { archive, managedIn } = this.dependencies;
     const { policies } = archive.manifests.known.manifest;
@@ -107,8 +110,8 @@ export class LargeCommit {
 
   /**
    * Throws if a revision that the transaction uses as a delta base is gone. Retention cannot see the transaction's
-   * deltas before the commit, so it may have removed a base meanwhile. After the commit, it preserves the bytes that
-   * they need (H15).
+   * deltas before the commit, so it may have removed a base meanwhile. After the commit, retention sees the deltas and
+   * preserves the bytes that they need (H15).
    */
   private async checkDeltaBases(now: Manifest): Promise<void> {
     const { first, deltaBases } = this.ready;
@@ -119,7 +122,10 @@ export class LargeCommit {
     for (const deltaBase of deltaBases) if (!(await layouts.find(deltaBase))) throw new BackupVersionError(deltaBase);
   }
 
-  /** Hard-links the drafts under their final names, which are valid for the manifest that follows `generation`. */
+  /**
+   * Hard-links the drafts under their final names. Those begin with `generation`, the version of the manifest that the
+   * commit will replace. If the commit is retried on a newer generation, the earlier links are removed.
+   */
   private async link(generation: number): Promise<{ packs: ListedPack[]; heads: ListedTable[] }> {
     const { volume, archive } = this.dependencies;
     const { packs, table, timeMs } = this.ready;

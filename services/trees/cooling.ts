@@ -16,11 +16,11 @@ const HINTS_MAX = 500;
 
 /**
  * Makes all paths of a large transaction cold, which means that they have no baton (per-path ownership record). Before
- * a baton is removed, the path's earlier changes are compacted from the journals into packs. They then precede the
- * transaction's changes in the history (H12).
+ * a baton is removed, the path's earlier changes are moved from the journals into packs. That is needed because the
+ * transaction writes directly into packs, and a path's changes must be packed in order (H12).
  *
  * The transaction must already have reserved its trees by a claim in the manifest. A writer that creates a new baton
- * afterwards then sees the claim.
+ * afterwards sees the claim, and so cannot change a path without the transaction noticing.
  */
 export async function cool(dependencies: TreeDependencies, intents: TreeIntents, signal: AbortSignal): Promise<void> {
   const { volume, batons, fence, history } = dependencies;
@@ -49,7 +49,8 @@ export async function cool(dependencies: TreeDependencies, intents: TreeIntents,
     });
     // Fence the operations that hold these batons: each is aborted, or completed if it has committed.
     if (taken.length > 0) await fence.raise(taken);
-    // On an abort, stop waiting: the compaction within `retire` may be slow to notice it.
+    // `retire` packs the journals and removes the batons. It may be slow to notice an abort of `signal`, so
+    // `abandoning` stops waiting for it at once.
     await abandoning(history.retire(hot.map(pathHash), signal), signal);
   }
 }

@@ -69,7 +69,7 @@ export class Drafts implements AsyncDisposable {
   note(change: PathChange, head: HeadEntry): void {
     if (this.outline.length === PART_CHANGES_MAX) this.endPart();
     const [outlined] = outlineOf({ ...this.header, changes: [change] }).changes as [PathChange];
-    // The summary omits the base revision, but the index needs it.
+    // Add `baseRevision`, which `outlineOf` has dropped. The Redis index is updated from the receipt, and needs it.
     this.outline.push({ ...outlined, baseRevision: change.baseRevision });
     if (this.changeCount === NAMED_CHANGES_MAX) this.named = undefined;
     this.named?.push(this.outline.at(-1) as PathChange);

@@ -28,8 +28,8 @@ const PACE = { paths: 128, parallel: PATHS_PARALLEL };
 const PACE_BESIDE_OTHERS = { paths: 16, parallel: 4 };
 const OTHERS_MS = 1_000;
 /**
- * The size of a trip: the files that are staged in one round trip to a worker thread. Until they are packed, small
- * contents stay in memory and large files stay open.
+ * The bytes in a "trip", a group of files that is staged in one round trip to a worker thread. The limit bounds memory
+ * and file descriptors: until a trip is packed, its small contents stay in memory and its large files stay open.
  */
 const TRIP_BYTES = 2 * 1024 * 1024;
 
@@ -64,7 +64,7 @@ export class Execution {
     },
   ) {}
 
-  /** `onBatch` throws when the transaction must not go on. */
+  /** Processes all intents. `onBatch` is called with the progress before each trip, and may throw to abort. */
   async run(onBatch: (doneCount: number) => Promise<void>): Promise<void> {
     const { plan } = this.workDir;
     const { all } = this.intents;
@@ -145,7 +145,7 @@ export class Execution {
 
   /**
    * Starts staging a trip now, and packs it once the previous trip is packed (`before`). Even if staging fails, the
-   * returned `packed` settles only after `before`.
+   * returned `packed` waits for `before`. So awaiting the last trip's `packed` ensures that no earlier trip still runs.
    */
   private carry(trip: readonly (Found | undefined)[], parallel: number, before: Promise<void>) {
     const { staging, packing } = this.steps;
@@ -181,9 +181,9 @@ export class Execution {
     const isCopy = staged && holding && !staged.isLinked && stat?.type === "file";
     const staysCopy = unit.keepsOldName === true;
     if (isCopy) (staysCopy ? this.forOldNames : this.copied).push({ path: target, inode: stat.inode });
-    // If a moved file was staged as a copy, publication normally renames the source over the copy to preserve the
-    // inode. The source is just deleted if no copy was staged, if the copy is meant to stay, or if the source blocks
-    // another change and must be removed first.
+    // A moved file is staged as a hard link if possible, and its source then only has to be deleted. If it was staged
+    // as a copy, the plan instead renames the source over that copy, so that the file keeps its inode. There are two
+    // exceptions: the copy is meant to stay, or the source is in the way of another change and must be removed first.
     if (!isCopy || staysCopy || this.intents.isInTheWay(base.path)) {
       await this.planRemoval(base, { isLinked: staged?.isLinked === true });
       return staged;
@@ -199,7 +199,8 @@ export class Execution {
   private async planSpecial(special: SpecialFile): Promise<void> {
     const { path, target } = special;
     const stat = await this.steps.survey.special(special);
-    // `isLinked` identifies the file by inode alone, because each write to a pipe changes its mtime.
+    // Publication skips a file whose size or mtime has changed since now, and each write to a pipe changes its mtime.
+    // With `isLinked`, it is enough that the inode is the same.
     if (stat) await this.planRemoval({ path, stat }, { isLinked: true, arrival: target && [target, ""] });
   }
 

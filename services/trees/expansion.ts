@@ -107,7 +107,8 @@ export async function expand(
     load.add(intent.path);
     intents.push(intent);
   };
-  // A recursive delete skips the paths that other operations of the transaction name.
+  // The paths that other parts of the request change or move. A recursive delete skips them, since a transaction may
+  // change each path only once.
   const named = new Set<FilePath>();
   if (wholes.some(({ action }) => action === "delete"))
     for (const list of [intents, wholes.filter(({ action }) => action !== "copy")])
@@ -131,7 +132,7 @@ export async function expand(
     load.remove(path);
     const found = await peekAnew(volume, path);
     if (!found) throw new PathNotFoundError({ path });
-    // A special file passes as a file here; `TreeSurvey` rejects it later.
+    // If the path is a special file, it is treated as a regular file here, and `TreeSurvey` rejects it later.
     if (found.type !== "directory") return addEntry(whole, { path, type: "file" });
     change.onDirectory?.(whole);
     await checkDirectory(volume, whole);

@@ -25,8 +25,9 @@ export class HeadDeltas {
   constructor(
     private readonly archive: Archive,
     /**
-     * An output list for older revisions that the new deltas reference. Retention never removes a head, but may remove
-     * these, so the commit checks that they still exist.
+     * An output list. To keep a chain of deltas short, a new delta may refer to a revision older than the head, which
+     * is then added here. Retention never removes a head, but may remove these, so the commit checks that they still
+     * exist.
      */
     private readonly uncertain: RevisionId[],
   ) {

@@ -50,7 +50,10 @@ const POLL_MS = 1_000;
  * so exactly one succeeds. Leases only avoid wasted work.
  */
 export class LargeAttempt {
-  /** For the receipt: owners and attributes that could not be kept, and modes that were widened. */
+  /**
+   * For the reply to the client: owners and attributes that could not be kept, and how many files got a more permissive
+   * mode.
+   */
   caveats: Pick<TargetDirectories, "unowned" | "stripped" | "modesWidened"> | undefined;
   named: Receipt["named"];
   /** Moved files that were staged as copies; see `Execution`. */
@@ -76,8 +79,9 @@ export class LargeAttempt {
   async claim(): Promise<void> {
     const { claims, volume, incarnation } = this.dependencies;
     if (!(await claims.make(this.operation.id, this.trees, this.change.yields))) throw this.fencedError();
-    // Check that this replica has not been declared dead, or nobody might clean up the claim. Recovery removes a dead
-    // replica's staging directory before it looks for claims. So either recovery sees the claim, or this check fails.
+    // If the other replicas have declared this one dead and cleaned up after it, nobody would clean up the new claim.
+    // Their recovery first removes this replica's staging directory, and then looks for its claims. So if the directory
+    // still exists now, any recovery will see the claim.
     if (!(await volume.isThere(volume.control(stagingOf(incarnation.id))))) throw new DrainingError();
     await this.assertHeld();
   }
@@ -129,7 +133,7 @@ export class LargeAttempt {
     const pages = await workDir.plan.end();
     const receipt = await drafts.end();
     this.named = drafts.named;
-    // Make the staged files, the plan and the removal of retired batons durable before the commit.
+    // Before the commit, make the staged files and the plan durable, and also the removal of the batons by `cool`.
     await staging.flushes.end();
     await volume.syncAll();
     // Date the revisions at the commit, not at the start. Otherwise a restore to a time in between would include

@@ -79,7 +79,8 @@ export class LargeTransactions {
   }
 
   /**
-   * Whether none of these paths has a baton, so that a transaction need not wait for other replicas and a compaction.
+   * Whether none of these paths has a baton. A transaction on such paths starts quickly. Otherwise it must first remove
+   * the batons, which means waiting for all replicas and for a compaction.
    */
   async areCold(paths: readonly FilePath[]): Promise<boolean> {
     return (await hotAmong(this.dependencies.volume, paths)).size === 0;
@@ -117,7 +118,7 @@ export class LargeTransactions {
     }));
   }
 
-  /** The life of one large transaction. */
+  /** Runs one large transaction through all its stages, from validation to publication. */
   private async run(operation: Operation, change: LargeChange, stage: Stage): Promise<Receipt> {
     const { volume } = this.dependencies;
     const replayed = await stage("validate", () => this.validate(operation, change));
@@ -150,7 +151,8 @@ export class LargeTransactions {
     };
     let earlier: OperationRecord | undefined;
     try {
-      // Look up the request id again: only after the claim is an earlier attempt certain to be stopped or committed.
+      // Look up the request id again. An earlier attempt at the same request may have been running during `validate`.
+      // Claiming the trees stops that attempt unless it has committed, so only now is the answer final.
       earlier = await stage("prepare", () => attempt.claim().then(() => this.earlier(operation)));
       if (!earlier) {
         const intents = await stage("backup", async () => {
@@ -249,13 +251,15 @@ export class LargeTransactions {
     const { index, archive, journals } = this.dependencies;
     if (!request.isRepeatable) return undefined;
     const generation = await archive.refresh();
-    // `cover` loads the request ids of packed operations into the index, and returns the manifest generation that it
-    // has reached. The first call may join a running load of an older generation, so a second may be needed.
+    // The Redis index may not have the request ids of the newest packs. `cover` loads them, and returns the manifest
+    // generation up to which it has done so. It may just join a load that began at an older generation, in which case
+    // it is called a second time.
     if (index.coverage.isBounded && (await index.coverage.cover()) < generation) await index.coverage.cover();
     const { earlier, covered = -1 } = await index.lookUp(ownedId(request.identity, request.requestId), []);
     const record = earlier && (await journals.find(earlier));
     if (record && isSameRequest(record, request)) return record;
-    // Redis has lost data between `cover` and `lookUp`, so a miss proves nothing.
+    // Fail if "not found" cannot be trusted: the index names an operation that does not match the request, or Redis has
+    // lost data between `cover` and `lookUp`.
     if (earlier || (index.coverage.isBounded && covered < generation)) throw new IndexUnavailableError();
     return undefined;
   }

@@ -56,7 +56,10 @@ export class Packing {
    * again.
    */
   readonly uncertain: RevisionId[] = [];
-  /** The latest timestamp of the replaced heads, ignoring those that lie implausibly far in the future. */
+  /**
+   * The latest timestamp of the replaced heads. The transaction is dated after it, so that the times of a path's
+   * revisions increase. Timestamps that lie implausibly far in the future are ignored.
+   */
   newestMs = 0;
   private layouts: Layouts | undefined;
   private readonly headDeltas: HeadDeltas;
@@ -221,8 +224,9 @@ export class Packing {
     const change: PathChange = {
       path,
       kind: directoryBefore ? "REMOVE_DIRECTORY" : intent.kind,
-      // The epoch is the path's fencing token. The path's next ordinary writer starts just above `epochFloor`, so this
-      // change must not use a higher value.
+      // The epoch is the path's fencing token, and must not decrease from one change to the next. The path's next
+      // ordinary writer gets an epoch just above the manifest's `epochFloor`, so this change must not use a higher
+      // value.
       epoch: this.manifest.epochFloor ?? 0,
       baseOperation: entry?.operation ?? NO_OPERATION,
       baseRevision: entry?.revision ?? 0,

@@ -37,7 +37,7 @@ export interface FileSource extends Partial<Pick<Content, "sha256" | "sizeBytes"
   /** The whole content, if it is in memory. */
   readonly bytes?: Uint8Array | undefined;
   read(): ByteChunks;
-  /** A cheaper `read`, for a caller that compares the staged file with `sha256`. */
+  /** As `read`, but without verifying the digest. For a caller that checks the written file against `sha256` anyway. */
   readonly readUndigested?: (() => ByteChunks) | undefined;
 }
 
@@ -104,8 +104,9 @@ export class ContentSources {
   }
 
   /**
-   * The source for a file that is restored from a revision. One record supplies both the content and its location in a
-   * pack. For the path's newest revision, as when a lost file is restored, `base` already has that record.
+   * The source for a file that is restored from a revision. It reads the revision's packed record, which also says
+   * where the bytes are (`earlierBody`), and so saves a later lookup. If the revision is the path's newest, as when a
+   * lost file is restored, `base` already has that record.
    */
   private async revision(base: TreeBase, source: Source & { from: "revision" }): Promise<FileSource> {
     const { operation, path, revision } = source;

@@ -38,8 +38,8 @@ import type { TargetDirectories } from "./target-directories.js";
 /** Up to this size, a file is sent to the worker thread (`VolumeFiller`) in one piece. A larger one is streamed. */
 const WHOLE_BYTES_MAX = 1024 * 1024;
 /**
- * The size that a streamed file counts as in a batch, about one pack block. It limits the concurrent streams, which
- * would otherwise evict each other's blocks from the cache.
+ * The size that a streamed file counts as in a batch: about one pack block. A batch is limited in bytes, so this limits
+ * how many files are streamed at once. Too many streams would evict each other's blocks from the cache.
  */
 const STREAMED_BYTES = 512 * 1024;
 
@@ -48,7 +48,10 @@ export interface StagedEntry extends Pick<Stat, "inode" | "mtimeNs"> {
   readonly content: Content;
   /** The staged file's ctime. Set only if the file will still have this ctime at its final path. */
   readonly ctimeNs?: bigint | undefined;
-  /** The target will be the moved inode itself: it is hard-linked now, or renamed over its staged copy later. */
+  /**
+   * Set for a move that keeps the file's inode. The source was either staged as a hard link, or was staged as a copy
+   * that the source itself will replace after the commit.
+   */
   readonly isLinked?: true;
   /** A packed revision with the same bytes, which the new revision can reference. */
   readonly deltaBase?: RevisionId | undefined;
@@ -72,7 +75,10 @@ interface Planned extends StagingRequest {
   readonly name: string;
   readonly given: FileSource;
   readonly deltaBase: RevisionId | undefined;
-  /** Whether the ctime survives publication. It does inside a new directory, since only the directory is renamed. */
+  /**
+   * Whether the file keeps its ctime when it is put into place. A rename changes the ctime, but a file inside a new
+   * directory is not renamed itself: only the directory is.
+   */
   readonly keepsCtime: boolean;
   /** The attributes to set. Undefined for a moved file, which is staged as a hard link. */
   readonly wanted: Wanted | undefined;
@@ -81,11 +87,14 @@ interface Planned extends StagingRequest {
 /**
  * Creates the staged files and links of a transaction, reads them back, and applies the rules for contents and links.
  *
- * On a local volume, the round trip to a thread costs more than a system call, so `VolumeFiller` stages many files per
- * round trip. Invariant: a step of the filler that meets anything unusual leaves nothing behind, and is repeated by
- * individual calls of `Volume`. Only those calls can run concurrently against a file server, stream a large file, use
- * reserved space, override the mode of a read-only directory or explain an error. This class chooses the attributes and
- * verifies the result for both methods.
+ * There are two ways to stage a file. The "filler" (`VolumeFiller`) stages many files in one round trip to a worker
+ * thread. That is faster on a local volume, where the round trip costs more than a system call.
+ *
+ * The other way is by individual calls of `Volume`. Only those can run concurrently against a file server, stream a
+ * large file, use reserved space, override the mode of a read-only directory or explain an error.
+ *
+ * Invariant: if the filler meets anything unusual, it leaves nothing of that file behind, and the file is staged again
+ * by individual calls. This class chooses the attributes and verifies the result for both ways.
  */
 export class Staging {
   private readonly filler: VolumeFiller | undefined;
@@ -192,7 +201,8 @@ export class Staging {
     const wanted = isLinked ? undefined : await this.wantedFor(unit, found);
     const bytesMax = this.weightOf(unit);
     const isGathered = this.filler && !found.live && !found.bytes && (found.sizeBytes ?? 0) <= bytesMax;
-    // Do not free the buffer explicitly if content rules apply: after a cancellation, their parser may still need it.
+    // `owner` frees the content's buffer when the batch ends. If content rules (checks such as parsing the file) apply,
+    // leave that to the garbage collector: after a cancellation, the parser may still be reading the buffer.
     const owner = this.hasRules(unit) ? undefined : held;
     const given = isGathered ? await gathered(found, Math.min(bytesMax, this.wholeBytesMax), owner) : found;
     return { unit, holding, name, given, deltaBase, keepsCtime, wanted };
@@ -207,7 +217,7 @@ export class Staging {
   private stepOf(file: Planned): StageStep | undefined {
     const { unit, name: path, given, deltaBase, wanted } = file;
     const { live: of, bytes, sizeBytes = Infinity } = given;
-    // A file that is stored as a reference to its delta base needs its bytes only for content rules.
+    // Whether the filler must return the bytes. With a `deltaBase`, the pack needs none, but content rules may.
     const isRead = !bytes && (!deltaBase || this.hasRules(unit));
     if (!wanted)
       return (
@@ -321,7 +331,7 @@ export class Staging {
     return (mtimeNs === "keep" ? origin?.stat?.mtimeNs : mtimeNs) ?? this.nowNs;
   }
 
-  /** Whether content rules still have to be applied. Uploaded contents were checked before the lease was taken. */
+  /** Whether content rules remain to be applied. `LargeTransactions.validate` has already checked uploads. */
   private hasRules({ intent }: Unit): boolean {
     const { contents } = this.dependencies;
     return contents?.rulesOf(asIntent(intent)) !== undefined && intent.source?.from !== "sent";
@@ -353,7 +363,7 @@ export class Staging {
     const { intent } = unit;
     const name = volume.control(staged);
     await this.checkLink(unit, target);
-    // If a symlink is replaced, pass a source without xattrs, so that `makeLink` copies them from the old link.
+    // When a symlink replaces a symlink, `systemXattrs: undefined` makes `makeLink` copy the old link's xattrs.
     const source = attributes ?? (unit.base.stat?.type === "symlink" ? { systemXattrs: undefined } : undefined);
     const made = await this.targetDirs.permissions.makeLink(asIntent(intent), name, target, source, this.mtimeOf(unit));
     if (made.isUnowned) this.targetDirs.unowned.add(intent.path);

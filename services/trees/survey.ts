@@ -48,7 +48,10 @@ export interface Unit extends CheckedPath {
   readonly keepsOldName?: boolean;
 }
 
-/** The cast is safe for the write pipeline's checks, which ignore the kinds of source that only transactions have. */
+/**
+ * Lets the checks for ordinary writes take a `TreeIntent`. Its `source` has more variants than that of an `Intent`, but
+ * those checks ignore them, so the cast is safe.
+ */
 export const asIntent = (intent: TreeIntent): Intent => intent as Intent;
 
 /** Checks each path of a transaction against what it holds: preconditions, types, and the rights of the service. */
@@ -115,9 +118,11 @@ export class TreeSurvey {
   }
 
   /**
-   * The data with which `dryRun` checks that a restored file fits into its directory's project quota. Undefined for
-   * other intents. Files inside new directories are not counted here, so `dryRun` refuses a new directory below such a
-   * quota. A restore then creates that directory outside a transaction.
+   * The data with which `dryRun` checks that a restored file fits into its directory's project quota (a file system
+   * limit on a directory tree). Undefined for other intents.
+   *
+   * Files inside a new directory get no `dryRun`, and would escape this check. So `dryRun` refuses to create a
+   * directory below such a quota, and a restore then creates that directory outside a transaction.
    */
   private restoredEntryOf({ kind, source }: TreeIntent): RestoredEntry | undefined {
     if (kind !== "RESTORE" || source?.from !== "revision") return undefined;
@@ -137,8 +142,9 @@ export class TreeSurvey {
     const stat = await peekAnew(this.volume, path);
     if (!stat) return undefined;
     if (stat.type !== "other") throw new ChangedMeanwhileError({ path });
-    // Refuse the move if a file replaces a directory above the special file. The special file would have to leave
-    // first, when its target directory does not exist yet.
+    // Refuse the move if a file replaces a directory above the special file. That directory must be emptied before any
+    // new entry is put in place. But a special file can only be renamed straight to its target, whose directory does
+    // not exist yet at that point.
     if (target && this.intents.isInTheWay(path)) throw new PathNotPlainError({ path, what: stat.type });
     await this.bases.dryRun(path, "out");
     return stat;

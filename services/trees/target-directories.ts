@@ -47,7 +47,8 @@ export class TargetDirectories {
   /** The paths that could not get their owner or group. */
   readonly unowned = new Set<FilePath>();
   /**
-   * For the receipt: the paths that could not get all their attributes, and the number of files whose mode was widened.
+   * For the reply to the client: the paths that could not get all their attributes, and the number of files that got a
+   * more permissive mode.
    */
   readonly stripped = new Set<FilePath>();
   modesWidened = 0;
@@ -140,8 +141,8 @@ export class TargetDirectories {
     const name = volume.control(staged);
     await volume.makeDirectory(name, mode | OWN_BITS);
     if (parent.rights.setgid || !hasDirectoryRights(plainRights(), rights)) {
-      // Set the default ACL only at publication. Otherwise staged files would inherit it, although they have their own
-      // rights.
+      // Set the default ACL only at publication. Otherwise the files that are staged in this directory would inherit
+      // it, in place of the permissions that were computed for them.
       const first = { ...rights, acl: withMode(rights.acl, mode | OWN_BITS), defaultAcl: NO_ACL };
       const { mode: bits, rights: got } = await this.permissions.setOnStaged(name, mode | OWN_BITS, first, !!given);
       if (isUnowned(rights.owner, got.owner)) this.unowned.add(path);

@@ -71,11 +71,11 @@ export class Claims implements TreeClaims {
   }
 
   /**
-   * Claims `trees`, after resolving or bypassing each overlapping claim (see `resolveFor`). With `yields`, returns
-   * false instead of stopping another transaction.
+   * Claims `trees`. If another transaction's claim overlaps them, that transaction is first aborted, published or
+   * bypassed (see `resolveFor`). With `yields`, returns false instead of aborting it.
    *
-   * It also cancels any reservation of paths (`offer`, see coordination/reservation.ts). The reservation's owner may
-   * have checked for claims already, and would not notice this new claim.
+   * The same manifest update cancels `offer`, an optimistic reservation of single paths (coordination/reservation.ts).
+   * The reservation's owner may have checked for claims already, and would otherwise go on to change claimed paths.
    */
   async make(operation: OperationId, trees: readonly string[], yields = false): Promise<boolean> {
     const passed = new Set<OperationId>();
@@ -248,8 +248,9 @@ export class Claims implements TreeClaims {
     await this.manifests.update((now) => {
       const state = claimOf(now, operation)?.state;
       if (!state || (state === "published" && !isAnnounced)) return undefined;
-      // Advance the manifest's generation, so that a concurrent capture cannot commit what it has found. The capture
-      // may have compared the new revisions with live files that were not published yet.
+      // Advance the manifest's generation, which makes the pending commit of a concurrent capture fail. A capture
+      // records live files that differ from their newest revisions. During the publication it may have seen old live
+      // files beside new revisions, and mistaken the old files for changes.
       const generation = now.generation + Number(state === "committed");
       return withClaim({ ...now, generation }, operation, isAnnounced ? undefined : { ...claim, state: "published" });
     });
@@ -258,8 +259,9 @@ export class Claims implements TreeClaims {
   }
 
   /**
-   * Removes the files of a transaction that will never commit, and then its claim. Draft packs are removed first, so
-   * that a stalled owner cannot resume and give them their final names.
+   * Removes the files of a transaction that will never commit, and then its claim. The transaction's replica may still
+   * be running, and renaming its packs from `draft.*` to their final names. So the drafts are removed in a first pass,
+   * and a second pass catches any pack that was renamed meanwhile.
    */
   async discard(operation: OperationId): Promise<void> {
     const { volume } = this;

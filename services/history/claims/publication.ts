@@ -108,8 +108,9 @@ export class TreePublication {
   }
 
   /**
-   * Whether the staged entry still exists. On a network volume only a directory listing proves that, and `put` may have
-   * 250,000 entries, so a cheap stat comes first.
+   * Whether the staged entry still exists. On a network volume, a stat may wrongly find it in a stale cache, so
+   * `isThere` confirms that by listing the directory. The listing may have 250,000 entries, so it is skipped if the
+   * stat finds nothing.
    */
   private async isStaged(source: Name): Promise<boolean> {
     return (await this.volume.stat(source)) !== undefined && (await this.volume.isThere(source));
@@ -161,8 +162,9 @@ export class TreePublication {
       return steps.filter((step) => !gone.has(step));
     };
     const take = async (step: Rename): Promise<void> => {
-      // After a power cut, both the source and the target of a rename may exist. rename(2) between two links to one
-      // file does nothing, so the target is disposed of before the step is repeated.
+      // The entry is already in the phase directory. After a power cut it may also still have its live name, and
+      // rename(2) between two links to one file does nothing. So first dispose of the name in the phase directory, and
+      // then repeat the step.
       if (left.has(String(step[1]))) await this.dispose(phase, step);
       await this.remove(phase, step);
     };
@@ -220,8 +222,8 @@ export class TreePublication {
         return void (await succeeded(volume.unlink(source), GONE));
       const isMerge = there?.type === "directory" && own.type === "directory";
       if (seen === "free" && !isMerge && (there || own.type !== "directory")) {
-        // Create-only: link(2) never overwrites. An existing entry stays, as if it had been written after the
-        // transaction. The staged content remains available as a revision.
+        // "free" forbids overwriting, so use link(2), which fails if the name exists. In that case the existing entry
+        // stays, as if it had been written after the transaction. The staged content remains available as a revision.
         const isOver = there || (await succeeded(succeeded(volume.link(source, live), ["EEXIST"]), GONE));
         if (isOver) return await removeTree(volume, staged);
         continue;
@@ -233,7 +235,8 @@ export class TreePublication {
       }
       if (await succeeded(volume.rename(source, live), [...GONE, ...TAKEN, "EISDIR", "ENOTDIR"])) return;
       await volume.removeEmpty(located.made);
-      // Check before merging: a stale cache may resolve the staged name to the already published directory.
+      // The rename has failed, perhaps because another publisher has done it. Rule that out before merging: a stale NFS
+      // cache may still resolve the staged name, to the directory that is now live.
       if (!(await this.isStaged(source))) return;
       if (!isMerge) continue;
       await this.merge(staged, path, seen === "free" ? seen : "");
@@ -257,13 +260,15 @@ export class TreePublication {
   private async setAside(live: LiveName, there: Stat, own: Stat): Promise<void> {
     const { volume } = this;
     const aside = this.asideOf(live.path, there);
-    // A directory is involved, so move the live entry away. This cannot move what a faster publisher has published:
-    // that publisher has already filled `aside`, and rename(2) refuses to replace a directory by a file or the reverse.
+    // One of the two entries is a directory, so the live entry must be renamed out of the way. That is safe even if a
+    // faster publisher has already replaced it by the staged entry. The old entry is then at the name `aside`, and this
+    // rename fails, because a file and a directory cannot replace each other.
     if (there.type === "directory" || own.type === "directory")
       return void (await succeeded(volume.rename(live, aside), [...GONE, "EISDIR", "ENOTDIR"]));
     if (await succeeded(succeeded(volume.link(live, aside), [...GONE, "EEXIST"]), ["EPERM", "EMLINK"])) return;
-    // Fall back to a rename, which might catch the file that a faster publisher has just put in place. So use a unique
-    // target name, and move the file back in that case.
+    // The file system has refused the hard link, so rename the live file instead. A faster publisher may have just put
+    // the new file there. So use a unique target name, which overwrites nothing that is saved already, and move the
+    // file back if its inode shows that it is the new one.
     const alone = this.asideOf(live.path, there, `${ulid().slice(-8)}.`);
     if ((await succeeded(volume.rename(live, alone), GONE)) && (await volume.stat(alone))?.inode === own.inode)
       await succeeded(volume.rename(alone, live), GONE);
@@ -305,7 +310,11 @@ export class TreePublication {
     await this.dispose(phase, step);
   }
 
-  /** Renames a moved entry to its target. `seen` is its state at planning time (storage/protocol/moved-files.ts). */
+  /**
+   * Completes a move. `taken` is the move's source, which is now in the phase directory, and `seen` is its state at
+   * planning time. It replaces the copy that `put` has published at `path`, so that the moved file keeps its inode
+   * (storage/protocol/moved-files.ts).
+   */
   private async deliver(taken: Name, seen: ObservedEntry, [path, copy]: MoveTarget): Promise<void> {
     const { volume } = this;
     const own = await volume.stat(taken);

@@ -50,9 +50,9 @@ export function wasOf(seen: ObservedEntry): Removal["was"] {
 }
 
 /**
- * Where the source of a move is renamed to, if it was not hard-linked to its target. `copy` describes what that rename
- * replaces at `path`: a staged copy of the source, or nothing for a special file. Version 0.3.0 ignores this, and
- * unlinks the source.
+ * The target of a move whose source could not be staged as a hard link. A copy of the source is published at `path`
+ * first, and the source is later renamed over that copy. `copy` is the expected state of the copy ("" for a special
+ * file, which is not copied). Version 0.3.0 ignores the target, and unlinks the source.
  */
 export type MoveTarget = readonly [path: FilePath, copy: ObservedEntry];
 

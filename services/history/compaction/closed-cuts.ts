@@ -57,8 +57,9 @@ export class ClosedCuts {
       waiting.has(baseOperation) ||
       (!all.has(baseOperation) && isOperationId(baseOperation) && (heads.get(path)?.revision ?? 0) < baseRevision);
     /**
-     * Whether the base of a change is still unpacked. To save a scan, the answer is assumed to be yes if this run will
-     * read more of the base's journal. `isStuck` (no record could be packed) turns that assumption off.
+     * Whether a change must wait because its base is still unpacked. An exact answer may need a scan of the base's
+     * journal. If a later batch will read more of that journal anyway, the change simply waits. But with `isStuck` the
+     * scan is always done, since the batch would otherwise pack nothing.
      */
     const mustWait = async ({ baseOperation }: PathChange, isStuck: boolean): Promise<boolean> => {
       if (waiting.has(baseOperation)) return true;

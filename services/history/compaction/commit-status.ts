@@ -37,9 +37,11 @@ interface Walk {
 
 /**
  * Decides which journal records have committed. A path's baton (its ownership record) names the last committed
- * operation, and each change names its predecessor: a record has committed if it is on that chain. Abort records are
- * not used, since they may be in any journal. Each baton is read once, so use an instance only for records that were
- * resolved before its first call.
+ * operation, and each change names its predecessor: a record has committed if it is on that chain. Looking for an abort
+ * record instead would mean searching all journals.
+ *
+ * Each baton is read once and then cached. So ask an instance only about operations that had committed or aborted
+ * before its first call.
  */
 export class CommitStatus {
   private readonly walks = new Map<FilePath, Promise<Walk | undefined>>();
@@ -52,7 +54,10 @@ export class CommitStatus {
     private readonly signal: AbortSignal | undefined,
   ) {}
 
-  /** Walks the records' paths concurrently to speed up `hasCommitted`, which is left to report any damage. */
+  /**
+   * Walks the paths of all `known` records concurrently, so that `hasCommitted` finds its answers cached. Damage is
+   * ignored here, because `hasCommitted` meets it again and reports it.
+   */
   async prepare(known: KnownRecords): Promise<void> {
     const oldest = new Map<FilePath, { readonly operation: OperationId; readonly change: PathChange }>();
     for (const { operation, changes } of known.values())
@@ -90,8 +95,8 @@ export class CommitStatus {
   private async leadsTo(operation: OperationId, change: PathChange, known: KnownRecords) {
     const { path, epoch, revision } = change;
     let walk = await this.walkOf(path);
-    // The path appears to have no baton (`isCold`). But a path with an unpacked record must have one, so it may have
-    // been lost. Probe again, this time naming the operation of the record.
+    // The path appears to have no baton (`isCold`). But a path with an unpacked record must have one, so the baton may
+    // have been lost. Probe again, and pass the record's operation as evidence that a baton should exist.
     if (walk?.baton.isCold) {
       this.walks.set(path, this.begin(path, operation));
       walk = await this.walkOf(path);
@@ -138,11 +143,15 @@ export class CommitStatus {
   private takeAhead({ path, baseOperation, baseRevision }: Link): Link | undefined {
     const found = this.ahead.get(path)?.get(baseOperation);
     this.ahead.get(path)?.delete(baseOperation);
-    // If the revision number differs, the caller falls back to `Heads.before`.
+    // Use the prefetched change only if it has the expected revision number. Otherwise the caller reads the base
+    // through `Heads.before`. At the start of a walk the expected number is unknown (Infinity).
     return found?.revision === baseRevision || !Number.isFinite(baseRevision) ? found : undefined;
   }
 
-  /** One read at a time, since records may be large. Never rejects. */
+  /**
+   * Prefetches the records that precede `from` in its journal, and keeps their changes in `ahead`. Only one prefetch
+   * runs at a time, since records may be large. Never rejects.
+   */
   private readAhead(from: OperationId): Promise<unknown> {
     return this.readingAhead.run(async () => {
       for (const { operation, changes } of await this.dependencies.journals.findBefore(from, NEIGHBOURS_MAX))
@@ -166,8 +175,9 @@ export class CommitStatus {
     const { batons } = this.dependencies;
     const { layout } = batons;
     const baton = (await batons.probe(path, () => recorded)) ?? layout.absent(pathHash(path));
-    // With the batons of format 2, give no answer while a recovery owns the baton, so that the path's records stay
-    // unpacked. Once they were packed, the upgrade to format 3 would drop the unfinished baton.
+    // On a volume of format 2 (`!isLasting`), give no answer while an unfinished power-cut recovery owns the baton.
+    // That keeps the path's records unpacked. If they were packed, the upgrade to format 3 would delete the baton
+    // although the recovery still needs it.
     if (!baton || (!layout.isLasting && isRedo(baton.owner) && !isFinished(baton))) return undefined;
     const at = { path, baseOperation: baton.last, baseRevision: Number.POSITIVE_INFINITY };
     return { baton, committed: new Set(), at: baton.last === NO_OPERATION ? undefined : at, reads: 0 };

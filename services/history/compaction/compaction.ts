@@ -268,8 +268,9 @@ const latest = (...marks: (Mark | undefined)[]): Mark =>
   marks.reduce<Mark>((most, mark) => (mark && mark.sequence > most.sequence ? mark : most), JOURNAL_START);
 
 /**
- * The manifest with new marks. `foreignAborts` lists the operations of other journals that a journal has aborted. Such
- * an entry is dropped once the other journal is fully packed, since the aborted record is never read again.
+ * The manifest with the new journal positions `marks`. When a replica aborts another replica's operation, it records
+ * that in its own journal, and `foreignAborts` preserves those aborts after packing. An entry is dropped once the
+ * aborted operation's journal is fully packed, since nobody reads that operation again.
  */
 function marked(manifest: Manifest, marks: Batch["marks"]): Manifest {
   const journals = { ...manifest.journals, ...marks };

@@ -39,7 +39,8 @@ export class DueRewrites {
     // Whether a pack may be merged or rewritten as routine maintenance. A prune of a single tree does no such
     // maintenance: it rewrites only the packs from which it removes something.
     const isMaintained = ({ name }: ListedPack): boolean => !damaged.has(name) && !(heads && plan?.tree);
-    // A prune leaves the merging of bulk packs to the background: it would copy whole trees and free almost nothing.
+    // Whether to exclude a pack from merging. An explicit prune (`isEager` with a `plan`) excludes bulk packs in which
+    // nothing has expired: merging them would copy whole trees and free almost nothing. The background merges them.
     const isSpared = (pack: ListedPack): boolean => isEager && !!plan && isBulk(pack) && !plan.tallyOf(pack);
     const maintained = packs.filter((pack) => isMaintained(pack) && !isSpared(pack));
     const bytesMax = await steps.mergeBytesMax();
@@ -72,8 +73,9 @@ export class DueRewrites {
   }
 
   /**
-   * Whether a pack is worth rewriting on its own. One reason is to sort a large pack by path instead of by path hash.
-   * With a mirror, that reason counts only if `isEager`.
+   * Whether a pack is worth rewriting on its own. A rewrite can take in contents that are still in separate files, drop
+   * the data of expired request ids, sort a large pack by path, or drop expired revisions. With a mirror, sorting alone
+   * justifies it only if `isEager`.
    */
   async isDue(pack: ListedPack, expired: PackTally | undefined, isEager = false): Promise<boolean> {
     const { steps, nowMs } = this.run;

@@ -36,10 +36,13 @@ import { type CompactionRun, noSpaceForCompaction } from "./steps.js";
  */
 const RESERVED_MAX = 20_000;
 const RESERVED_TIGHT_MAX = 500;
-/** Heads are sorted by time in batches of this size, so that the paths of one reservation share packs. */
+/**
+ * How many tombstones are collected and sorted by time before they are split into reservations. Paths that were deleted
+ * at about the same time tend to be in the same packs, so each reservation then rewrites fewer packs.
+ */
 const SORTED_MAX = 200_000;
 
-/** What erasing needs of the run to which it belongs. */
+/** The part of the `Maintenance` run (maintenance.ts) that `Erasing` uses. */
 interface ErasingRun extends CompactionRun {
   readonly damaged: Set<string>;
   readonly removed: Removals;

@@ -23,7 +23,10 @@ import type { CompactionRun } from "./steps.js";
  */
 export type TombstoneExpiry = (manifest: Manifest) => (head: HeadEntry) => boolean;
 
-/** Says whether a snapshot or a hold of a manifest needs any of these changes. */
+/**
+ * Whether any of these changes must be kept for a snapshot, or for a hold (by which a running restore protects the
+ * revisions that it reads).
+ */
 export type Needs = (manifest: Manifest, changes: readonly GenerationRange[]) => boolean;
 
 /**
@@ -94,7 +97,10 @@ export class Forgetting {
     );
   }
 
-  /** Loads the expired paths. Visits head tables in path order and packs in hash order, to read each block once. */
+  /**
+   * Returns the head and the packed revisions of each path whose tombstone has expired. The lookups are sorted, by path
+   * for the head tables and by path hash for the packs, so that each block is read only once.
+   */
   private async lapsedOf(manifest: Manifest, paths: readonly FilePath[]) {
     const { dependencies, tombstoneExpiryOf } = this;
     const { throttle } = this.run;
@@ -125,8 +131,8 @@ export class Forgetting {
     // Each rebased pack has added one generation. Any further generation is from another writer, whose packs `choose`
     // has not seen, so start again.
     if (manifest.generation !== first.generation + handed.replaced.size) throw new OvertakenError();
-    // Remove superseded packs now. Once the paths are forgotten, a sweep would mistake such a pack for the last copy of
-    // lost revisions, unless `forgottenPacks` names it.
+    // Delete the packs that the rebase has replaced before the paths are forgotten. Garbage collection deletes a
+    // leftover pack only if its revisions exist elsewhere. Later that would not be so, and it would preserve the pack.
     await sweep();
     const replaced = manifest.packs.filter(({ name }) => sources.has(name));
     const { packs, table } = await this.write(manifest, replaced);
@@ -138,8 +144,9 @@ export class Forgetting {
     const own = new Set(packs.map(({ name }) => name));
     const found = (await volume.list(volume.control(PACKS_DIRECTORY))) ?? [];
     const names = found.map((name) => nameIn(manifest.generation, name));
-    // List the obsolete packs that may hold the forgotten paths, so that a sweep deletes them. That includes what
-    // concurrent writers have prepared for this generation, since they cannot commit it after this commit.
+    // `forgottenPacks` names obsolete packs that garbage collection may delete although the forgotten revisions in them
+    // exist nowhere else. These are the rewritten packs, and the uncommitted packs of concurrent writers. The latter
+    // are named after the current generation, so this commit makes it impossible to commit them.
     const forgottenPacks = names.filter(
       (name) =>
         sources.has(name) ||
@@ -148,7 +155,8 @@ export class Forgetting {
     );
     await commitPacks(dependencies, [table, ...packs], (now) => {
       const next = reservation.close(successorOf(now, manifest.generation));
-      // A pin, hold or policy added meanwhile has been acknowledged to its caller, so it takes precedence (H4).
+      // Give up if a pin, hold or policy that protects these paths was added meanwhile. Its caller has already been
+      // told that the revisions are safe (H4).
       if (!heads.every(tombstoneExpiryOf(now)) || this.needs(now, changes)) throw new OvertakenError();
       return {
         ...next,

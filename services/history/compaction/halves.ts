@@ -19,8 +19,9 @@ export function halvesOf(whole: PackedChange): [found: PackedChange, own: Packed
     ...{ backupRevision: 0, directoryMode: 0, directoryRights: undefined },
   };
   const timeMs = entriesOf(record, change)[0]?.timeMs ?? record.timeMs;
-  // The second half keeps its `baseOperation`, which names the operation before both revisions. A reader that follows
-  // this link does not find `baseRevision` there, and then looks for it among the ranges of removed revisions.
+  // The second half keeps `baseOperation`, although that operation made `revision - 2` and not the new `baseRevision`.
+  // Readers cope with this: if the named operation lacks the base revision, they look that revision up among the path's
+  // removed revisions.
   const own = { ...change, external: undefined, baseRevision: revision - 1 };
   return [
     { ...whole, record: { ...record, timeMs, identity: "", changes: [found] }, body: externalBody, externalBody: [] },

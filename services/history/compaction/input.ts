@@ -115,9 +115,9 @@ export class CompactionInput {
       if (scanned.sequence > sequence) return "lost";
       const record = scanned.type === "operation" ? scanned.record : undefined;
       const contentBytes = record ? bytesToPack(record) : 0;
-      // Keep the pack small enough to be rewritten within the space that is reserved for a full volume. Only a pack
-      // with a single large record may exceed that, since retention can drop such a record without copying other
-      // contents.
+      // End the batch before its contents exceed the limit. On a full volume, retention must be able to rewrite the
+      // pack within a fixed amount of reserved space. The first content is exempt: if it is too large, it gets a pack
+      // of its own, from which retention can drop it without copying other contents.
       if (this.contentBytes > 0 && this.contentBytes + contentBytes > this.run.steps.contentBytesMax) return "full";
       frames.push(scanned);
       const sizeBytes = scanned.next.offset - (scanned.next.segment === at.segment ? at.offset : 0);

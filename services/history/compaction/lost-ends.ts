@@ -16,7 +16,10 @@ import { namesIn } from "../../storage/protocol/names.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Manifest } from "../manifest/manifest.js";
 
-/** The journals that have lost a base of `records`. `hasLostEnd` cannot detect that once `records` are packed. */
+/**
+ * The journals that should hold the base of one of `records`, but do not. Call this before `records` are packed,
+ * because `hasLostEnd` follows only the references of unpacked records.
+ */
 export async function withLostBases(
   { archive, journals }: HistoryDependencies,
   manifest: Manifest,
@@ -24,8 +27,8 @@ export async function withLostBases(
   heads: ReadonlyMap<FilePath, HeadEntry>,
 ): Promise<Set<IncarnationId>> {
   const own = new Set(records.map(({ operation }) => operation));
-  // With `closedCuts`, a base outside `records` must already be in a pack (H12). Without it, the base may also still be
-  // in a journal.
+  // Where to look for a base that is not among `records`. The format feature `closedCuts` guarantees that no change is
+  // packed before its base (H12), so the packs suffice. Without it, the journals must be searched too.
   const holder = allows(manifest, "closedCuts") ? archive : journals;
   const found = new Set<IncarnationId>();
   for (const { changes } of records)
@@ -50,7 +53,8 @@ export async function hasLostEnd(dependencies: HistoryDependencies, incarnation:
   for (const shard of shardsAmong("batons", await namesIn(volume, "batons")))
     for await (const { last } of layout.below(shard)) if (await isLost(last)) return true;
   const isBuiltOn = async (other: IncarnationId): Promise<boolean> => {
-    // A missing base is no loss if retention has removed it, which can happen to the base of an aborted change.
+    // An aborted record may name an old base that retention has removed since. That is no loss, so a missing base
+    // counts only if it is not among the path's removed revisions (`gapsOf`).
     for await (const scanned of journals.scan(other))
       for (const { path, baseOperation, baseRevision } of scanned.type === "operation" ? scanned.record.changes : [])
         if ((await isLost(baseOperation)) && !gapAt(await archive.gapsOf(path), baseRevision)) return true;

@@ -40,7 +40,7 @@ const SMALL_PACK_BYTES = 8 * 1024 * 1024;
 export class Maintenance {
   readonly removed = new Removals();
   bytesFreed = 0;
-  /** Applies retention. Called between packing steps when the only space left is the reserve. */
+  /** Applies retention between packing steps, if the volume is full except for its preallocated emergency space. */
   private reclaimSpace: (() => Promise<unknown>) | undefined;
   readonly steps: StepSizer;
   readonly throttle: Throttle;
@@ -94,7 +94,7 @@ export class Maintenance {
 
   private async packAll(): Promise<void> {
     const { steps } = this;
-    // Sweep first: it may free the space that the other steps need.
+    // Collect garbage first: that may free the space that the other steps need.
     await steps.run(() => this.sweep());
     await this.maintainTables();
     const compaction = await Compaction.begin(this.dependencies, this);
@@ -169,10 +169,10 @@ export class Maintenance {
     return new RetentionPlan(this.dependencies, manifest, tree, this.nowMs + aheadMs, this.throttle);
   }
 
-  /** Finds expired revisions in the background. Checks only the paths that are due, or all without head tables. */
+  /** Finds expired revisions. Head tables say when each path is due for a check; without them, all are checked. */
   async findExpired(plan: RetentionPlan): Promise<void> {
     const { manifest } = plan;
-    // A `RetentionScan` writes tables. On a full volume, use the read-only `survey` to leave the space for rewrites.
+    // A `RetentionScan` writes a head table, which a full volume has no space for. `survey` writes nothing.
     if (!manifest.heads || this.steps.isTight)
       return manifest.policies.some(({ keepAll }) => !keepAll) ? await this.survey(plan) : undefined;
     if (!isScanDue(manifest, this.nowMs)) return;
@@ -192,7 +192,7 @@ export class Maintenance {
     if (forgetsAny((await this.manifest()).policies)) await this.erasing.forgetExpired(tree);
   }
 
-  /** Background variant of `forget`, after `findExpired`: only worthwhile rewrites. True if the packs changed. */
+  /** Like `forget`, but only in packs that are worth rewriting. Call after `findExpired`. True if packs changed. */
   async forgetDue(plan: RetentionPlan): Promise<boolean> {
     const { packs, policies, generation } = await this.manifest();
     if (!forgetsAny(policies)) return false;
@@ -202,7 +202,7 @@ export class Maintenance {
       const isCheap = plan.hasMetExpiredTombstone && pack.sizeBytes <= SMALL_PACK_BYTES;
       if (tally && (isCheap || (await this.due.isDue(pack, tally)))) due.push(pack);
     }
-    // On a full volume no retention scan has recorded estimates, so check all paths.
+    // On a full volume, `due` is incomplete because no `RetentionScan` has run, so search all packs.
     await this.erasing.forgetExpired("", this.steps.isTight ? undefined : due, this.due.rewritePolicy);
     return (await this.manifest()).generation !== generation;
   }
@@ -261,7 +261,7 @@ export class Maintenance {
     const { isTight } = this.steps;
     const all = plan && set.some((each) => plan.tallyOf(each)) ? await plan.expiredIn(first, set) : [];
     const { neededBases, dependentPacks } = await expiredBases(dependencies.archive.packs, first, all);
-    // Removing a needed delta base only moves its bytes to a dependent, so it is tallied as freeing nothing.
+    // Count a base that a retained delta needs as freeing nothing: its bytes would be copied into that delta.
     const tallyOf = (each: ExpiredChange): PackTally =>
       neededBases.has(each)
         ? { changes: 0, sizeBytes: 0, atMs: nowMs }
@@ -374,7 +374,7 @@ export class Maintenance {
     }
   }
 
-  /** Turns a failure into OvertakenError if the generation has changed: a sweep may have removed the files in use. */
+  /** Awaits `work`. A failure becomes OvertakenError if the generation has changed, since its files may be gone. */
   async under<T>({ generation }: Manifest, work: Promise<T>): Promise<T> {
     try {
       return await work;

@@ -20,7 +20,10 @@ const SIZE_BYTES_MAX = 2 * 1024 ** 3;
 const FAN_IN = 4;
 const SMALL_BYTES = 256 * 1024;
 const GAIN = 16;
-/** With a mirror (a remote copy of the packs), a pack is merged only while this many of its size fit into one merge. */
+/**
+ * With a mirror (a remote copy of the packs), a pack that exceeds 1 / LAST_FAN_IN of the limits of a merge is not
+ * merged again. It could grow too little to justify another upload.
+ */
 const LAST_FAN_IN = 8;
 const QUICK = { entriesMax: 2_000, bytesMax: 8 * 1024 ** 2 };
 const BULK_CHANGES_PER_RECEIPT_MIN = 100;
@@ -67,8 +70,8 @@ export function mergesOf(packs: readonly ListedPack[], isEager: boolean, bytesMa
 }
 
 /**
- * Chooses merges when a mirror must upload every new pack. To limit write amplification, a merge must either produce a
- * full pack, or one that is GAIN times as large as its largest input.
+ * Chooses merges when a mirror must upload every new pack. To limit write amplification, a merge must either reach the
+ * limit on entries or bytes, or produce a pack that is GAIN times as large as its largest input.
  */
 export function worthwhileMergesOf(packs: readonly ListedPack[], bytesMax = Infinity): ListedPack[][] {
   const isSmall = (pack: ListedPack): boolean =>

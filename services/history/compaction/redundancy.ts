@@ -41,7 +41,8 @@ export class Redundancy {
 
   async ofPack(name: string): Promise<boolean> {
     const { volume, archive } = this.dependencies;
-    // The marker shows that the pack is from a capture that never committed.
+    // A capture puts a marker file beside its pack until the pack is committed. An unlisted pack with a marker was
+    // therefore never part of the history.
     if (await volume.isThere(volume.control(`${PACKS_DIRECTORY}/${markerOf(name)}`))) return true;
     // This pack holds paths whose whole history was removed on purpose, so do not look for its changes elsewhere.
     if (this.manifest.forgottenPacks?.includes(name)) return (await this.missingPacks()).length === 0;
@@ -53,7 +54,8 @@ export class Redundancy {
       return true;
     } catch (error) {
       if (error instanceof PackMissingError) return true;
-      // An unreadable pack is normally one whose writer died. If no listed pack is missing, its data still exists.
+      // An unreadable pack is normally one whose writer died before committing it. The data that the writer was copying
+      // then still exists at its source, unless a listed pack is missing.
       if (error instanceof PackDamagedError) return (await this.missingPacks()).length === 0;
       if (error instanceof PackRefusedError || isDamage(error)) return false;
       throw error;

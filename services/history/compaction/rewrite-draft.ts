@@ -99,7 +99,8 @@ async function stillFits({ archive }: HistoryDependencies, origin: DraftOrigin, 
   const { manifest, sources, going } = origin;
   const added = new Map(now.packs.map((pack) => [pack.name, pack]));
   for (const { name, expired } of manifest.packs) {
-    // A retention scan has found more expired changes in a source, and the draft would lose that estimate (H14).
+    // The manifest keeps an estimate of the expired data in each pack. If a source's estimate has changed, the draft
+    // has inherited an outdated one, and the newly expired changes might never be removed (H14).
     if (sources.has(name) && !isDeepStrictEqual(added.get(name)?.expired, expired)) return false;
     // No pack may have been replaced: any of them may hold a delta base of the draft (H15).
     if (!added.delete(name)) return false;

@@ -38,7 +38,10 @@ export interface Rewrite {
   readonly deferred?: PackTally | undefined;
   /** Set for a purge: removes `expired` regardless of policy, even if that is only one revision of a change's two. */
   readonly isErasure?: boolean;
-  /** Filters out of a manifest the holds and snapshots that must not protect `expired`. */
+  /**
+   * Returns the manifest without those snapshots and holds (protections for running restores) that the caller
+   * overrides. The commit fails if one of the remaining ones needs a change in `expired`.
+   */
   readonly keepers?: ((manifest: Manifest) => Manifest) | undefined;
   /**
    * Paths to drop entirely, without a note of their removed revisions. The caller must have reserved them
@@ -84,9 +87,9 @@ export async function rebaseDependents(
   const replaced = new Map<string, ListedPack>();
   let manifest = first;
   let bytesFreed = 0;
-  // Rewrite the pack of the oldest dependent last. The later dependents should be rebased onto that revision, and the
-  // rebaser detects shared bytes by their location in a pack. Once the oldest dependent had its own copy of the bytes,
-  // the locations would no longer match.
+  // Sort the deltas so that the loop rewrites the pack of the oldest one last. The oldest delta inherits the bytes of
+  // the removed base, and the newer deltas should then refer to it. But `DeltaRebaser` sees that two revisions share
+  // bytes only while both point to the same location in a pack, that is, before the oldest gets its own copy.
   const deltas = (await deltasOn(packs, first, wanted.expired)).sort(
     (left, right) => left.dependent.revision - right.dependent.revision,
   );
@@ -178,8 +181,9 @@ export async function copyInto(
   const rebaser = new DeltaRebaser(new Layouts(packs, manifest), pack, { isGoing, addWhole, hasCopy, throttle });
   const parted = new Set<PackedChange>();
   const add = async (content: Content, of: PackedChange, which: "body" | "externalBody") => {
-    // A change that was split into its two revisions must have its contents copied. Garbage collection checks whether
-    // an object is in use by the original revision number in the operation's receipt, and could miss a split change.
+    // A loose content may stay in its object, unless its change was split in two above. Garbage collection keeps an
+    // object only if it finds the change that uses it. It looks that change up by the original revision number, so it
+    // could miss a half and delete the object.
     const object = wanted.gathers === false && !parted.has(of) && objectOf(of[which]);
     return object ? pack.leave(content, object) : await rebaser.add(idOf(of.record, which), content, of[which]);
   };
@@ -213,8 +217,9 @@ export async function copyInto(
       pack.addReceipt(fromReceipt(stored));
     for (const [incarnation, span] of Object.entries(source.spans)) pack.addSpan(incarnation, span);
   }
-  // The new pack inherits the estimate of the expired changes that it still contains. Retention has already scanned
-  // their paths, so without the estimate nothing would trigger their removal.
+  // The manifest keeps an estimate of the expired data in each pack, which triggers the pack's next rewrite. Carry over
+  // what this rewrite has not removed. Retention does not count those changes again, so without the estimate they would
+  // stay indefinitely.
   const left = manifest.packs.filter((each) => names.has(each.name) && !plan?.covers(manifest, each));
   pack.expired = sumOf([...left.map((each) => each.expired), wanted.deferred]);
   return { found, isNewlyLost };

@@ -13,8 +13,9 @@ export const OVERHEAD = 1.125;
 export const packBytesOf = ({ stepBytes }: { readonly stepBytes: number }): number => stepBytes / OVERHEAD;
 
 /**
- * The size limit of a journal segment. Segments are preallocated in units of `journalGrowBytes`, so the limit is just
- * below a multiple of that unit, and little preallocated space stays unused.
+ * The size at which a journal starts a new segment. A segment file grows in preallocated units of `journalGrowBytes`,
+ * and keeps `journalReserveBytes` free at its end. The limit is chosen so that the segment ends just before it would
+ * need another unit.
  */
 export function segmentBytesOf(
   stepBytes: number,

@@ -20,12 +20,12 @@ export interface CompactionRun {
 }
 
 /**
- * Adapts the steps of one compaction run to the free space. A step writes new files before it removes old ones, so it
- * must fit into the reserve, which is preallocated for use on a full volume (I20).
+ * Adapts the steps of one compaction run to the free space. A step writes new files before it removes old ones. So it
+ * must fit into the "reserve", disk space that is preallocated for use on a full volume (I20).
  *
- * Normally a step may be as large as the reserve, but does not use it. After the first out-of-space error the run is
- * "tight": steps use the reserve, merge nothing, and copy neither objects nor expired revisions. Each further failure
- * makes them smaller.
+ * Normally steps write into ordinary free space. After the first out-of-space error the run is "tight": steps write
+ * into the reserve, merge no packs, leave large contents in their separate files, and skip expired revisions. Each
+ * further failure makes them smaller.
  */
 export class StepSizer {
   isTight = false;
@@ -33,8 +33,8 @@ export class StepSizer {
   expiry: { readonly tree: string; onRemoved(change: ExpiredChange): void } | undefined;
   /**
    * How much a tight step with `expiry` reads, as a multiple of the pack size limit. It can read more than fits into a
-   * pack, because it drops expired records. The factor starts high to need few steps, since each step uses up
-   * preallocated files.
+   * pack, because it drops expired records. Few large steps are better than many small ones, since the reserve has a
+   * limited number of files and each step takes some. `shrink` lowers the factor if too little has expired.
    */
   private reach = 16;
   /** The most that a step copies from journals. */

@@ -118,7 +118,10 @@ export class Sweep {
     return !isMarkerOfAny(name, unlisted);
   }
 
-  /** Begins a new generation if a writer has died or failed, so that what it has left can never be committed. */
+  /**
+   * Advances the manifest's generation if a dead or failed writer has left an uncommitted pack or manifest. A pack can
+   * be committed only in the generation that its name gives, so the leftovers are then safe to delete.
+   */
   private async abandonPacks(): Promise<void> {
     const { archive, incarnation } = this.dependencies;
     const { name, manifest } = await archive.manifests.current();
@@ -138,8 +141,9 @@ export class Sweep {
   }
 
   /**
-   * An object belongs to the operation in its name (H10). It is removed once a pack has that operation's receipt, or
-   * its incarnation is closed and fully packed.
+   * Removes the objects that are no longer needed. An object belongs to the operation in its name (H10). It is garbage
+   * once that operation is packed (a pack has its summary record, the "receipt"), or its incarnation is closed and
+   * fully packed. The exception is a "loose" object, which a pack refers to instead of holding a copy.
    */
   private async removeObjects(manifest: Manifest, redundancy: Redundancy): Promise<void> {
     const { volume, archive } = this.dependencies;
@@ -200,7 +204,8 @@ export class Sweep {
   }
 
   /**
-   * Drops expired holds, reservations and snapshots, and the marks of removed journals from which nothing was packed.
+   * Drops obsolete entries from the manifest: expired holds and snapshots, a path reservation (`offer`) of a closed
+   * incarnation, and the mark of each deleted journal of which no pack has a record.
    */
   private async forget(manifest: Manifest, nowMs: number): Promise<void> {
     const { volume, archive, checkpoints } = this.dependencies;

@@ -91,8 +91,8 @@ export class Barrier {
       this.sealedFor = barrier;
       batons.forgetGuesses();
     }
-    // Drain again. Operations that began after the first drain may have records in the sealed segment, and the
-    // checkpoint cannot advance past those records until the operations end.
+    // Wait for the running operations once more. Some may have begun after the first wait, and still have written a
+    // record to the old segment. The checkpoint cannot advance past such a record until its operation ends.
     await batons.gate.drained();
     await batons.kept.passAllOn();
     await checkpointer.run();
@@ -173,7 +173,8 @@ export class Barrier {
       const missing = await this.missing(goal);
       if (!missing) break;
       if (performance.now() >= untilMs) throw missing;
-      // Compaction stops at a snapshot's consistent cut, so further barriers would only slow that snapshot.
+      // While a snapshot is being made, compaction does not pack beyond the snapshot's consistent cut (`instant`). A
+      // further barrier would not help then, so wait for the snapshot instead.
       const { instant } = manifests.known.manifest;
       const makerIn = ({ manifest }: Current) =>
         manifest.instant?.id === instant?.id ? instant?.incarnation : undefined;

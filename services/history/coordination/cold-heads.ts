@@ -122,8 +122,8 @@ export class ColdHeads implements ColdPaths {
       }
       // For the same reason, cancel any reservation of this path (reservation.ts).
       if (hasReservation(manifest, path)) await cancelReservation(manifests, path);
-      // Make the manifest durable, so that a power cut cannot undo the state on which this change builds. That is also
-      // needed if the manifest has no head for the path.
+      // Make the manifest durable, so that a power cut cannot undo the head on which this change builds. The same goes
+      // for the absence of a head: the manifest may just have removed the path's whole history.
       if (manifests.known.name !== this.durableName) this.durableName = (await manifests.durable()).name;
       const { durableName } = this;
       const head = await this.headOf(path);
@@ -143,10 +143,10 @@ export class ColdHeads implements ColdPaths {
   }
 
   /**
-   * Converts `name` for the thread that commits small changes (the fast path), which stats it to check that the
-   * manifest is still current. That thread resolves relative names only within `.safefile`, so it needs the full path
-   * if the history is stored elsewhere. Undefined if that other location is a network file system, where the thread
-   * could get a stale cached answer.
+   * `name` is a file that exists only while the cached manifest is current. Returns it in a form that the fast path
+   * (the thread that commits small changes) can stat. That thread resolves relative names within `.safefile`, so it
+   * gets an absolute path if the history is stored elsewhere. Returns undefined if the history is on a separate network
+   * file system, where a stat could be stale.
    */
   private forFastPath(name: string): string | undefined {
     const { volume } = this;

@@ -32,8 +32,8 @@ export const cancelReservation = (manifests: Manifests, path: FilePath): Promise
 export async function hotAmong(volume: Volume, paths: readonly FilePath[]): Promise<Set<FilePath>> {
   const list = async (name: string): Promise<Set<string>> => new Set(await volume.list(volume.control(name)));
   const hot = new Set<FilePath>();
-  // Batons are spread over shard directories. A shard that this listing lacks can be skipped, since any baton in it was
-  // created after this check began.
+  // Batons are spread over shard directories, and only the shards that exist now are searched. A writer that creates a
+  // shard later will see the caller's entry in the manifest, so missing its baton is harmless.
   const shards = await list("batons");
   const hashed = await mapInSlices(shards.size > 0 ? paths : [], (path) => ({ path, hash: pathHash(path) }));
   await eachOf(
@@ -88,7 +88,10 @@ export class Reservation implements AsyncDisposable {
     return { ...now, offer: undefined };
   }
 
-  /** Best effort: a leftover reservation is harmless, and a sweep removes it once its owner is closed. */
+  /**
+   * Removes the reservation, and ignores a failure. A leftover reservation blocks nobody, and garbage collection
+   * removes it after this replica has ended.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
     const { manifests } = this.dependencies.archive;
     if (manifests.known.manifest.offer?.id !== this.id) return;

@@ -52,9 +52,9 @@ interface Round {
   /** Whether the round has stopped listing at PATHS_MAX, so that batons remain for the next round. */
   readonly isPartial: boolean;
   /**
-   * How far the journals must be packed. It is fixed at the first checkpoints that acknowledge the barrier, because a
-   * goal that followed the newest checkpoints might never be reached. While replicas take turns on one path, the latest
-   * checkpoint always covers a change whose predecessor lies beyond another replica's checkpoint (H12).
+   * How far the journals must be packed for the barrier to pass. It is computed once and kept, because a goal that
+   * moved with the newest checkpoints might never be reached. Under steady writes, the newest changes of one journal
+   * always wait for predecessors that another journal has not checkpointed yet (H12).
    */
   goal?: Goal;
   /** What the last run had to wait for, and since when by the monotonic clock. */
@@ -68,10 +68,10 @@ interface Round {
  * unlinks exactly the listed names. A baton that was taken meanwhile has a new name and survives. New batons start
  * above `epochFloor`, so no fencing token or baton name is reused.
  *
- * After the barrier, the head tables name the same last operation as the baton. It would not be enough to check that
- * this operation is packed. A journal may hold a record of another operation that has lost the baton, and the baton may
- * be the only proof of that. Without the baton, crash recovery could commit that record. The barrier waits until such
- * operations are aborted.
+ * The barrier has two purposes. First, it gets each baton's last operation into the head tables, where the path's next
+ * writer looks it up. Second, it waits until every operation that has written a record and then lost the baton is
+ * recorded as aborted. Until then the baton is the only proof that such an operation failed, and without the baton
+ * crash recovery could commit the record.
  */
 export class Retirement {
   /** How many batons this replica has retired. */
@@ -121,7 +121,10 @@ export class Retirement {
     }
   }
 
-  /** Retires the finished batons of these paths now. `settle` passes a new barrier. False if there were none. */
+  /**
+   * Retires the finished batons of these paths now. `settle` must begin a barrier and wait until it has passed. Returns
+   * false if there was no baton to retire.
+   */
   async now(hashes: readonly PathHash[], settle: () => Promise<void>, signal?: AbortSignal): Promise<boolean> {
     const noted: Noted[] = [];
     const highest = await this.note(hashes, noted);
@@ -154,7 +157,8 @@ export class Retirement {
 
   /** Reports a round that has waited too long for the same replica. */
   private isLate(round: Round, held: BarrierHeldError): boolean {
-    // Start timing at the first observation: runs are minutes apart, and the blocking replica may just have started.
+    // Time the wait from when this replica first saw this blocker, not from the start of the round. Runs are minutes
+    // apart, so the round may be old although the other replica has only just begun to block it.
     if (round.wait?.message !== held.message) {
       round.wait = { message: held.message, sinceMs: performance.now() };
       return false;
@@ -231,9 +235,9 @@ export class Retirement {
     const before = this.retired;
     await eachOf(noted, PARALLEL, async ({ directory, names, last }) => {
       signal?.throwIfAborted();
-      // Keep a baton whose last record is lost: the baton is the only evidence that the head tables are stale. This
-      // needs a real lookup. The manifest lists only a range of operations for each pack, and a lost record may lie
-      // within such a range.
+      // Keep a baton whose last operation is in no pack. That record is lost, and the baton is the only evidence that
+      // the path has a newer change than the head tables show. The operation is looked up in the packs, because the
+      // manifest has only each pack's first and last operation, and so does not show holes.
       if (last !== NO_OPERATION && !(await archive.find(last).catch(ignoreDamage))) return;
       for (const name of names)
         if (!(await succeeded(volume.unlink(volume.control(`${directory}/${name}`)), GONE))) return;

@@ -18,7 +18,10 @@ import { Layouts, piecesIn } from "../store/layouts.js";
 
 /** How many pieces are decompressed ahead, on a worker thread, during a sequential comparison. */
 const PIECES_AHEAD = 4;
-/** The capacity of the block cache: the 16 blocks that `isScattered` (store/layouts.ts) assumes, plus read-ahead. */
+/**
+ * The capacity of the block cache. A stored delta is laid out so that it reads efficiently with a cache of 16 blocks
+ * (`isScattered` in store/layouts.ts). The rest is for read-ahead.
+ */
 const BLOCKS_KEPT = 24;
 const PAGE_BYTES = 1024 * 1024;
 const PAGES_KEPT = 6;

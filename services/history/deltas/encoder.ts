@@ -182,7 +182,8 @@ export class DeltaEncoder {
     if (!match) return undefined;
     const rest = bytes.subarray(match.from);
     const length = await this.equalBytes(rest, match.position);
-    // Require an anchor in the match: zeros and short repeating patterns also match at a wrong alignment.
+    // Accept the match only if it is long and contains an anchor, which is a sign of varied data. Zeros and short
+    // repeating patterns would match here even if the content had shifted.
     const isProof = length >= PROOF_BYTES && anchorsIn(rest.subarray(0, PROOF_BYTES), NEAR_BITS).length > 0;
     return isProof && this.isWorth(length, rest.length) ? match : undefined;
   }
@@ -191,7 +192,10 @@ export class DeltaEncoder {
     const shift = this.position - start;
     let next = firstIndex(anchors.length, (at) => anchors[at]! >= start);
     let old: Uint8Array = NO_BYTES;
-    /** By alignment (base position minus window position): the end of a match that was rejected as too short. */
+    /**
+     * Matches that were rejected as too short, so that they are not compared again. The key is the alignment (offset in
+     * the base minus offset in the window), and the value is the offset in the window at which the match ends.
+     */
     const refused = new Map<number, number>();
     /** How many bytes before this step are equal at the same alignment. */
     let equal = 0;

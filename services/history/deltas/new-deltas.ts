@@ -42,7 +42,10 @@ export class NewDeltas {
   private readonly inBatch = new Map<string, Content | undefined>();
   private readonly deltaBases: PackedDeltaBases;
   private last: Last | undefined;
-  /** The base of the current path's first inline delta. It is the preferred base if `last` is of another path. */
+  /**
+   * The base of the current path's first inline delta. `packedBefore` tries it first, when this batch has no earlier
+   * content of the path to compare with.
+   */
   private firstBase: { readonly path: string; readonly deltaBase: RevisionId } | undefined;
 
   constructor(

@@ -46,8 +46,9 @@ interface Shortcut {
  * This class keeps reads fast without relying on merges. If the chain would be too long or too fragmented, the delta
  * takes a "shortcut": it references an older ancestor, and copies what it needs from the skipped bases, in file order.
  *
- * A shortcut keeps skipping while the next base weighs at most twice as much as the delta and the skipped bases
- * together. As in size-tiered compaction, a byte is then copied about log n times in n changes.
+ * To choose the ancestor, it walks down the chain and adds up the weights of the delta and of the bases skipped so far.
+ * It also skips the next base if that weighs at most twice this sum. As in size-tiered compaction, a byte is then
+ * copied about log n times in n changes.
  *
  * If no shortcut helps, the content is stored whole. That happens at about 100,000 edited ranges, or at one edit in
  * every 2 KiB.

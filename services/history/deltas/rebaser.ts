@@ -86,7 +86,8 @@ export class DeltaRebaser {
     const candidate = await this.bestBase(id, body, layout);
     const isSound =
       !hasCopy || (candidate && this.sound.has(keyOf(candidate.deltaBase))) || (await this.verifier.of(layout));
-    // A damaged delta without a copy stays a delta, so that a later repair of its base repairs it too.
+    // Keep the content as a delta, unless it is damaged and an intact copy exists elsewhere. Even a damaged delta is
+    // worth keeping: it becomes readable again if its base is repaired later.
     if (candidate && (isSound || !(await hasCopy?.(content, id.path)))) {
       const added = await this.addDelta(id, content, candidate);
       if (added) {

@@ -90,8 +90,9 @@ export function fromRow({ key, value }: HeadRow): HeadEntry {
 /**
  * Writes seconds and nanoseconds separately, since file times can overflow 64 bits of nanoseconds.
  *
- * `isMarked` stores one extra flag, by moving one second into the nanoseconds field. A new flag bit could not be used,
- * because version 0.4.0 rejects unknown bits. That version reads a marked time correctly, and writes it back unmarked.
+ * `isMarked` hides a flag in the time: 5.2 s is written as 4 s and 1,200,000,000 ns. `toRow` sets it on the ctime to
+ * say that `mayLackXattrs` is false. A new flag bit could not be used, because version 0.4.0 rejects unknown bits. That
+ * version reads a marked time correctly, and writes it back unmarked.
  */
 function writeTime(value: Buffer, timeNs: bigint, at: number, isMarked = false): void {
   const seconds = timeNs / NS - (isMarked ? 1n : 0n);

@@ -49,7 +49,8 @@ export class HeadTables {
       }
     }
     const packed = asksPacks && (await headInPacks(this.packs, manifest.packs, path));
-    // Distrust a tombstone: the damaged table may have recorded that the path was since forgotten or recreated.
+    // A table is unreadable, and some history has been erased (`erasures`). The unreadable table may say that this
+    // deleted path was forgotten, or created again from revision 1. So ignore the tombstone, and rely on the packs.
     if (asksPacks && manifest.erasures && (entry?.type === "nothing" || entry?.type === "forgotten")) entry = undefined;
     if (packed) entry = laterOf(entry, packed);
     return entry?.type === "forgotten" ? undefined : entry;

@@ -52,7 +52,7 @@ export async function writeTable(packs: Packs, options: TableOptions, rows: Rows
     await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
     return table;
   } catch (error) {
-    // An error from this cleanup would mask the one that ended the writer. The next sweep removes a file that stays.
+    // An error from this cleanup would mask the original one. If the file stays, garbage collection removes it.
     await volume.unlink(file).catch(() => undefined);
     throw error;
   }

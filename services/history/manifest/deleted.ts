@@ -12,7 +12,10 @@ export const forgetsAny = (policies: readonly Policy[]): boolean => policies.som
 export const forgetMsOf = (policy: Policy | undefined, { type, timeMs }: HeadEntry): number =>
   policy?.deletedMs && type === "nothing" ? timeMs + policy.deletedMs : NEVER_MS;
 
-/** Tells whether a pin or a hold of `manifest` needs any revision of a deleted path. */
+/**
+ * Returns a predicate: whether a deleted path must keep its history, because a revision is pinned, or a "hold" protects
+ * it for a running restore.
+ */
 export function needOf({ pins, holds }: Manifest): (head: Pick<HeadEntry, "path" | "timeMs">) => boolean {
   const pinned = new Set(pins.map(({ path }) => path));
   return ({ path, timeMs }) =>

@@ -34,8 +34,9 @@ function expiryMsAfter(policy: Policy | undefined, head: HeadEntry, step: Step):
   if (!mayExpire(policy, head)) return NEVER_MS;
   // Due at once: under a limit on bytes or on the number of revisions, a new change can expire a revision of any age.
   if (!step || policy.bytesMax > 0 || policy.last > NEWEST_KEPT) return 0;
-  // A change is kept for at least `withinMs` after it was superseded. Each change that now drops out of the newest two
-  // was superseded by the old head or by an added change, so the earliest of their times gives the bound.
+  // Retention always keeps the newest two changes, and keeps any other for at least `withinMs` after its successor was
+  // made. The added changes push some changes out of the newest two. The successors of those are the old head and the
+  // added changes, so none expires before the earliest of these plus `withinMs`.
   const { before, added } = step;
   let endedMs = before && before.revision > 1 ? before.firstTimeMs : NEVER_MS;
   for (const { firstTimeMs } of added) endedMs = Math.min(endedMs, firstTimeMs);
@@ -46,7 +47,8 @@ function expiryMsAfter(policy: Policy | undefined, head: HeadEntry, step: Step):
 export function withDue(manifest: Manifest, trees: readonly string[]): Manifest {
   if (trees.length === 0 || !manifest.heads) return manifest;
   const marked = manifest.dueTrees ?? [];
-  // Use a new number, so that a running retention scan does not clear this mark as already processed.
+  // Give the new entries a `mark` that no entry has. A running retention scan ends by removing the entries that it
+  // began with, and would otherwise also remove a new entry for the same tree.
   const mark = 1 + Math.max(0, ...marked.map((each) => each.mark));
   const dueTrees = [
     ...marked.filter(({ path }) => !trees.some((tree) => isWithin(path, tree))),

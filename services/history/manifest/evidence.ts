@@ -19,8 +19,8 @@ const highest = (names: readonly string[]): number =>
  * whenever the packs change.
  */
 export async function leastOf(volume: Volume): Promise<{ epoch: number; generation: number }> {
-  // A manifest file may be written but not committed, so it proves only the epoch before its own. A pack's name begins
-  // with a generation that was already committed.
+  // A manifest file of epoch n may be written but not committed, so it proves only that n - 1 was committed. The
+  // `Witness` file records a committed epoch, and a pack's name begins with a committed generation.
   const written = highest((await list(volume, MANIFESTS)).map((name) => name.replace(/\.copy$/, "")));
   const epoch = Math.max(await new Witness(volume).epoch(), written - 1);
   return { epoch, generation: highest(await list(volume, PACKS_DIRECTORY)) };

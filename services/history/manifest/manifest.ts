@@ -88,8 +88,9 @@ const ListedTable = z.object({
   /** No entry is due for retention before this time, except those superseded by a newer table. */
   dueMs: z.number(),
   /**
-   * How many entries retention scans have read again in vain. Tables are immutable, so an entry that a newer table has
-   * superseded still appears due. A high count triggers a merge, which drops such entries.
+   * How many entries retention scans have read needlessly. A scan reschedules a path by writing its entry to a newer
+   * table, so the old entry here still looks due, and its block is read by every later scan. A high count triggers a
+   * merge, which drops such entries.
    */
   rereads: whole.optional(),
 });
@@ -98,7 +99,7 @@ export type ListedTable = z.infer<typeof ListedTable>;
 const PackedJournal = z.object({
   /** The mark: every record up to here is packed, or did not commit. */
   at: z.object({ sequence: whole, segment: whole, offset: whole }),
-  /** The incarnation is closed, and the mark is at the end of its journal. */
+  /** The journal is fully packed and will never grow, because its incarnation has ended. */
   isOver: z.boolean(),
   foreignAborts: z.array(z.custom<OperationId>((id) => typeof id === "string" && isOperationId(id))),
 });
@@ -175,11 +176,14 @@ const Manifest = z.strictObject({
   dueTrees: z.array(z.object({ path: z.string(), mark: whole })).optional(),
   /** How far each journal is packed, by incarnation. */
   journals: z.record(z.string(), PackedJournal),
-  /** Journals of format 1 that are not packed yet. Their records may name the objects of other operations. */
+  /**
+   * The journals of format 1 that are not packed yet. Their records may refer to the content file of any other
+   * operation, so retention removes nothing until this list is empty.
+   */
   sharing: z.array(z.string()),
   /** Damaged files that nothing removes, by their names below `.safefile/`. */
   keptForRepair: z.array(z.string()),
-  /** The number of the newest barrier (barrier.ts). */
+  /** The number of the newest barrier, a request to all replicas to flush their journals (coordination/barrier.ts). */
   barrier: whole.optional(),
   /** Set while the upgrade to format 3 pauses all writes to change the layout of batons: the number of its barrier. */
   paused: whole.optional(),
@@ -200,8 +204,9 @@ const Manifest = z.strictObject({
   /** Superseded packs that contain forgotten paths. Sweep and repair must not treat their revisions as lost data. */
   forgottenPacks: z.array(z.string()).optional(),
   /**
-   * The consistent cut of a snapshot in progress. `id` and `struck` are the numbers of the barriers that announce and
-   * mark the cut. `spoiled` counts invalidated attempts (snapshots/consistent-cuts.ts).
+   * The consistent cut of a snapshot in progress (snapshots/consistent-cuts.ts). `id` is the number of the barrier that
+   * has announced the cut. `struck` is the number of a second barrier, set at the moment that the snapshot will show.
+   * `spoiled` counts the snapshot's earlier, invalidated attempts.
    */
   instant: z
     .object({ id: whole, incarnation: z.string(), struck: whole.optional(), spoiled: whole.optional() })
@@ -219,7 +224,10 @@ const Manifest = z.strictObject({
       id: z.string(),
       path: z.string(),
       timeMs: z.number(),
-      /** Set for a hold on the revisions of a snapshot. */
+      /**
+       * A hold protects the revisions that a running restore or export reads. If it reads a snapshot, this is the
+       * snapshot's generation.
+       */
       generation: whole.optional(),
       incarnation: z.string(),
       takenMs: whole,
@@ -250,8 +258,9 @@ export function encodeManifest(name: string, manifest: Manifest): Buffer {
   const fields = { ...manifest, packs: packs.map(inHex), ...(heads && { heads: heads.map(inHex) }) };
   // Validate before writing: an unparsable manifest would make the whole history unreadable.
   Manifest.parse(fields);
-  // Snapshots can share one stored copy of a long list. That is done only with `pathOrder`, which keeps version 0.4.0
-  // off the volume. That version could remove the snapshot that holds the shared copy.
+  // Snapshots with the same long list of exclude patterns can share one stored copy of it. Version 0.4.0 could remove
+  // the snapshot that holds that copy. So lists are shared only with `pathOrder`, a feature that keeps that version off
+  // the volume.
   const stored = manifest.pathOrder ? withSharedLists(fields) : fields;
   const json = `${JSON.stringify({ name, ...stored })}\n`;
   return Buffer.from(withChecksum(json));

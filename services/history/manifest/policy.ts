@@ -58,9 +58,10 @@ const deepestOf = (policies: readonly Policy[], path: string): Policy | undefine
 /**
  * The policy of the deepest tree that contains `path`. Undefined if there is none, in which case everything is kept.
  *
- * A file in a release of a deployed tree has a second path, under which users see it (`shownOf`). Such a file gets the
- * union of the policies of both paths. The exception is a policy that an administrator has set on the release itself:
- * if that is at least as specific, it applies alone.
+ * A deployed tree keeps each release in a directory of its own. A file in a release therefore has two paths: the real
+ * one, and the one at which users see it in the deployed tree (`shownOf`). It gets the union of the policies of both
+ * paths. The exception is a policy that an administrator has set on the real path: if that is at least as specific, it
+ * applies alone.
  */
 export function policyOf(policies: readonly Policy[], path: string): Policy | undefined {
   const own = deepestOf(policies, path);
@@ -73,7 +74,7 @@ export function policyOf(policies: readonly Policy[], path: string): Policy | un
 
 const COUNTS = ["last", "hourly", "daily", "weekly", "monthly", "yearly", "withinMs"] as const;
 
-/** Undefined stands for no policy. */
+/** Whether two policies are equal apart from their paths. An undefined argument stands for no policy. */
 export const hasSameRules = (left: Policy | undefined, right: Policy | undefined): boolean =>
   left && right
     ? ([...COUNTS, "keepAll", "bytesMax", "deletedMs"] as const).every((rule) => left[rule] === right[rule])
@@ -85,7 +86,8 @@ export function unionOf(own: Policy, other: Policy | undefined): Policy {
     Math.max(own[rule] ?? 0, other?.[rule] ?? 0);
   const none = Object.fromEntries(COUNTS.map((rule) => [rule, 0])) as Record<(typeof COUNTS)[number], number>;
   const kept = { path: own.path, ...none, ...(own.deletedMs && other?.deletedMs && { deletedMs: most("deletedMs") }) };
-  // Keep a byte limit only if the other rules are equal: one policy's revisions could use up the other's budget.
+  // The union has a byte limit only if all other rules are equal. Otherwise revisions that only one policy keeps would
+  // count towards the limit, and could push out revisions that the other policy keeps.
   const isBounded = own.bytesMax > 0 && other?.bytesMax && COUNTS.every((rule) => own[rule] === other[rule]);
   const bytesMax = isBounded ? most("bytesMax") : 0;
   // Whether a policy keeps revisions of any age. That includes a policy whose only rule is `bytesMax`.

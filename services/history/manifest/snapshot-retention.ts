@@ -49,9 +49,10 @@ export const withoutExpired = (manifest: Manifest, nowMs: number): Manifest =>
   withoutSnapshots(manifest, ({ expireMs }) => expireMs !== undefined && expireMs <= nowMs);
 
 /**
- * Whether a manifest update invalidates the snapshot in progress. Its consistent cut (`instant`) is a position in each
- * journal. Captures and large transactions add changes without a journal, so once the cut is fixed (`struck`), their
- * changes cannot be ordered relative to it.
+ * Whether a manifest update invalidates the snapshot in progress. The snapshot must contain exactly the changes before
+ * its consistent cut (`instant`), which is a position in each journal. Captures and large transactions add packs
+ * without a journal. If they do so after the cut is fixed (`struck`), the snapshot would wrongly contain them. Such an
+ * update is recognized by adding changes while no journal position advances.
  */
 export function invalidatesCut(before: Manifest, after: Manifest): boolean {
   if (!after.instant?.struck || changesIn(after) <= changesIn(before)) return false;

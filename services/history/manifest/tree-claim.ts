@@ -64,9 +64,10 @@ export function isUncommitted(manifest: Claiming, pack: string): boolean {
 }
 
 /**
- * Replaces the claim of `operation` by `next`, or removes the claim. Claims can overlap, because a transaction may
- * bypass another whose publication is blocked. `next` is put first, since readers, and writers of older versions,
- * honour only the first claim that covers a path.
+ * Replaces the claim of `operation` by `next`, or removes the claim.
+ *
+ * A new claim may overlap an old one whose publication is stuck on a file system error. Readers, and writers of older
+ * versions, see only the first claim that covers a path. So `next` is put first, where the stuck claim cannot hide it.
  */
 export function withClaim<Manifest extends Claiming>(
   manifest: Manifest,

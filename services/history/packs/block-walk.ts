@@ -63,8 +63,8 @@ export async function* headersOf({ volume, keys }: PackDependencies, name: strin
 }
 
 /**
- * Candidate operation ids for the header. A large transaction's pack is named after the transaction, but written under
- * a later id of the same incarnation.
+ * Candidate operation ids for the header. Normally the file name has the id. But a large transaction's pack has the
+ * transaction's id in its name, and in its header an id that the same replica has issued somewhat later.
  */
 function* writersOf(name: string, damaged: Buffer): Generator<OperationId> {
   const named = name.split(".").slice(1, 3).join(".");

@@ -78,8 +78,8 @@ export const decompress = ({ bytes, rawBytes }: Compressed): Buffer =>
   bytes.length < rawBytes ? inflate(bytes, rawBytes) : concatenated([bytes]);
 
 /**
- * Compresses, and checks that the result decompresses to `raw`. This is for blocks that the verification of a new pack
- * checks only by their digest.
+ * Compresses, and checks that the result decompresses to `raw`. Use it for blocks that are passed to a pack writer
+ * already compressed: the writer reads those back without decompressing them, so it would miss a faulty compression.
  */
 export function compressChecked(raw: Uint8Array, level: number): Compressed {
   const compressed = compress(raw, level);

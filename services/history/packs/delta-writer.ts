@@ -27,10 +27,12 @@ const PART_BYTES = 64 * 1024;
  * Writes the deltas of one pack. A delta is a list of "runs": byte ranges that are either copied from its base or
  * stored literally. Literal bytes are appended to blocks without chunking.
  *
- * To keep chains short, a delta "absorbs" a base that is a delta in the same pack: it takes over the runs that it
- * needs, and refers to that base's own base. This repeats while the base has at most twice as many runs as the delta.
- * So the run count at least doubles with each hop of a chain, and n edits give at most log n hops and about n log n
- * runs in all. Each revision of an append-only log has about two runs.
+ * To keep chains short, a delta may "absorb" its base. Suppose C is a delta against B, and B is a delta against A in
+ * the same pack. C is then stored as a delta against A, with runs that point directly at B's literal bytes.
+ *
+ * This repeats while the base has at most twice as many runs as the delta. So the run count at least doubles with each
+ * hop of a chain, and n edits give at most log n hops and about n log n runs in all. Each revision of an append-only
+ * log has about two runs.
  */
 export class DeltaWriter {
   /** The delta table, sorted by base and then by dependent. */
@@ -70,7 +72,8 @@ export class DeltaWriter {
       if (!next || next.runs.length > 2 * delta.runs.length) break;
       delta = { deltaBase: next.deltaBase, runs: compose(delta.runs, next.runs) };
     }
-    // Never absorb a partially lost content: dependents must keep referring to it, so that its repair fixes them.
+    // Let later deltas absorb this one, unless it stands for a partially lost content (deltas/partial-content.ts).
+    // Deltas against such a content must keep referring to it, so that they become readable if it is repaired.
     if (!isLostPart(delta.deltaBase)) this.added.set(keyOf(id), delta);
     const key = [delta.deltaBase, id]
       .map(({ path, revision }) => revisionKey(BY_HASH.prefixOf(path), revision))

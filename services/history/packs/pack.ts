@@ -32,7 +32,10 @@ export interface Piece {
   readonly length: number;
   /** Set if the bytes are in this separate content file. `block` is then unused (history/writers/loose.ts). */
   readonly object?: string;
-  /** The digest and size of that object's content, set when a delta references the piece. */
+  /**
+   * The digest and size of the whole content in `object`. Set when that content is read as the base of a delta: the
+   * reader needs them to verify the file, which has no block digests.
+   */
   readonly deltaBase?: { readonly sha256: Uint8Array; readonly sizeBytes: number };
 }
 

@@ -37,8 +37,8 @@ import { inThread, type Work } from "./work.js";
 const DIRECTORIES_BYTES_MAX = CACHES.packDirectories.limit;
 const DIRECTORY_ENTRY_BYTES = 200;
 /**
- * A fixed size that the cache adds for each directory. It limits the number of entries, so that the tiny directories of
- * packs that were merged long ago do not pile up.
+ * An overhead that is added to each directory's size when it is cached. The cache is limited only by bytes, so without
+ * the overhead it would collect very many tiny directories of packs that no longer exist.
  */
 const DIRECTORY_BYTES_MIN = 128 * 1024;
 

@@ -12,9 +12,12 @@ const contentsOf = ({ content, external }: PathChange) =>
   [content, external?.deleted === false ? external.content : undefined] as const;
 
 /**
- * Reconstructs lost entries of a pack's revision table (I18). The records come from the pack's receipts, which are full
- * copies of each operation's record until its request id expires. Receipts do not say where a content is stored. But
- * contents lie back to back in the blocks, so an unfragmented one can be found by its size and digest.
+ * Reconstructs lost entries of a pack's revision table (I18). The records come from the pack's receipts. A receipt is a
+ * second copy of an operation's record, which is complete until the operation's request id expires.
+ *
+ * Receipts have the size and digest of each content, but not its location. Contents lie back to back in the blocks, so
+ * `search` hashes the bytes after each known content, and compares them with the missing digests. That can find only
+ * contents that are stored in one piece.
  *
  * `sound` is the readable part of the table. In the result, `ranges` is empty, and the body of a content that was not
  * found is "lost".

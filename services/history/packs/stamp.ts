@@ -1,6 +1,7 @@
 /**
- * A large transaction writes its packs before it knows its commit time and generation. So those are put into the pack's
- * name: `<generation>.<operation>.<number>.<time>`. A rewrite stores both with each change, as usual.
+ * Each packed change normally records its commit time, and the manifest generation that added it. A large transaction
+ * writes its packs before it knows either. So it "stamps" both into the pack's file name when it commits:
+ * `<generation>.<operation>.<number>.<time>`. A later rewrite of the pack moves them into the changes.
  */
 import type { OperationRecord } from "../../model/record.js";
 import type { PackRef } from "./pack.js";

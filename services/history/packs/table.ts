@@ -64,9 +64,9 @@ export function blocksWith<Block extends KeyRange>(blocks: readonly Block[], wan
 /** Collects entries in any order. */
 export class TableBuilder {
   /**
-   * The entries, bucketed by the first byte of the key. For hashed keys, that splits one long sort into 256 short ones.
-   * Keys that are paths share few buckets, but arrive nearly sorted. Values are kept as strings, which cost less than
-   * buffers.
+   * The entries, bucketed by the first byte of the key, so that no single sort blocks the event loop for long. Hashed
+   * keys spread over all 256 buckets. Keys that are paths fall into few buckets, but arrive nearly sorted and so sort
+   * quickly. Values are kept as strings, which take less memory than buffers.
    */
   private readonly buckets = Array.from({ length: 256 }, () => new Map<string, string>());
 

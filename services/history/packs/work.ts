@@ -23,8 +23,8 @@ export const inline: Work = async (name, ...values) => runJob({ name, values }) 
 /** How many jobs are sent to a thread in advance, so that it need not wait for the event loop between jobs. */
 const JOBS_AHEAD_MAX = 64;
 /**
- * There are two worker threads. The second costs about 20 MiB, so it gets a job only if the first has at least this
- * many more jobs queued, and memory is not short.
+ * There are two worker threads, started on demand. The second costs about 20 MiB. So it gets a job only if memory is
+ * not short, and the first thread's queue is at least this many jobs longer than its own.
  */
 const BACKLOG_MIN = availableParallelism() > 1 ? 2 : Number.POSITIVE_INFINITY;
 

@@ -42,9 +42,10 @@ interface Holder extends Numbered {
  * patches. Following stored deltas would not be enough, since not every edit is stored as a delta.
  *
  * It computes a closure: a revision is a holder if it has the digest of a holder, or is an edit of a holder. Each pass
- * joins all packed records with the digests and paths of the holders so far. Neither side of the join has to fit into
- * memory. A Bloom filter selects candidates, and those are sorted, so that the exact lookups read each spilled page
- * once.
+ * compares all packed records with the digests and paths of the holders so far.
+ *
+ * Those digests and paths may have spilled to disk, where random lookups are slow. So a pass first selects candidate
+ * records with a Bloom filter, and then looks the candidates up in sorted order.
  */
 export class CopySearch {
   /** Whether a damaged pack may hide more copies. */
@@ -62,7 +63,10 @@ export class CopySearch {
     this.paths = spill.set();
   }
 
-  /** `named` are the purge targets, which may be removed already. Scans the whole store, yielding to other tasks. */
+  /**
+   * Yields the holders. `named` are the purge targets, which may be removed already. `containing` are revisions that
+   * are already known to contain their bytes. Scans the whole store, and lets other tasks run meanwhile.
+   */
   async *run(named: Items<Named>, containing: Items<Named>): AsyncGenerator<Required<Holder>> {
     for await (const each of containing) await this.add(each, "SHARED_BYTES");
     await this.addDigests(containing, "SHARED_BYTES");
@@ -100,8 +104,9 @@ export class CopySearch {
       await giveWay();
       for (const seen of !recordFilter || stored.mayMatch(recordFilter) ? revisionsIn(stored.decode()) : []) {
         if (seen.digest && mayHold(filter, bloomHashOf(seen.digest))) await byDigest.push(seen);
-        // `addEdits` must get all revisions of a path or none. `recordFilter` may have dropped some revisions of a path
-        // that is not in `paths`, so false positives of the Bloom filter are excluded here.
+        // `addEdits` treats neighbours in `byPath` as consecutive revisions, so it must get all revisions of a path or
+        // none. `recordFilter` is sure to pass all of them only for a path in `paths`. So when that filter is in use, a
+        // hit in the Bloom filter is confirmed by an exact lookup.
         if (mayHold(filter, bloomHashOf(seen.path)) && (!recordFilter || (await paths.has(seen.path))))
           await byPath.push(seen.isEdit ? seen : { ...seen, digest: undefined });
       }

@@ -32,10 +32,11 @@ export async function needsBelow({ snapshots = [] }: Manifest, top: string): Pro
 }
 
 /**
- * Runs `forget`, which removes the history of `top`. It also adds `top` to the `uncaptured` paths of the completed
- * captures in the manifest, and of snapshots made meanwhile. Later snapshots inherit that mark from the captures.
- * Without the mark, a restore would infer from the missing revisions that the files did not exist, and could delete
- * them.
+ * Runs `forget`, which removes the history of `top` while its live files stay.
+ *
+ * A restore would infer from the missing revisions that those files did not exist, and could delete them. To prevent
+ * that, `top` is added to the `uncaptured` (not stored) paths of each completed capture in the manifest, and of each
+ * snapshot made during `forget`. Later snapshots copy that list from the captures.
  */
 export async function asUncaptured({ archive }: HistoryDependencies, top: string, forget: () => Promise<void>) {
   const { manifests } = archive;

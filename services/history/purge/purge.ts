@@ -42,7 +42,7 @@ export interface Purged {
   readonly formerPaths: readonly FilePath[];
 }
 
-/** What the removal has done; in a dry run nothing is `gone`. */
+/** The outcome of the removal. `gone` has the revisions that no longer exist, so it is empty in a dry run. */
 interface Result {
   readonly removed: Removals;
   readonly gone: Items<Named>;
@@ -51,7 +51,7 @@ interface Result {
 }
 
 export interface PurgeSteps {
-  /** Passes a new barrier: all that any replica has begun is packed, and its segments and objects are gone. */
+  /** Runs a barrier: packs all changes begun so far, and deletes their journal segments and content files. */
   settle(): Promise<void>;
   /** Retires the batons of these paths. True if that included passing a new barrier. */
   retire(hashes: readonly PathHash[]): Promise<boolean>;
@@ -60,13 +60,14 @@ export interface PurgeSteps {
 /**
  * Removes revisions from every file of the store (docs/internals/forgetting.md). Safe to interrupt at any point.
  *
- * A purge passes three barriers. The first packs all earlier changes, so that their segments and objects are swept. The
- * second ensures that no journal record builds on a revision older than the heads just read, so all of those may be
- * removed, even the ones that retention must keep (H3, H11). The third, after the removal, makes every replica drop its
- * caches, and packs any copies made meanwhile so that they can be reported.
+ * A purge runs three barriers. The first packs all earlier changes, so that their journal segments and content files
+ * are deleted. The purge then reads the heads. The second ensures that no journal record builds on a revision older
+ * than those heads. So all older revisions may be removed, even the second newest, which retention always keeps (H3,
+ * H11). The third, after the removal, makes every replica drop its caches, and packs any copies made meanwhile so that
+ * they can be reported.
  *
  * All state that grows with the tree spills to disk. Splitting the tree into several purges would be worse: each would
- * pass three barriers, read the whole store, and report copies that a later one removes.
+ * run three barriers, read the whole store, and report copies that a later one removes.
  */
 export class Purge implements AsyncDisposable {
   private readonly memory = new PurgeMemory();
@@ -160,8 +161,9 @@ export class Purge implements AsyncDisposable {
   /** Removes the revisions before the heads. */
   private async erase(heads: Items<PurgeHead>, { deleted }: PurgeSurvey): Promise<void> {
     const { dependencies, run, target } = this;
-    // With `keepsLive`, skip the paths that `forget` will remove whole. `forget` ignores snapshots that exclude a path,
-    // whereas the removal of single revisions here would be blocked by those snapshots.
+    // `keepsLive` purges the history of files that still exist. Leave the paths that lose all their history to
+    // `forget`. A snapshot whose exclude patterns match such a path does not block `forget`, but would block the
+    // removal below.
     using whole = await this.spill.setOf(target.keepsLive ? deleted : [], ({ path }) => [path]);
     const others = mapped(heads, async (head) => ((await whole.has(head.path)) ? undefined : head));
     await run.erasing.remove(async (manifest) =>
@@ -234,9 +236,9 @@ export class Purge implements AsyncDisposable {
     const { removed, gone, leftovers } = result;
     const copies = new CopySearch(dependencies.archive, this.spill);
     for await (const copy of copies.run(named, later.found)) await remaining.add(copy, copy.reason);
-    // Keep removed revisions out of the list. This comes after the copies were added, since the first entry for a
-    // revision wins. A copy at a forgotten path may have the same revision number as a removed revision, and must still
-    // be listed.
+    // `sharers` was computed before the removal, so it may name removed revisions. Exclude those first, since the first
+    // entry for a revision wins. The copies above must not be excluded: a forgotten path starts again at revision 1, so
+    // a new copy there may have the same path and number as a removed revision.
     if (sharers.length > 0) for await (const each of gone) await remaining.exclude(each);
     for await (const each of sharers) await remaining.add(each, "SHARED_BYTES");
     const isDoubtful = result.isDoubtful || copies.isDoubtful;

@@ -74,7 +74,8 @@ export async function* targetHeadsOf({ archive }: HistoryDependencies, target: P
   for await (const head of archive.headsIn(target.path)) {
     if (head.path !== target.path && !target.isRecursive) {
       if (target.revision > 0 || first?.type === "file" || first?.type === "link") break;
-      // The target is a deleted file. Ignore older paths below it, from when it was a directory.
+      // The target is a deleted file. Paths below it that are older than its deletion date from a time when it was a
+      // directory, so they do not require `recursive`.
       if (wasFile && head.timeMs <= (first?.timeMs ?? 0)) continue;
       const problem = "must be set, because paths below this one have revisions; the command has -r";
       throw new ArgumentInvalidError({ field: "recursive", problem });
@@ -155,8 +156,9 @@ export class PurgeSelection {
                 : isProtected(held)
                   ? "HELD"
                   : undefined;
-            // Why the head stays if the path is not forgotten. With `keepsLive`, any protected revision prevents the
-            // forgetting, so even an unprotected head stays, with the reason NEWEST.
+            // The reason to report for a head that stays. Normally that is NEWEST. With `keepsLive` the head would have
+            // been removed too, had not some revision of the path been protected. So report the head's own protection
+            // if it has one.
             const ofHead = keepsLive ? (protection ?? "NEWEST") : content && "NEWEST";
             const reason = isGoing && keepsLive ? undefined : isHead ? ofHead : protection;
             const digest = content?.sizeBytes ? asKey(content.sha256) : undefined;

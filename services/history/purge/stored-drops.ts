@@ -29,8 +29,8 @@ const RECORD_BYTES = 256;
 
 /**
  * Whether revisions may be dropped although this snapshot contains them. That is so for automatic snapshots (those with
- * a `role`), which may hold the very damage that the restore undoes. The exception is the snapshot that an alarm keeps
- * as the last good state before the damage.
+ * a `role`): they may contain the same unwanted files that the restore replaces. The exception is the "good state" of
+ * an alarm, the snapshot from just before a mass deletion or overwrite was detected.
  */
 const givesWay = ({ role }: Snapshot): boolean => role !== undefined && !(role.is === "good state" && role.finding);
 

@@ -18,8 +18,8 @@ import {
 } from "./selection.js";
 
 /**
- * For sizing the batches of `holdersOf`, which keeps the location of every chunk in memory. The locations for this many
- * bytes of content take about as much memory as one revision's record.
+ * A content counts as one more revision for each LOCATED_BYTES of its size, when `findSharers` splits its work into
+ * batches. The reason is that `holdersOf` keeps the location of every chunk in memory.
  */
 const LOCATED_BYTES = 128 * 1024;
 

@@ -38,8 +38,9 @@ async function objectsOf({ volume }: HistoryDependencies): Promise<{ name: strin
 }
 
 /**
- * Finds the objects that have the same size as a purged content. If such an object still exists after all journals were
- * packed, a failed change has leaked it. The sweep does not remove it while the replica that wrote it runs.
+ * Finds the objects that may be unrecorded copies of a purged content, because they have the same size. A failed change
+ * can leave such an object behind, and the sweep does not remove it while the replica that wrote it runs. `leftoversOf`
+ * later reports those that still exist after all journals were packed.
  */
 export async function suspectsOf(dependencies: HistoryDependencies, named: Items<Named>): Promise<Set<string>> {
   const { volume } = dependencies;

@@ -16,8 +16,10 @@ export const isCarried = ({ movedFrom }: Policy): boolean => movedFrom !== undef
  * old revisions there.
  *
  * The target normally gets the union of the source's policy and its own. Otherwise a caller could use a move to shorten
- * retention for whatever others later write at the target. If `mayKeepLess` is true for a target, it may get exactly
- * the source's policy. That is for a move by an administrator to a target without other history.
+ * retention for whatever others later write at the target.
+ *
+ * `mayKeepLess` exempts a target, which may then get exactly the source's policy. The caller allows that if an
+ * administrator made the move, and the target had no history before.
  */
 export function carriedPolicies(
   policies: readonly Policy[],
@@ -46,8 +48,9 @@ class PolicyTable {
   }
 
   /**
-   * Carries the policy that the source inherits from an ancestor. This applies only if the target's policy also covers
-   * the source, as in a move from a subtree with its own policy out into the enclosing tree.
+   * Carries the policy that the source inherits from an ancestor, if the move leaves that ancestor for an enclosing
+   * policy's tree. For example, with policies on `a` and `a/b`, a move from `a/b/f` to `a/f` carries the policy of
+   * `a/b`.
    */
   carryInherited({ source, target }: Move): void {
     const left = this.above(source);

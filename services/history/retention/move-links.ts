@@ -27,9 +27,9 @@ const arrivalIn = (ranges: readonly RevisionRange[], revision = Number.POSITIVE_
   );
 
 /**
- * Extends the lifetime of the newest move into a path back to the beginning of time. A rule such as "daily for 30 days"
- * then keeps the move as long as any of those days is before the move. A read for such a day needs the move to find the
- * revision under the old path.
+ * Extends the lifetime of the newest move into a path back to the beginning of time. A read of the file as of a time
+ * before the move needs the move to find the old path. With the extension, a rule such as "daily for 30 days" keeps the
+ * move as long as any of those 30 days lies before it.
  */
 function withFormerTime(lifetimes: ExpiredChange[], ranges: readonly RevisionRange[]): ExpiredChange[] {
   const arrival = arrivalIn(ranges);
@@ -48,8 +48,9 @@ export function withAllTimes(lifetimes: ExpiredChange[], ranges: readonly Revisi
 }
 
 /**
- * As `expiredOf`, but a change expires only if it does so under both its real and its extended lifetime. With two
- * separate evaluations, a change that only the extension keeps cannot push another out of `bytesMax`.
+ * As `expiredOf`, but a change expires only if it does so under both its real and its extended lifetime. Evaluating
+ * only the extended lifetimes would not do: the additional changes that they keep would count towards the policy's
+ * `bytesMax`, and could make other changes expire.
  */
 export function expiredWithMove(
   policy: Policy,
@@ -107,7 +108,10 @@ export class MoveLinks {
   }
 }
 
-/** Whether the tombstone `head` comes from a move whose target revision is retained. If so, the path must be kept. */
+/**
+ * Whether the deletion `head` was really a move, and the revision that it made at the new path still exists. If so, the
+ * old path must keep its history, which holds the earlier revisions of the moved file.
+ */
 export async function livesOn({ archive }: HistoryDependencies, head: HeadEntry): Promise<boolean> {
   const changeAt = async (manifest: Manifest, path: FilePath, revision: number, operation: OperationId) => {
     for (const pack of archive.packs.hints.likeliest(packsOf(manifest, operation), path)) {

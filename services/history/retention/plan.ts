@@ -101,8 +101,9 @@ export class RetentionPlan {
     };
     if (allows(manifest, "pathOrder") || (manifest.heads && tree !== "")) {
       const isCounted = tree === "" && manifest.packs.every(({ counts }) => counts);
-      // Up to revision 2, the head's number equals the path's revision count, since retention always keeps two. Above
-      // that, the packs must be read to count, unless the manifest has the totals.
+      // `revisionsSeen` needs the number of revisions. If the manifest has totals (`isCounted`), those are used.
+      // Otherwise a path's packs are read to count, unless its head is revision 1 or 2. Retention always keeps two
+      // revisions, so such a path has lost none, and the head's number is the count.
       for await (const head of dependencies.archive.tables.within(manifest, tree, "", { throttle }))
         count(await this.judge(head, !isCounted && head.revision > 2));
       if (isCounted) this.revisionsSeen = manifest.packs.reduce((sum, { counts }) => sum + counts!.revisions, 0);
@@ -135,8 +136,9 @@ export class RetentionPlan {
       // since removing the protection makes the path due.
       return { expired, dueMs: forgetMs > nowMs ? Math.min(dueMs, forgetMs) : dueMs };
     }
-    // The path may not be forgotten at once: it may have been in use recently, or its pack may not be worth rewriting.
-    // So schedule another check, with exponential backoff.
+    // The tombstone has expired, but forgetting may be put off: the path may have been in use recently, or its pack may
+    // not be worth rewriting yet. So schedule another check. The pause equals the time since the expiry, within limits,
+    // which gives an exponential backoff.
     const pauseMs = Math.min(RETRY_MS, Math.max(this.dependencies.limits.compactMs, nowMs - forgetMs));
     if (await this.isStillNeeded(head)) {
       const { expired, dueMs } = await this.judge(head);
@@ -216,7 +218,10 @@ export class RetentionPlan {
     return (await this.verdictOf(now, path, ranges)).expired;
   }
 
-  /** Undefined (keep everything) while journals of format 1 remain, since they may refer to any packed content. */
+  /**
+   * The policy of `path`. Undefined (keep everything) while `sharing` lists unpacked journals of format 1, since their
+   * records may refer to the content of any packed revision.
+   */
   private policyOf(path: FilePath) {
     return this.manifest.sharing.length > 0 ? undefined : policyOf(this.manifest.policies, path);
   }

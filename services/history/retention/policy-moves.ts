@@ -57,7 +57,7 @@ export async function carryPolicies(
   });
 }
 
-/** False also when the paths cannot be listed. */
+/** Whether all `paths` are in `known`. Also false if listing them fails. */
 async function areAllIn(known: ReadonlySet<FilePath>, paths: AsyncIterable<FilePath>): Promise<boolean> {
   try {
     for await (const path of paths) if (!known.has(path)) return false;

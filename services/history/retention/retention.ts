@@ -57,7 +57,10 @@ export interface ExpiredChange extends Lifetime, GenerationRange, Pick<RevisionR
 export const foundMsOf = ({ changes: [change], timeMs }: OperationRecord): number | undefined =>
   change?.captured || change?.external ? timeMs : undefined;
 
-/** Tells whether a pin, a hold or a snapshot of `manifest` keeps a change. */
+/**
+ * Returns a predicate: whether a change is pinned, is in a snapshot, or is under a "hold", which protects the revisions
+ * that a running restore reads.
+ */
 export function protectionOf(manifest: Manifest): (change: ExpiredChange) => boolean {
   const pinned = new Set(manifest.pins.map(({ path, revision }) => `${revision} ${path}`));
   return (change) => {
@@ -74,7 +77,7 @@ export function protectionOf(manifest: Manifest): (change: ExpiredChange) => boo
 
 /**
  * Checks at commit time that `expired` may still be removed. Throws OvertakenError if the policies have changed, or a
- * new pin, hold or snapshot protects a change. Its caller was already told that the protection holds (H4).
+ * new pin, hold or snapshot protects a change. The user who added that protection already relies on it (H4).
  */
 export function assertStillExpired(
   now: Manifest,
@@ -92,9 +95,10 @@ export const revisionsIn = (ranges: readonly Pick<Lifetime, "first" | "last">[])
 /**
  * The changes of a path that retention may evaluate, with their lifetimes, newest first.
  *
- * If a revision is still in a journal, all later changes are omitted, and so are kept. Crash recovery needs an unbroken
- * chain from any journal record to the newest change (H11). But a revision that is missing before a range with
- * `isClosed` is lost and will never be packed, so retention continues past it (I18).
+ * A revision that is missing from `ranges` may still be in a journal. All later changes are then omitted, and so are
+ * kept, because crash recovery follows the chain from the newest change back to that record (H11). But if the next
+ * range has `isClosed`, the missing revision cannot be in a journal. It is lost, and the later changes are evaluated as
+ * usual (I18).
  */
 export function lifetimesOf(manifest: Manifest, path: FilePath, ranges: readonly RevisionRange[]): ExpiredChange[] {
   // Once the upgrade to format 3 is complete, no packed change has an unpacked predecessor.

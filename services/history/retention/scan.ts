@@ -18,7 +18,7 @@ import { addTo, type RetentionPlan, sumOf, type Tallies } from "./plan.js";
 
 /** How many updated head entries are buffered before they are written as a new table. */
 const ENTRIES_MAX = 20_000;
-/** Progress through due trees is committed only after at least this many paths, or at the end. */
+/** After finishing a due tree, a scan commits only if it has checked this many paths, or the tree was the last. */
 export const JUDGED_MIN = 5_000;
 
 export const isScanDue = ({ heads = [], dueTrees = [] }: Manifest, nowMs: number): boolean =>
@@ -66,7 +66,8 @@ export class RetentionScan {
         judged += 1;
       }
       done.push(...dueTrees.filter(({ path }) => isWithin(path, top.path)));
-      // Batch small trees: each commit invalidates the packs that other replicas are writing.
+      // Let several small trees share one commit. Each commit advances the manifest's generation, which forces other
+      // replicas to write their uncommitted packs again.
       if (judged < JUDGED_MIN && top !== tops.at(-1)) continue;
       const isLeft = (each: typeof top): boolean => !done.some((one) => isDeepStrictEqual(one, each));
       await this.swap((now) => ({ ...now, dueTrees: now.dueTrees?.filter(isLeft) }));

@@ -24,8 +24,9 @@ export class UnreadableDeltas {
 
   /** Those of `changes` that may be delta bases of an unreadable pack. */
   async basesAmong(manifest: Manifest, changes: readonly ExpiredChange[]): Promise<Set<ExpiredChange>> {
-    // The smallest size of a delta base. Captures and large transactions have one threshold and journaled changes have
-    // another, so take the lower.
+    // The size below which a content is not used as a delta base. That is DELTA_CONTENT_BYTES_MIN for captures and
+    // large transactions, and `inlineBytesMax + 1` for journaled changes. Either may have written the pack, so take the
+    // lower.
     const bytesMin = Math.min(DELTA_CONTENT_BYTES_MIN, this.dependencies.limits.inlineBytesMax + 1);
     const large = changes.filter(({ sizeBytes, mayBeDeltaBase }) => mayBeDeltaBase || sizeBytes >= bytesMin);
     const packs = large.length > 0 ? await this.hidingIn(manifest) : [];

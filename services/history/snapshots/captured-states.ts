@@ -80,7 +80,10 @@ function bounded(others: readonly CapturedTree[], newest: CapturedTree): Capture
   return trees;
 }
 
-/** Merges two adjacent old states. Prefers a pair with the same uncaptured paths, since the result gets their union. */
+/**
+ * Merges two adjacent old states into one. The result counts a path as uncaptured if either state does, so a pair with
+ * the same uncaptured paths is preferred: merging it loses the least.
+ */
 function shorter(tree: CapturedTree): CapturedTree {
   const { states } = tree;
   const alike = states.slice(0, -RECENT).findIndex((each, at) => lacksSame(each, states[at + 1]!));

@@ -42,7 +42,10 @@ export interface CutSteps {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** By incarnation: the sequence of its last record before the cut; Infinity for one that was closed by then. */
+/**
+ * For each journal, the sequence number of its last record before the cut. Infinity means the whole journal, for a
+ * replica that had ended before the cut.
+ */
 type Ends = ReadonlyMap<string, number>;
 
 /**
@@ -183,7 +186,8 @@ export class ConsistentCuts {
   }
 
   /**
-   * Each journal's end at the cut. Undefined if the cut was cancelled, or a replica closed without recording its end.
+   * Reads from each replica's checkpoint where its journal ended at the cut. Returns an error while a replica has not
+   * recorded that yet. Undefined if the cut was cancelled, or a replica has ended without recording it.
    */
   private async endsOf(id: number, struck: Manifest, closed: Map<IncarnationId, number>) {
     const { volume, checkpoints, archive } = this.dependencies;

@@ -80,8 +80,9 @@ export class Snapshots {
   }
 
   /**
-   * Creates an automatic snapshot, unless the name exists. `thin` may drop others in the same update. No quota applies,
-   * so users cannot crowd it out; the calling code must bound the number.
+   * Creates an automatic snapshot, unless the name exists. `thin` may drop other snapshots in the same update.
+   * Automatic snapshots are exempt from the quota, so that they still work when users have exhausted it. The calling
+   * code must therefore limit their number.
    */
   createOwn(own: OwnSnapshot, thin: Change, signal: AbortSignal | undefined): Promise<Snapshot> {
     return this.add(own.name, signal, (manifest, instant) =>
@@ -109,8 +110,8 @@ export class Snapshots {
       const names = allows(now, "exactTrees") ? { hasAllNames: true as const } : undefined;
       const next = added(withoutExpired(now, time.nowMs), { ...instant, ...names });
       const found = next.snapshots?.find((each) => each.name === name);
-      // Copy the uncaptured paths from the manifest's record of the newest capture. Since that capture, a purge may
-      // have removed the history of files that still exist, and added them there.
+      // Add the paths that the manifest lists as `uncaptured` (not stored) for the newest capture. The caller's own
+      // list may be outdated: a purge since that capture may have removed the history of files that still exist.
       const state = found?.id === id && newestState(now.captures ?? [], found.path);
       made = state ? await lackingAlso(found, state.uncaptured) : found;
       return withSnapshots(next, (all) => all.map((each) => (each === found ? (made as Snapshot) : each)));

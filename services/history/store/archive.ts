@@ -239,8 +239,8 @@ export class Archive implements Packed, PackedContents {
     const { packs } = this;
     const read = async function* (pack: ListedPack, scan: ScanOptions) {
       for await (const { changes } of packs.paths(pack, scan)) for (const { record } of changes) yield record;
-      // Receipts (per-operation records) are read only for the request ids of operations whose changes were removed. If
-      // the pack has no removed changes, the loop above has yielded every request id.
+      // Also yield the request ids of operations whose changes retention has removed. Only their receipts
+      // (per-operation summaries) still have those ids. Skip a pack without request ids or without removals.
       if (pack.requestMs === 0 || !pack.hasGaps) return;
       for await (const receipt of packs.receipts(pack, scan)) if (receipt.requestId) yield { ...receipt, changes: [] };
     };
@@ -341,7 +341,7 @@ export class Archive implements Packed, PackedContents {
     const packs = packsOf(manifest, operation);
     const stored = await firstOf(packs, (pack) => this.packs.receipt(pack, operation));
     if (stored) return fromReceipt(stored).record;
-    // Retention may have removed part 0 of a large transaction's receipt, while another part remains.
+    // A large transaction's receipt has several parts, and the lookup above finds only part 0, which may be removed.
     for (const pack of packs.filter(({ largeMs }) => largeMs !== undefined))
       for await (const part of this.packs.receiptParts(pack, operation)) return fromReceipt(part).record;
     return undefined;

@@ -38,7 +38,8 @@ export const outlineOf = (record: OperationRecord): OperationRecord => ({
     path,
     kind,
     revision,
-    // Keep `baseRevision` for a large transaction. The Redis index needs it if it has not applied the transaction yet.
+    // Keep `baseRevision` for a large transaction. Such a transaction has no journal record, so a Redis index that lags
+    // behind catches up from this receipt, and needs the field for that.
     ...(record.large && { baseRevision }),
     ...(captured && (captured.isMinor ? MINOR : CAPTURED)),
   })),

@@ -101,8 +101,8 @@ export class RevisionAt {
       }
       const found = oldest ? await this.newestIn(pack, changeIn(oldest).revision, Math.min(last, newest)) : last;
       if (found < last) return { revision: found, isProven: true };
-      // If revisions are missing between this range and the next, they may be visible too. Return the newest of them,
-      // as an unproven answer.
+      // This whole range is visible, and `later` is the oldest revision known not to be. Any revisions in between are
+      // lost or in packs not read yet, and may be visible too. So `later - 1` is proven only if there are none.
       return { revision: later - 1, isProven: later - 1 <= last };
     }
     return { revision: later - 1, isProven: later === 1 };

@@ -10,8 +10,8 @@ import { lastSeenMs } from "../coordination/members.js";
 import { jumpsAfter, totalMsOf } from "./jumps.js";
 
 /**
- * The longest downtime across a reboot that is taken for real. No monotonic clock can confirm it, so a longer gap in
- * the wall clock is treated as a clock jump.
+ * After a reboot, the wall clock may have advanced by up to this much and still be believed. No monotonic clock
+ * measures the downtime, so a longer gap is treated as a clock jump.
  */
 const PAUSE_MS_MAX = 3_600_000;
 const NOTE_EVERY_MS = 60_000;
@@ -40,8 +40,9 @@ export interface TimeDependencies {
 
 /**
  * The clock for all expiry, which keeps a wrong system clock from deleting history (I19). It follows the earlier of the
- * host's and the volume's clocks, but subtracts each forward jump until as much real time has passed, the clock goes
- * back, or an administrator confirms it.
+ * host's and the volume's clocks, but ignores forward jumps at first. After a jump of one day, for example, it stays
+ * one day behind. That ends once a day of real time has passed, the clock is set back, or an administrator confirms the
+ * clock.
  *
  * A replica starts from the last `Note` on the volume. Within one boot, the uptime measures the time since then. Across
  * boots nothing does, so a long downtime is treated as a jump: it is indistinguishable from a wrong clock.
@@ -113,7 +114,10 @@ export class TrustedTime {
     this.last = { ...note, ...since, atMs: performance.now() };
   }
 
-  /** Best effort, so that a full volume can be pruned. The next check retries, and a stale note only delays expiry. */
+  /**
+   * Writes the shared note, at most every NOTE_EVERY_MS. A failure is ignored, because a prune checks the clock first
+   * and must work on a full volume. The next check retries, and a stale note only delays expiry.
+   */
   private async writeNote(note: Note): Promise<void> {
     const { notes, incarnation } = this.dependencies;
     if (!notes || performance.now() - this.notedMs < NOTE_EVERY_MS) return;

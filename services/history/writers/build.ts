@@ -36,8 +36,11 @@ export interface BuildOptions {
 
 /**
  * Rebuilds the head tables from the packs and the readable parts of the old tables, so a head whose pack is lost
- * survives. Writes and compactions continue meanwhile: the build writes drafts, catches up with new packs and tables,
- * links the drafts into the current generation, and commits them. The manifest must have format 3.
+ * survives. The manifest must have format 3.
+ *
+ * A table can be committed only in the manifest generation that its name gives, and compaction keeps advancing the
+ * generation meanwhile. So the build writes "drafts", whose names have no generation. It then catches up with the packs
+ * and tables added since, hard-links the drafts under the current generation, and commits them.
  *
  * Throws HistoryDamagedError if a pack is damaged and the old tables are incomplete: a head could be lost silently.
  */
@@ -81,11 +84,12 @@ class Build implements AsyncDisposable {
     private readonly options: BuildOptions,
   ) {}
 
-  /** Adds what the packs and tables of `manifest` have that is new. */
+  /** Adds the heads from those packs and tables of `manifest` that this build has not read yet. */
   async catchUp(manifest: Manifest): Promise<void> {
     const { tables } = this.dependencies.archive;
-    // Start over if revisions or whole paths were erased meanwhile. The drafts may still have an erased path, and
-    // catching up would not remove it if a table merge has already dropped its tombstone.
+    // Start over if revisions or whole paths were erased meanwhile, since the drafts may still have an erased path.
+    // Catching up is not enough: it learns of the erasure only from a tombstone in a newer table, and a merge of tables
+    // may have dropped that tombstone already.
     if (manifest.erasures !== this.erasures) {
       await discard(this.dependencies, [...this.built.splice(0), ...this.runs.splice(0)]);
       this.seen.clear();
@@ -147,7 +151,8 @@ class Build implements AsyncDisposable {
         }
       } catch (error) {
         if (!isPackDamage(error)) throw error;
-        // A pack that was replaced is not damage. Its generation has passed, so the next round reads its successor.
+        // Report damage only if the manifest still lists the pack. If the pack was replaced, the generation has
+        // changed, so this round's commit will fail, and the next round reads the replacement.
         if ((await archive.manifests.current()).manifest.packs.some(({ name }) => name === pack.name)) onDamage(error);
       }
       read.push(pack.name);

@@ -37,7 +37,10 @@ export async function objectToLeave(
   return ownerOf(body.object)?.operation === operation && (await store.holds(content)) ? body.object : undefined;
 }
 
-/** Whether a pack of `manifest` refers to `object`. Reads the pack itself, so it also works with a rebuilt manifest. */
+/**
+ * Whether a pack of `manifest` refers to `object`. It looks up the object's change in the packs, so the answer does not
+ * depend on the manifest's `looseBytes` unless a pack is unreadable.
+ */
 export async function isLoose({ archive }: HistoryDependencies, manifest: Manifest, object: string): Promise<boolean> {
   const owner = ownerOf(object);
   if (!owner || !allows(manifest, "looseContents")) return false;

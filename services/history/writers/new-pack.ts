@@ -48,7 +48,9 @@ export function revisionRangeOf(record: OperationRecord): CoveredRange {
   return { first: baseRevision + 1, last: revision, firstTimeMs: oldest?.timeMs ?? 0, baseOperation };
 }
 
-/** The range that records the removal of a change. */
+/**
+ * The "gap" that a pack stores in place of a removed change, so that readers can tell removed revisions from lost ones.
+ */
 export const gapOf = ({ record, generation }: Pick<PackedChange, "record" | "generation">): CoveredRange => ({
   ...revisionRangeOf(record),
   firstGeneration: generation,
@@ -132,7 +134,10 @@ export class NewPack implements AsyncDisposable {
     );
   }
 
-  /** As `PackWriter.expect`, for contents that are added before their path. */
+  /**
+   * Announces how many contents the next path has (`PackWriter.expect`). Only needed by a caller that adds them before
+   * it calls `addPath`.
+   */
   expect(contents: number): void {
     this.writer.expect(contents);
   }

@@ -21,8 +21,8 @@ export function tablesToMerge(tables: readonly ListedTable[]): readonly ListedTa
   for (const [at, { entries, rereads = 0 }] of tables.entries()) {
     newer -= entries;
     if (entries <= newer && tables.length - at >= FAN_IN) return tables.slice(at);
-    // Retention scans keep rereading entries that newer tables have superseded. Merge once those wasted reads
-    // (`rereads`) exceed the size of the table.
+    // Retention scans keep rereading entries of this table that newer tables have superseded. A merge drops those
+    // entries, and pays off once the wasted reads (`rereads`) exceed the size of the table.
     if (rereads > entries && at < tables.length - 1) return tables.slice(at);
   }
   return [];
@@ -38,7 +38,8 @@ export async function mergeTables(
   const { reader } = dependencies.archive.tables;
   const older = heads.slice(0, heads.length - sources.length);
   async function* rows() {
-    // A "forgotten" tombstone is needed only while an older table may have its path.
+    // A "forgotten" row says that a path's whole history was removed, and hides the path's rows in older tables. It can
+    // be dropped if no older table remains.
     for await (const some of mergeSorted(sources.map((source) => reader.scan(source, { throttle }))))
       yield older.length > 0 ? some : some.filter((row) => !isForgotten(row));
   }

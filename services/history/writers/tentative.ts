@@ -18,9 +18,9 @@ export const isMarkerOfAny = (marker: string, names: readonly string[]): boolean
   marker.endsWith(SUFFIX) && names.some((name) => markerOf(name) === marker);
 
 /**
- * The marker of one pack. It lets garbage collection delete the pack after a crash. Without the marker, the pack would
- * look like the last copy of lost revisions, since no other file has them (I19). Recovering those revisions would be
- * wrong: they never committed, and later writes may have used the same revision numbers.
+ * The marker of one pack, which lets garbage collection delete the pack after a crash. An unlisted pack whose revisions
+ * exist nowhere else is normally preserved, so that a repair can recover them (I19). That would be wrong for this pack:
+ * its revisions never committed, and later writes may have used the same revision numbers.
  */
 export class Tentative implements AsyncDisposable {
   private isListed = false;

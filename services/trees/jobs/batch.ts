@@ -18,7 +18,10 @@ import { isCounted, type TreeJobStep, targetOf } from "./remainder.js";
  * exceed it.
  */
 const BYTES_MAX = 1024 ** 3;
-/** The total length of paths at which a batch ends. It leaves memory for the replica's other transactions. */
+/**
+ * The total length of paths at which a batch ends. All transactions of a replica share a memory quota for paths, so a
+ * batch takes only a fraction of it.
+ */
 const CHARACTERS_MAX = TREE_NAMES_MAX / 8;
 const STATS_PARALLEL = 32;
 /** The owner's rwx bits. A new directory keeps them for as long as later batches must create entries in it. */
@@ -87,7 +90,8 @@ export class TreeJobBatch {
       return this.arrive(step, stat.mode);
     }
     const isWhole = entered.delete(path);
-    // Clear `isListed`: the listing may be many batches old, so the transaction must check that the directory is empty.
+    // `isListed` would tell the transaction that all entries of the directory are known, so that it need not list them.
+    // Clear it, because the walk may have listed the directory many batches ago.
     if (work.action !== "copy")
       this.push({ ...removalOf(step, ANYTHING, isWhole && work.action === "move"), isListed: undefined });
     if (work.target && !isWhole) await this.close(targetOf(work, path), stat.mode);

@@ -12,11 +12,9 @@ import { assertCopied } from "./copies.js";
 import type { TreeWork } from "./job.js";
 
 /**
- *     file    a file or link is deleted, moved or copied
- *     copied  the file's copy already exists at the target
- *     special a socket, pipe or device is moved or deleted; a copy skips it
- *     enter   a directory is made at the target
- *     leave   all entries of a directory are done
+ * One step of the job. `kind` is "file" if a file or link is deleted, moved or copied, and "copied" if its copy already
+ * exists at the target. It is "special" for a socket, pipe or device, which is moved or deleted, but never copied.
+ * "enter" creates a directory at the target, and "leave" follows the last entry of a directory.
  */
 export interface TreeJobStep extends WalkedEntry {
   readonly kind: "file" | "copied" | "special" | "enter" | "leave";

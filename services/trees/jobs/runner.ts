@@ -49,7 +49,7 @@ const CONFLICTS = ["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND", "D
  * live trees: a move or a deletion takes what is still at the source, and a copy what the target lacks.
  */
 export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
-  /** How many attempts since the last batch have met a change of another program. */
+  /** How many attempts since the last committed batch have failed because another program changed the tree. */
   private conflicts = 0;
   /** True if the pending batch has committed, but the job's log does not record that yet. */
   private isCommitted = false;
@@ -100,7 +100,7 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
 
   protected summary(state: JobState): Summary<TreeJobEntry> {
     const counts = this.counts();
-    // The tree may have shrunk since it was counted.
+    // On success, set the total to what was done, so that the progress is 100 % even if the tree has shrunk.
     const progress = { ...counts, ...(state === "SUCCEEDED" && { entriesTotal: counts.entriesDone }) };
     return { status: { pending: undefined }, progress };
   }
@@ -160,8 +160,9 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     this.stripped = finished.receipt.stripped?.size ?? 0;
     this.warnings = finished.receipt.warnings?.stored;
     assertPublished(finished);
-    // The last batch stays pending until the job ends. Otherwise a later runner would walk the source again, and
-    // process files that others have put there since.
+    // Keep the last batch marked as pending until the job ends. After a crash, that mark is how `settle` knows that the
+    // job is complete. Without it, the next runner would walk the source again, and process files that others have put
+    // there since.
     if (recorder.status.pending?.isLast) return;
     await recorder.flush({ pending: undefined }, this.counts());
     this.isCommitted = false;
@@ -180,7 +181,10 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
   }
 }
 
-/** Whether an error is transient. The job reacquires its own lost lease, but not a client's lock. */
+/**
+ * Whether an error is transient. Losing the job's own lease is, since the next attempt takes a new lease. The end of a
+ * client's lock under which the job runs (`isLockOver`) is not.
+ */
 const mayPass = (error: SafeOperationError): boolean =>
   mayPassAfterMs(error) !== undefined ||
   (!isLockOver(error) && ["LOCK_LOST", "OUTCOME_UNKNOWN"].includes(error.reason));
