@@ -12,8 +12,8 @@ const POLL_MS = 100;
 /** An incident is opened if a capture delays the next scheduled capture, and has logged no progress for this long. */
 const STALLED_MS = 15 * 60_000;
 /**
- * The fraction of its running time for which a job may log nothing, if that is longer than STALLED_MS. Jobs log less
- * often the longer they run.
+ * A long capture writes its progress less and less often. So it counts as stalled only if it has also been silent for
+ * this fraction of its running time.
  */
 const STALLED_SHARE = 0.05;
 
@@ -31,7 +31,9 @@ export interface DueCapturesDependencies {
 interface Seen {
   readonly run: number;
   readonly startMs: number;
-  /** The id of the schedule that has started this capture, or has tried to. */
+  /**
+   * The id of the schedule that started this capture, or tried to. The id changes when a user replaces the schedule.
+   */
   readonly scheduleId: string | undefined;
   /**
    * Set while this capture delays the next one: the number of its newest log entry, and when that entry was first seen.
@@ -117,7 +119,8 @@ export class DueCaptures {
     const run = runs.at(-1) ?? 0;
     const last = await schedules.capture(name, runs.at(-1));
     if (last && !hasEnded(last.status)) return this.checkStall(name, last);
-    // Leave the replica's remaining capture slots to API callers.
+    // All schedules together may run only as many captures as one API caller may (`share`), so that callers still find
+    // a free slot. A later poll tries again.
     if (jobs.active >= jobs.shares.share) return;
     const startMs = clocks.monotonicMs();
     try {
@@ -154,7 +157,8 @@ export class DueCaptures {
     const { path } = job.request;
     const problem = `The scheduled capture of ${path || "the volume"} makes no progress, and no later one begins.`;
     const advice = ` Unless it is copying a huge file, end it with \`safefile jobs cancel ${job.id}\`, or restart its replica.`;
-    // Record the failure under the previous run number, so that the incident closes if the stalled run still succeeds.
+    // `checkRecovery` closes an incident when a run after the recorded one succeeds. Record the previous run's number,
+    // so that the incident also closes if the stalled run succeeds after all.
     this.failed(name, seen.run - 1, path, problem, advice);
   }
 

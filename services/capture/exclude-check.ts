@@ -23,7 +23,10 @@ const WARNINGS_MAX = 10;
 interface Trial {
   readonly glob: string;
   readonly alone: TreeGlobs;
-  /** The glob with .gitignore semantics, as `safefile sync` reads it; undefined if the two are not comparable. */
+  /**
+   * The same glob as `safefile sync` would read it, with .gitignore semantics. Users may expect that meaning here too.
+   * Undefined for a negated glob, and for a line that already comes from a .gitignore file.
+   */
   readonly inSync: TreeGlobs | undefined;
   hasMatched: boolean;
   /** An example of a file that `safefile sync` would exclude by this glob, but that a capture does not exclude. */
@@ -96,8 +99,9 @@ export class ExcludeCheck {
     const live = new Set<string>();
     const wanted = [tree];
     const excluded = [] as FilePath[];
-    // Visit excluded directories last. They may be most of the tree and use up the limits, and they only show whether a
-    // second glob matches too. Listing errors are ignored, because the command that follows this check reports them.
+    // Visit excluded directories last, so that a huge one such as `node_modules` does not use up the limits. They are
+    // visited at all because another glob may match only inside them. Listing errors are ignored, because the command
+    // that follows this check reports them.
     for (const directories of [wanted, excluded])
       for (const directory of directories)
         for (const { name, type } of await volume.listLive(directory).catch(() => [])) {

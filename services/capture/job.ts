@@ -14,7 +14,10 @@ export interface CaptureJobRequest extends jobs.JobRequest {
   readonly isScheduled?: boolean;
   /** Distinguishes the job's schedule from a later one for the same path. Version 0.3.0 stored none. */
   readonly scheduleId?: string | undefined;
-  /** For a schedule on a path that `safefile deploy` manages: that path, and its symlink to the served release. */
+  /**
+   * Set if the scheduled path is a deployment of `safefile deploy`. The job then captures the current release's
+   * directory. This field has the path that was scheduled, and the symlink that points to that release.
+   */
   readonly deployed?: { readonly path: string; readonly link: FilePath };
   readonly keep?: Keep | undefined;
 }

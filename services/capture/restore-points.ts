@@ -6,9 +6,9 @@ import { type CaptureJob, scheduledPathOf } from "./job.js";
 import type { ScheduleStore } from "./schedule-store.js";
 
 /**
- * The snapshot name prefix for a schedule on a path that `safefile deploy` manages. Such a schedule captures the
- * directory of the current release. That directory may have a schedule of its own, and the prefix tells the snapshots
- * of the two schedules apart.
+ * The name prefix for the snapshots of a scheduled deployment (`safefile deploy`). Their path is the directory of the
+ * current release, not the scheduled path. That directory may also be scheduled directly, so only the prefix shows
+ * which schedule a snapshot belongs to.
  */
 const OF_RELEASE = "auto-release";
 

@@ -111,7 +111,8 @@ export class CaptureRunner extends Runner<CaptureJobRequest, CaptureEntry> {
     const { unsteady, isLimited, left } = summary;
     this.unsteadyPaths = unsteady.first;
     Object.assign(recorder.progress, { entriesUnsteady: unsteady.count, isLimited });
-    // Complete the progress: the totals included entries that turned out to be unchanged.
+    // Raise the progress to 100 %. The totals were an estimate, and may include entries that turned out to be unchanged
+    // and so were never counted as done.
     this.raise({ entriesDone: recorder.progress.entriesTotal, bytesDone: recorder.progress.bytesTotal });
     if (!job.request.isScheduled) return;
     // The deletions are recorded by now. If the whole tree is gone, fail instead of adding a restore point, because

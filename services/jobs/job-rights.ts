@@ -17,8 +17,8 @@ export interface JobAccess {
 }
 
 /**
- * How many failures of one job are remembered, to avoid duplicate audit entries. A step can fail three times for one
- * cause: in a transaction, on its own, and when its result is reported.
+ * How many failures of one job are remembered, to avoid duplicate audit entries. The same failure can arrive three
+ * times: when a batch of changes fails, when the change is retried alone, and when the job records the result.
  */
 const RECORDED_MAX = 10_000;
 
@@ -56,7 +56,8 @@ export function jobRights<Request extends JobRequest>(
     if (outcome === "NOT_COMMITTED") trail.failures.add(entry, "");
     else trail.record(entry);
   };
-  // One `Caller` object per job. The policies cache decisions per object, so a new object for each check would miss.
+  // Caches one `Caller` object per job. `Policies` keys its cache of decisions by that object's identity, so a new
+  // object for each check would defeat that cache.
   const starters = new WeakMap<Job, Caller>();
   const decide = (job: Job, action: JobAction, path: string, isTree: boolean) => {
     const { identity, labels } = job.request;

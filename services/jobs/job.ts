@@ -22,7 +22,10 @@ export interface JobRequest {
 /** What a caller asks for. */
 export interface JobOrder<Request = JobRequest> {
   readonly request: Request;
-  /** The request as the API shows it. Comparing it distinguishes a retry from the reuse of a request id. */
+  /**
+   * The request in its API form. If a later call has the same request id, the two values are compared: equal means a
+   * retry, and different means that the id was wrongly reused.
+   */
   readonly asked: unknown;
   /** Empty when the caller gave none. */
   readonly requestId: string;
@@ -63,7 +66,10 @@ export interface JobStatus {
   readonly takeovers: number;
   /** How many runners have crashed since the job last made progress. */
   readonly fruitless: number;
-  /** The runner's replica is draining, so the next takeover does not count as a crash. */
+  /**
+   * Set if the runner has given up the job deliberately, because its replica is draining. The next takeover then does
+   * not count as a crash in `fruitless`.
+   */
   readonly isHandedOver?: boolean;
   /** A runner that has stopped working on the job. If it equals `runner`, any replica may take over at once. */
   readonly releasedBy?: IncarnationId | undefined;
@@ -102,7 +108,8 @@ export interface Incomplete {
 /** How one kind of job differs from the others on the volume. */
 export interface JobKind<Request, Entry extends JobLogEntry> {
   /**
-   * The name of its task, such as "restore". Its plural, with hyphens for spaces, is the directory below `.safefile/`.
+   * The name of this kind of job in messages and in the scheduler, such as "restore". Its plural, with hyphens for
+   * spaces, names the jobs' directory below `.safefile/`.
    */
   readonly noun: TaskName;
   /** The ErrorReason of its errors, and the key of the job's id in their metadata. */

@@ -45,7 +45,9 @@ type Started<Request, Entry extends JobLogEntry> = JobView<Request, Entry> & { r
  */
 export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry> {
   protected readonly runners = new Map<string, Runner<Request, Entry>>();
-  /** Aborted while this replica leaves its jobs to others. */
+  /**
+   * Aborted when this replica starts draining. Its runners then stop, so that other replicas can take their jobs over.
+   */
   protected draining = new AbortController();
   private isClosed = false;
   private readonly nextId = monotonicFactory();
@@ -116,7 +118,8 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     permit: Permit,
   ): Promise<{ job: Job<Request>; isNew: boolean }> {
     const { jobs, incarnation } = this.parts;
-    // Register this incarnation as a member first: other replicas take over the jobs of any non-member.
+    // Register this incarnation as a member before storing the job. Other replicas take a runner that is not a member
+    // for dead, and would take the job over.
     await incarnation.enter();
     const own = this.running.filter(({ request }) => request.identity === permit.identity).length;
     this.shares.admit(permit, { total: this.active, own });
@@ -139,9 +142,9 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   }
 
   /**
-   * Finds the idempotency key of a request, and the earlier job with that key, if any. A key is used up if its job was
-   * removed or fails `answersRetries`. The search then continues with the hash of that key, so all replicas arrive at
-   * the same replacement.
+   * Returns the idempotency key for a request, and the earlier job with that key, if any. If that job was removed, or
+   * `answersRetries` rejects it, the retry must start a new job, which needs an unused key. The next key is a hash of
+   * the previous one, so concurrent retries at different replicas still agree on it.
    */
   private async earlier({ request, requestId }: JobOrder<Request>) {
     const { jobs } = this.parts;
@@ -208,8 +211,9 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     if (!job) return;
     const status = await jobs.status(job);
     if (hasEnded(status)) return await this.retire(job);
-    // Another runner keeps its job while its member file exists. Recovery removes that file last, when the dead
-    // incarnation's operations are resolved and it can begin no new one.
+    // Do not take a job from another runner that is still a member, unless it has released the job. A dead runner stays
+    // a member until recovery has committed or aborted all its operations. So after a takeover it can change nothing
+    // more.
     const isFree = status.runner === incarnation.id || status.runner === status.releasedBy;
     if (!isFree && (await isMember(volume, status.runner))) return;
     await incarnation.enter();
@@ -255,15 +259,18 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     }
   }
 
-  /** Works also on a full volume, which the job may have filled (I20). */
+  /**
+   * Asks a job to stop, by writing a marker file. The job may have filled the volume, so the write may use the disk
+   * space that is reserved for emergencies (I20).
+   */
   async cancel(job: Job<Request>): Promise<void> {
     await orFromReserve(() => this.parts.jobs.cancel(job));
     this.runners.get(job.id)?.cancel();
   }
 
   /**
-   * Yields the entries from number `from` on, then new ones, until the job has ended. Throws UNAVAILABLE after
-   * `signal`.
+   * Yields the job's log entries from number `from` on, and waits for new ones until the job has ended. Throws
+   * UNAVAILABLE if `signal` is aborted.
    */
   async *watch(job: Job<Request>, from: number, signal: AbortSignal): AsyncGenerator<Entry> {
     const { jobs } = this.parts;

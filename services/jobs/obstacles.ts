@@ -12,9 +12,9 @@ export const isLockOver = (error: unknown): boolean =>
   error instanceof LockEndedError || error instanceof LockSupersededError;
 
 /**
- * The delay before a retry; undefined for a permanent error. Two errors count as permanent even if they suggest a
- * delay. `BackupStorageError` usually means that the stored content is gone. `OlderReplicaError` lasts as long as an
- * older version runs, so the job would wait in vain at every link that this version cannot handle.
+ * Returns the delay before a retry, or undefined for a permanent error. Two errors count as permanent although they may
+ * have a `retryAfterMs`. `BackupStorageError` usually means that the stored content is gone. `OlderReplicaError` lasts
+ * until an operator upgrades an old replica, so retries would only delay the job at each affected path.
  */
 export const mayPassAfterMs = (error: unknown): number | undefined =>
   error instanceof SafeOperationError &&

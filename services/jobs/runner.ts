@@ -38,10 +38,12 @@ export interface Summary<Entry extends JobLogEntry> {
  * Runs one job in this replica, from its start or from the end of its log.
  *
  * Invariant: at most one runner commits changes for a job. Log entries are numbered files that are created by link(2),
- * so an append is a compare-and-swap: a replica takes a job over by writing the next entry, and a runner that finds its
- * number taken stops. Unless the job was released, a replica tries this only when the runner's member file is gone. By
- * then recovery has resolved that runner's operations and removed its staging directory, so a frozen runner that wakes
- * up can commit nothing.
+ * so an append is a compare-and-swap. A replica takes a job over by writing the next entry, and a runner that finds its
+ * number taken stops.
+ *
+ * A takeover needs one of two things: the runner has released the job, or it was declared dead and its recovery is
+ * complete. Recovery commits or aborts the runner's operations, and removes the directory in which it stages files. So
+ * a frozen runner that wakes up after a takeover can commit nothing.
  *
  * - Take over: append an entry that names this incarnation.
  * - Work: call `attempt`, and retry as `retryAfterMs` says. A timer logs the progress, and halts the job if it is
@@ -51,12 +53,15 @@ export interface Summary<Entry extends JobLogEntry> {
  * - Wind down: after a cancellation or a failure, `windDown` determines the final state.
  * - End: append an entry with the final state.
  *
- * A run that stops earlier leaves the job to `Jobs.poll`, in any replica. Each kind of job supplies the protected
+ * If a run stops before the end, `Jobs.poll` in some replica resumes the job. Each kind of job supplies the protected
  * methods.
  */
 export abstract class Runner<Request extends JobRequest, Entry extends JobLogEntry> {
   readonly job: Job<Request>;
-  /** Set before callers can see that the job has ended, so that its quota slot is free for their next job. */
+  /**
+   * Once set, this job no longer counts against the limit of concurrent jobs. It is set before the final log entry, so
+   * that a caller who sees the end can start its next job at once.
+   */
   isEnding = false;
   private readonly halting = new AbortController();
   /**
@@ -79,7 +84,7 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     this.stop = AbortSignal.any([draining, this.halt]);
   }
 
-  /** Does what is left of the work, until `stop`. */
+  /** Does the job's remaining work. It must give up when the signal `stop` is aborted. */
   protected abstract attempt(): Promise<"SUCCEEDED" | "PARTIALLY_FAILED">;
 
   protected abstract summary(state: JobState): Summary<Entry> | Promise<Summary<Entry>>;
@@ -104,7 +109,7 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     return (await this.settle().catch(() => false)) ? "SUCCEEDED" : state;
   }
 
-  /** What the caller must be allowed to do with whole trees for as long as the job runs. */
+  /** The permissions, as pairs of action and tree, that the job's caller must keep while the job runs. */
   protected needs(): readonly (readonly [JobAction, tree: string])[] {
     return [];
   }
@@ -120,7 +125,8 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     await this.takeOver();
     const over = new AbortController();
     const beside = [this.tick(over.signal)];
-    // Log the handover at once, since the replica may exit before the change in flight finishes.
+    // When the replica starts draining, log the handover at once. The replica may exit before the change in flight
+    // finishes, and without this entry the next runner would count that exit as a crash.
     const handOver = () => beside.push(this.announce({ isHandedOver: true }).catch(() => undefined));
     if (this.draining.aborted) handOver();
     else this.draining.addEventListener("abort", handOver, { signal: over.signal });
@@ -177,7 +183,7 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     }
   }
 
-  /** Halts the job when a caller has cancelled it, or its own caller has lost the rights for it. */
+  /** Halts the job if it was cancelled, or if the caller who started it has lost a permission listed by `needs`. */
   protected async checkWanted(): Promise<void> {
     const { jobs, rights } = this.parts;
     if (this.halt.aborted) return;

@@ -38,7 +38,8 @@ export class ScheduleFiles {
   /** Durably renames a schedule to its tombstone. Needs no free space. */
   async remove(place: string): Promise<void> {
     const { volume } = this;
-    // Refresh the timestamps, so that an external cleaner of old files does not delete the tombstone before the jobs.
+    // A rename keeps the old mtime, so touch the file first. Otherwise a tool that deletes old files could remove the
+    // tombstone while the schedule's jobs remain, and the schedule would be reported as lost.
     await succeeded(volume.touch(volume.control(place)), ["ENOENT"]);
     await succeeded(volume.rename(volume.control(place), volume.control(place + REMOVED)), ["ENOENT"]);
     await volume.syncDirectory(volume.control(SCHEDULES));

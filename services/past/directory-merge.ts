@@ -18,8 +18,8 @@ export interface Node {
   /** Whether the path itself may have revisions. */
   readonly isManaged: boolean;
   /**
-   * The path's row in the head tables (the sorted index of each path's newest packed revision), if the walk has read
-   * it.
+   * The path's row in the head tables, if the walk has read it. Those tables list each path's newest compacted
+   * revision.
    */
   readonly row?: HeadRow | undefined;
 }

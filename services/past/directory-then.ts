@@ -28,21 +28,23 @@ export function directoryThen(
   const made = revision?.kind === "MAKE_DIRECTORY" ? changeOf(revision.record, revision.path) : undefined;
   const later = next?.kind.endsWith("_DIRECTORY") ? changeOf(next.record, next.path) : undefined;
   const removed = next?.kind === "REMOVE_DIRECTORY" ? later : undefined;
-  // The revision of a captured directory is dated when its newest entry was added, so it may be later than the point
-  // although the directory is older. If the directory must have existed, use the permissions of that later revision:
-  // they are a better guess than the defaults.
+  // A capture dates a directory's revision by the directory's last change, such as a new entry. So the first revision
+  // may be later than the point although the directory existed then. If an entry proves that it existed, take the
+  // permissions from that later revision, as a better guess than the defaults.
   const found = isNeeded && next?.isCaptured && !removed ? later : undefined;
   const before = found ? { mode: found.directoryMode, rights: found.directoryRights } : later?.directoryBefore;
   const changedMs = removed?.mtimeNs ? Number(removed.mtimeNs / 1_000_000n) : Number.POSITIVE_INFINITY;
   const known = revision ?? next;
-  // Whether the mtime recorded at the removal can be trusted. A restore may have recreated the directory with an old
-  // mtime. So distrust an mtime that predates `revision`, or if revisions between `revision` and `next` are missing.
+  // Whether the mtime recorded at the removal proves how long the directory had existed. It may not: a restore can
+  // recreate a directory and set an old mtime. So distrust the mtime if it is older than `revision`, or if revisions
+  // between `revision` and `next` are missing.
   const isDated = !revision || (changedMs >= revision.timeMs - TICK_MS && next?.revision === revision.revision + 1);
-  // A snapshot or a complete capture is authoritative: never infer further directories from later changes.
+  // Infer from the later change that the directory existed at the point. Do not do so if a snapshot or a complete
+  // capture includes the path, because that would have recorded the directory.
   const isGuessed = !isSeen && ((isDated && changedMs < timeMs - TICK_MS) || (before && isThere));
   if (!known || !(made || isNeeded || isGuessed)) return undefined;
-  // Choose the record that supplies the mode. The removal's is preferred, because it includes any manual chmod since
-  // the creation. But if a capture covers the path, the revision at the point is authoritative.
+  // Choose the record that supplies the mode. If a snapshot or a complete capture includes the path, it is the revision
+  // at the point. Otherwise prefer the record of the removal, which reflects any manual chmod since the creation.
   const seen = (isSeen && made) || (removed?.directoryMode ? removed : made);
   const mode = seen ? seen.directoryMode : before?.mode;
   if (mode === undefined) return undefined;

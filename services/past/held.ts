@@ -34,8 +34,8 @@ export type SourceRevision = Pick<RevisionInfo, "path" | "revision" | "timeMs" |
 /** What a path held at a moment. Restores, undo and export all act on this answer. */
 export type Held =
   /**
-   * A file, link or directory. `note` is a remark for the user. `isDoubtful`: the capture missed the path, so `source`
-   * may be stale.
+   * The path held a file, link or directory. `note` is a remark for the user. `isDoubtful` means that the capture of
+   * that moment could not read the path, so `source` is an earlier revision and may be out of date.
    */
   | {
       readonly is: "content";
@@ -56,8 +56,8 @@ export interface PastPath {
   readonly path: FilePath;
   readonly held: Held;
   /**
-   * The entry that is at the path now; undefined if there is none. The stat is skipped, which also leaves this
-   * undefined, if a capture covers the path and the restore writes elsewhere.
+   * The entry that is at the path now; undefined if there is none. Also undefined if it was not looked up. It is not
+   * needed when `isCaptured` is true, except by a restore that will overwrite this path.
    */
   readonly live: FileInfo | undefined;
   /**
@@ -66,13 +66,13 @@ export interface PastPath {
    */
   readonly revision?: RevisionInfo | undefined;
   /**
-   * Whether a complete capture covers the path. If so, "nothing" is certain. Otherwise the path may have been an
-   * implicitly created directory, which has no revision.
+   * Whether a capture of the whole tree has checked this path. If so, `held.is === "nothing"` is certain. Otherwise the
+   * path may have been an implicitly created parent directory, which has no revision.
    */
   readonly isCaptured?: boolean;
   /**
-   * Another program seems to have written the live entry between the last capture and the point. Set only for a restore
-   * in place.
+   * The live entry seems to be closer to the requested time than `held` is: another program wrote it after the last
+   * capture, but before that time. A restore in place then leaves it alone. Not set for other reads.
    */
   readonly isAhead?: boolean;
 }
@@ -128,8 +128,8 @@ export const plainOf = ({
 });
 
 /**
- * What the path held from this revision until the next. External changes are saved as revisions, so this is also the
- * state that the next change replaced.
+ * What the path held from this revision until the next one. An undo can use this as the state that the next change
+ * replaced: had another program changed the file in between, that would be a revision of its own.
  */
 export function heldFrom(info: RevisionInfo): Held {
   const { path, revision, timeMs, kind } = info;

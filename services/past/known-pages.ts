@@ -29,7 +29,10 @@ export interface KnownPage {
  */
 export type Pager = (after: string, count: number) => Promise<KnownPage>;
 
-/** Lists only the paths in the head tables. That suffices for a complete snapshot, and needs no Redis. */
+/**
+ * Returns a pager that lists only the paths in the head tables, and so needs no Redis. That suffices for a snapshot of
+ * a fully captured tree, since all revisions of a snapshot are packed.
+ */
 export async function packedPager(archive: Archive, tree: FilePath | ""): Promise<Pager> {
   await archive.refresh();
   return (after, count) => packedPage(archive, tree, after, count);

@@ -5,7 +5,10 @@ import type { KnownPage, KnownPath, Pager } from "./known-pages.js";
 
 const PATHS_MIN = 32;
 const PATHS_MAX = 1024;
-/** How many pages of paths are cached. With only one, a lookahead would evict the page that the walk is reading. */
+/**
+ * How many pages of paths are cached. The walk sometimes reads far ahead, to see whether a name has paths below it.
+ * With a cache of one page, that read would evict the page at the walk's position.
+ */
 const WINDOWS_MAX = 4;
 /** The most entries per yielded batch. Batching is faster, because a `yield` costs more than processing one entry. */
 const RUN_ENTRIES = 256;
@@ -61,7 +64,8 @@ export class KnownPaths {
     // `after` may be invalid UTF-8. Seek to its longest valid prefix, which sorts no later.
     for (let position = prefix + headKeyOf(after.toString().split("\ufffd", 1)[0]!); ; ) {
       let next = this.cached(position);
-      // Yield before the next read, so that the caller descends into these directories while their paths are cached.
+      // Yield when the batch is full, and also before reading another page. The caller descends into the yielded
+      // directories, and should do so before that read evicts their paths from the cache.
       if (run.length >= (next ? RUN_ENTRIES : 1)) yield run.splice(0);
       next ??= await this.following(position);
       if (next === END || !next.key.startsWith(prefix)) return yield run;
@@ -69,8 +73,9 @@ export class KnownPaths {
       const key = slash < 0 ? next.key : next.key.slice(0, slash);
       position = slash < 0 || next.key.startsWith(LAST, slash + 1) ? next.key : `${key}/${LAST}`;
       if (key <= lastKey) continue;
-      // The key `a.txt` sorts before `a/b`, but the directory `a` must be listed first. So check each prefix of the
-      // name that is followed by a byte below "/": it may be a directory.
+      // Entries must be listed by name, so the directory `a` comes before `a.txt`. But `a` may appear in the flat list
+      // only as part of `a/b`, which sorts after `a.txt` because "." is less than "/". So before listing a name, look
+      // ahead for paths below each of its prefixes that is followed by a byte less than "/".
       for (let end = prefix.length + 1; end <= key.length; end++) {
         if (end < key.length && (key[end]! >= "/" || lastKey.startsWith(key.slice(0, end)))) continue;
         const below = `${key.slice(0, end)}/`;

@@ -20,7 +20,10 @@ export async function withCaptures(point: Point, tree: string, trees: readonly C
 export const uncapturedAt = (point: Point | undefined): string =>
   `could not be captured, so ${point?.snapshot ? "the snapshot" : "that state"} has only what was recorded of it before`;
 
-/** Whether the history covers the whole tree at `point`. If not, only a walk of the live tree finds the other paths. */
+/**
+ * Whether a capture has recorded every path that the tree had at `point`. If not, some files may exist only on disk,
+ * and a reader must also walk the live tree to find them.
+ */
 export const isWholeAt = (point: Point | undefined): boolean =>
   isWhole(point?.snapshot) || point?.captures?.isWhole === true;
 

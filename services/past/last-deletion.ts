@@ -36,8 +36,9 @@ export function deletedBefore(
   captures: readonly Capture[],
 ): { files: number; pointsMs: number[] } {
   const captureAt = (ms: number) => captures.findLast(({ timeMs }) => timeMs <= ms);
-  // Whether the state at `ms` includes the deletion. For external changes, that state is what the last capture before
-  // `ms` saw, so compare with the time of that capture.
+  // Whether a restore to the time `ms` would lack the files of this deletion. A restore reflects other programs'
+  // changes only as of the last capture before `ms`. So for a deletion by another program, compare with the time of
+  // that capture.
   const isBefore = ({ lastMs, isOutside }: Deletion, ms: number) =>
     lastMs <= (isOutside ? (captureAt(ms)?.timeMs ?? ms) : ms);
   const earlier = deletions.filter((each) => each.files > 0 && isBefore(each, pointMs));

@@ -6,7 +6,10 @@ import { ignoreNotPlain, type Stat, unless, type Volume } from "../volume/volume
 import type { Node } from "./directory-merge.js";
 
 const PARALLEL = 32;
-/** The most paths in one request to the volume's I/O thread. Such a request delays writes by about a millisecond. */
+/**
+ * The most paths that are sent to the volume's I/O thread in one request. Writes use the same thread, and a request of
+ * this size makes them wait about a millisecond.
+ */
 const TRIP_PATHS = 256;
 
 /** The stat of `path`; undefined if it does not exist, or an ancestor is a link or a file. */

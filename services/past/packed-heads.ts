@@ -41,8 +41,8 @@ export class PackedHeads {
   constructor(private readonly parts: Pick<PastDependencies, "archive" | "journals">) {}
 
   /**
-   * Notes which paths have unpacked changes. Call it before starting the walk whose nodes are passed to `validAt`. In
-   * `points`, undefined stands for the live tree.
+   * Scans the journals for paths with unpacked changes, whose head entries are therefore outdated. Call it before
+   * starting the walk whose nodes are passed to `validAt`. In `points`, undefined stands for the live tree.
    */
   async prepare(points: readonly (Point | undefined)[]): Promise<void> {
     // A snapshot contains only packed changes, so the journals do not matter for it.
@@ -62,13 +62,14 @@ export class PackedHeads {
     if (!unpacked && !points.every((point) => point?.snapshot)) return heads;
     await forEachInSlices(nodes, (node) => {
       const entry = node.row && fromRow(node.row);
-      // Omit a non-directory that has descendants in the history. It may since have become an implicit parent
-      // directory, which no revision records.
+      // Omit paths with unpacked changes. Also omit a path such as `a` whose head is not a directory, if the history
+      // has a path such as `a/b`. Writing `a/b` may have made `a` a directory without giving it a revision.
       if (entry && !unpacked?.has(entry.path) && (entry.type === "directory" || !node.hasBelow)) heads.set(node, entry);
     });
     for (const point of points.filter((each) => each !== undefined)) {
-      // A snapshot has all changes of an operation or none, so one check per operation suffices. For a time, the answer
-      // also depends on each path's last capture.
+      // Group the entries that must get the same answer, and check one of each group. A snapshot has all changes of an
+      // operation or none, so group by operation. If the point is a time, the answer also depends on when the path was
+      // last captured, so each path is its own group.
       const groups = Map.groupBy(heads, ([, { operation, path }]) => (point.snapshot ? operation : path));
       await eachOf(groups.values(), PARALLEL, async (group) => {
         if (!(await this.isOf(group[0]![1], point))) for (const [node] of group) heads.delete(node);
@@ -78,8 +79,8 @@ export class PackedHeads {
   }
 
   /**
-   * The paths with changes in the journals. Call it before reading the head tables, so that a concurrent compaction
-   * hides none.
+   * Returns the paths with changes in the journals. Call it before reading the head tables. In the other order, a
+   * change that is compacted between the two reads would be seen in neither.
    */
   private unpackedPaths(): Promise<ReadonlySet<FilePath>> {
     this.unpacked ??= this.parts.journals.unpacked.paths().then((paths) => new Set(paths));
@@ -87,7 +88,8 @@ export class PackedHeads {
   }
 
   /**
-   * The head of `path`, no older than this object's scan of the journals; undefined if the path has unpacked changes.
+   * Returns the head entry of `path`. Undefined if the path had unpacked changes when this object scanned the journals.
+   * Changes made after that scan may be missed.
    */
   private async entryOf(path: FilePath | ""): Promise<HeadEntry | undefined> {
     const { archive } = this.parts;
@@ -130,7 +132,10 @@ export class PackedHeads {
     return !isUnpacked && archive.generation === generation;
   }
 
-  /** Whether the path was deleted by then, or was first made afterwards. */
+  /**
+   * Whether `entry` proves that its path did not exist at `point`: the path was deleted earlier, or first created
+   * later.
+   */
   private async leftNothing(entry: HeadEntry, point: Point): Promise<boolean> {
     if (entry.type === "nothing") return await this.isOf(entry, point);
     if (entry.revision !== 1) return false;

@@ -11,27 +11,35 @@ import { directoryState, isEntry, type PastState, pastStateOf, ROOT } from "./st
 import { type Child, positionIn, type TreeWalk } from "./tree-walk.js";
 
 /**
- * The smallest and the largest batch of entries. To prove that a directory existed in the past, the listing searches
- * for an entry that existed in it. The first entry usually does, so that search starts with a small batch.
+ * The smallest and the largest number of directory entries whose past states are looked up together. A normal listing
+ * uses BATCH_MAX. A search for any one entry that existed in a directory, as proof that the directory existed, starts
+ * with BATCH_MIN, because the first entry usually suffices.
  */
 const BATCH_MIN = 4;
 const BATCH_MAX = 128;
-/** After a path with an unknown state, a search checks this many more before it reports the directory as unknown. */
+/**
+ * Limits the search for proof that a directory existed. Once the search has met a path whose past state is unknown, it
+ * checks at most this many more paths, and then reports the directory as unknown.
+ */
 const DOUBTS_MAX = 1_000;
 const IN_DOUBT = "may have been a directory then, but history does not know what lay in it";
 
 /** The cursor from which a listing resumes. */
 export interface ListingPosition {
   /**
-   * The last path that was listed, including its descendants. A trailing slash means that the directory's entries are
-   * still to come.
+   * The listing continues after this path and all its descendants. If the path ends with a slash, the listing continues
+   * with the first entry inside that directory instead.
    */
   readonly after: Buffer;
   /**
-   * The ancestors of `after` at this depth or deeper have not been listed, because their existence is not proven yet.
+   * A directory without a revision is listed only once an entry in it proves that it existed. The ancestors of `after`
+   * at this depth or deeper are still waiting for that proof, so a later page may have to list them.
    */
   readonly openDepth: number;
-  /** The ancestors of `after` up to this depth contain a path whose state is unknown. */
+  /**
+   * The depth of the deepest such waiting ancestor that contains a path whose past state is unknown; -1 if there is
+   * none.
+   */
   readonly doubtDepth: number;
 }
 
@@ -121,7 +129,9 @@ export class PastListing {
       yield* this.entries(node, depth + 1, inside);
     if (this.open.at(-1) !== open) return;
     this.open.pop();
-    // Report the directory as unknown only at the top or the depth limit. Elsewhere its unknown entries are listed.
+    // No descendant has proven that this directory existed. If some had an unknown state, the directory is unknown too.
+    // Report that only for the top path and at the depth limit. In between, the unknown descendants are listed
+    // themselves.
     const saysDoubt = open.doubts !== undefined && (depth === this.depthMax || depth === 0);
     yield await this.step(node.path, own ?? (saysDoubt ? { path: node.path, why: IN_DOUBT } : undefined), depth, false);
   }
@@ -174,8 +184,8 @@ export class PastListing {
   }
 
   /**
-   * Whether an ancestor of `state` had become a file since `state` was written. Then `state` cannot have existed any
-   * more, even if its deletion by another program was never recorded.
+   * Whether an ancestor of this entry is recorded as a file, with a time no older than the entry's. If `a` became a
+   * file after `a/b` was written, then `a/b` was gone by then, even though no revision records its deletion.
    */
   private isCovered(state: PastState | undefined): boolean {
     return isEntry(state) && this.open.some(({ own }) => isEntry(own) && own.timeMs >= state.timeMs);
@@ -188,8 +198,9 @@ export class PastListing {
   /** The state of each path, regardless of its descendants. Undefined also for a path that the caller may not read. */
   private async ownsOf(found: readonly (Node | WalkObstacle)[], isSearch: boolean): Promise<(PastState | undefined)[]> {
     const nodes = found.filter((each): each is Node => !isObstacle(each) && this.reader.rights.mayRead(each.path));
-    // A long search suggests that the tree did not exist at the point. Then the head tables rule paths out more
-    // cheaply.
+    // If a search has checked many paths and found none that existed, the rest probably did not exist either. From then
+    // on, first try to rule each path out by the head tables (the index of newest revisions), which is cheaper than
+    // reading records.
     this.searched = isSearch ? this.searched + nodes.length : 0;
     const isLong = this.searched > 2 * BATCH_MAX;
     const empty = isLong ? await allOf(nodes.map((node) => this.heads.heldNothing(node, this.point))) : [];

@@ -38,7 +38,10 @@ const OUT_OF_REACH = "lies in a directory that the service may not enter";
 /** The most paths in a batch that `PastTree.within` yields. At most `BATCH` of them require reading a record. */
 const PATHS_MAX = 256;
 
-/** A record of a whole tree: a snapshot, or the last complete capture before the requested time. */
+/**
+ * The evidence of what a whole tree held: a snapshot, or the last capture before the requested time that scanned the
+ * entire tree. It "covers" all paths of the tree except those that it lists as uncaptured.
+ */
 type Whole = Lacking | LastCapture;
 
 export type { PastPath };
@@ -77,7 +80,10 @@ export class PastTree {
     private readonly parts: PastParts,
     /** Undefined for the live tree. */
     private readonly point: Point | undefined,
-    /** Whether this serves a restore in place. The rights of existing directories then need not be read. */
+    /**
+     * Whether the caller is a restore that writes to the original paths. Such a restore needs the live entry of every
+     * path. It does not need the rights of live directories, because it does not copy those directories.
+     */
     private readonly isInPlace: boolean,
     private readonly directories = new FoundDirectories(parts),
   ) {
@@ -106,8 +112,9 @@ export class PastTree {
   }
 
   /**
-   * For each batch of paths, answers the unchanged ones from the head tables, and prefetches snapshot states for the
-   * rest.
+   * Does the cheap work for each batch of walked paths. Paths that are unchanged since the point are answered from the
+   * head tables, the index of newest revisions. If the point is a snapshot, the other paths' revisions are prefetched
+   * in bulk.
    */
   private async *prepared(walk: ScopeWalk): AsyncGenerator<Prepared[]> {
     const { parts, point, snapshot } = this;
@@ -161,16 +168,18 @@ export class PastTree {
   /**
    * Returns what each of `paths` held at the point.
    *
-   * By default it stats the live files first and reads the history second. If a change replaces a file in between, the
-   * history then has both versions. A caller whose lease excludes such changes may set `isHistoryFirst`. That is
-   * faster, because it caches the records that are needed to identify the live files.
+   * By default it stats the live files first and reads the history second. If the service replaces a file in between,
+   * it has saved the old file as a revision, so nothing is missed. A caller whose lease blocks such changes may reverse
+   * the order with `isHistoryFirst`. That is faster: matching a live file to its revision needs records, which are then
+   * already cached.
    */
   async of(paths: readonly FilePath[], isHistoryFirst: boolean, packed?: States): Promise<PastPath[]> {
     const early = isHistoryFirst ? await this.recent(paths, packed) : undefined;
     const wholes = new Map<FilePath, Whole | undefined>();
     for (const path of paths) wholes.set(path, this.snapshot ?? (await this.wholeOf(path)));
     const hasCaptured = (path: FilePath, whole = wholes.get(path)): boolean => !!whole && this.hasSeen(whole, path);
-    // Stat a captured path only for a restore in place. Other reads then work even if the live tree is inaccessible.
+    // The history alone gives the past state of a captured path. So stat such a path only for a restore in place, which
+    // must know what it replaces. Exports and listings then work even if the live tree is inaccessible.
     const needsLive = (path: FilePath): boolean => this.isInPlace || !hasCaptured(path);
     // If the batch fails, each path is examined separately, so that an error affects only its own path.
     const lives = await this.directories.entriesAt(paths.filter(needsLive)).catch(() => undefined);
@@ -263,7 +272,8 @@ export class PastTree {
         return { is: "unknown", why: `may not have been there then: another program has moved or changed ${moved}` };
     }
     const source = fileOf(revision) ?? (await this.directory(path, live, then, false));
-    // The capture has missed this path or an ancestor. `isListed`: this very path is named as missed.
+    // `hasLeftOut`: a capture ran, but could not read this path or one of its ancestors. `isListed`: the capture's list
+    // of missed paths has this path itself, not only an ancestor.
     const hasLeftOut = whole !== undefined && this.snapshot?.hasCapture !== false && !this.hasSeen(whole, path);
     const isListed = hasLeftOut && (whole.uncaptured.includes(path) || this.leftOut.includes(path));
     if (source && isListed) return { is: "content", source, note: `It ${this.uncaptured}.`, isDoubtful: true };
@@ -326,9 +336,10 @@ export class PastTree {
   }
 
   /**
-   * Whether to assume that a directory had its recorded rights at the point. Administrators often set rights by hand
-   * after MakeDirectory, and a restore must not revert that. So the rights from a MakeDirectory apply only if a capture
-   * confirms them, or the directory's last change was one of metadata (its ctime differs from its mtime).
+   * Whether a directory had its recorded rights at the point, rather than the rights that it has now. Captured or
+   * explicitly changed rights are trusted. Those recorded at creation may not be: administrators often run chmod right
+   * after MakeDirectory, and a restore must not revert that. They are trusted only if a later capture has confirmed
+   * them, or if the last change, which followed the point, looks like a chmod (the ctime differs from the mtime).
    */
   private async hadRecordedRights(live: FileInfo, { revision }: Then): Promise<boolean> {
     const made = revision && changeOf(revision.record, revision.path);

@@ -11,8 +11,8 @@ import type { OperationRecord } from "../model/record.js";
 import { decodeOperation } from "../storage/journal/record.js";
 
 /**
- * The granularity of a page cursor that holds only a time. An exact time would leak when another caller changed
- * something.
+ * When a search of the operation log runs out of time, it returns a time as the cursor, rounded up to this unit. The
+ * exact value is the time of an operation that the caller may have no permission to see.
  */
 const MINUTE_MS = 60_000;
 

@@ -6,8 +6,8 @@ import { isFound, isPossible, type Point, type Then } from "../read/query/timeli
 import type { Head } from "../storage/protocol/heads.js";
 
 /**
- * The most changes that are followed back from a path's newest change (its head). For older states `Timeline` is
- * faster, because it uses the index.
+ * The most changes that are followed back, one by one, from a path's newest change (its head). For an older state,
+ * `Timeline.at` is faster, because it looks the revision up in the index.
  */
 const CHANGES_MAX = 4;
 

@@ -24,7 +24,8 @@ export interface ScopeRequest {
   readonly point: Point | undefined;
   readonly isInPlace: boolean;
   /**
-   * The paths that the captures behind `point` failed to record. The walk reports them even if they no longer exist.
+   * The paths that could not be captured when the state at `point` was recorded, such as unreadable files. The walk
+   * reports them even if they no longer exist.
    */
   readonly leftOut: readonly string[];
   /** Is called for each path, selected or not, and may throw to end the walk. */
@@ -81,8 +82,9 @@ export class ScopeWalk {
           await this.add(each);
           continue;
         }
-        // If the listing failed, an unset `live` does not prove that the file is absent. So drop `row`, the path's row
-        // in the head tables, which forces the caller to stat the path and read its records.
+        // `row` has the path's newest revision, and lets the caller take a shortcut that treats an unset `live` as "no
+        // file on disk". That is wrong if the directory could not be listed. So drop `row` then, which makes the caller
+        // stat the path.
         if (each.live || each.isManaged) await this.add(isListed ? each : { ...each, row: undefined });
         if ((each.hasBelow || each.live === "directory") && (await this.enters(each.path)))
           yield* this.below(each, isListed);
@@ -130,11 +132,11 @@ export class ScopeWalk {
   }
 
   /**
-   * After listing a recently changed directory, drops the cached list of paths that have revisions.
+   * Drops the cached list of paths that have revisions, if the directory just listed has changed recently.
    *
-   * An export or a restore to another path holds no lease on its source, so the service may delete a file during the
-   * walk. If that deletion gave the file its first revision, the file is neither in the listing nor in the cached list,
-   * and would be missed.
+   * This closes a race for exports and restores to another path, which hold no lease on their source. Suppose that a
+   * file has no revision when the list is cached. The service then deletes the file, saving it as a revision, before
+   * its directory is listed. The file would be in neither the listing nor the cached list.
    */
   private async refreshAfterListing(directory: string): Promise<void> {
     const { point, isInPlace } = this.request;
@@ -180,6 +182,6 @@ export class ScopeWalk {
   }
 }
 
-/** The order of listings. */
+/** Compares paths component by component, so that a directory's descendants come right after it, as in a listing. */
 const byComponents = (left: string, right: string): number =>
   byBytes(left.replaceAll("/", "\0"), right.replaceAll("/", "\0"));

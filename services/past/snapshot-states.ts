@@ -56,8 +56,8 @@ export class SnapshotStates {
     for (let [open, changes] = [heads, 0]; open.length > 0 && changes < CHANGES_MAX; changes++) {
       const bases: RevisionId[] = [];
       for (const [at, found] of (await readWindow(this.archive, open)).entries()) {
-        // Give no answer if the record is missing or has an unexpected revision number. The latter happens when a
-        // record was lost, the next change was numbered without it, and the record was then recovered.
+        // Give no answer if the record is missing, or has a different revision number than expected. The numbers can
+        // disagree if this record was lost for a while, and the path's next change was numbered without it.
         if (!found || found.change.revision !== open[at]!.revision) continue;
         const { path, baseOperation: operation, baseRevision: revision } = found.change;
         if ((found.generation ?? 0) <= this.snapshot.generation) states.set(path, found);
@@ -71,19 +71,24 @@ export class SnapshotStates {
 }
 
 /**
- * Converts a state to the result of `Timeline.at`. Valid only for a captured path, for which later changes do not
- * matter.
+ * Converts a state to the form that `Timeline.at` returns, but without `next`, the following revision. Use it only for
+ * a path that the snapshot has captured. For other paths, callers need `next` to infer the past state.
  */
 export function thenIn(state: SnapshotState): Then | undefined {
   if (!state) return undefined;
   if (state === "none") return { revision: undefined, next: undefined, undated: undefined };
   const { path, kind, captured } = state.change;
-  // The mtime of a directory that the service created is recorded only by its later removal, which `Timeline` finds.
+  // The record of a directory that the service created has no mtime. The record of its later removal may have one, so
+  // give no answer here, and let the caller ask `Timeline`, which also returns the next revision.
   if (kind === "MAKE_DIRECTORY" && !captured) return undefined;
   return { revision: revisionsOf(path, state).at(-1), next: undefined, undated: undefined };
 }
 
-/** Whether pack names alone prove that `operation` was packed by `generation`. False if its packs were merged since. */
+/**
+ * A cheap test of whether the manifest of `generation` already included `operation`. A pack's name has the generation
+ * in which the pack was written. False proves nothing, since the operation may have been merged into a newer pack
+ * since.
+ */
 export function isPackedBy(manifest: Manifest, operation: OperationId, generation: number): boolean {
   const packs = packsOf(manifest, operation);
   // A pack with the number N in its name is first listed by manifest N + 1, hence the strict comparison.

@@ -81,7 +81,10 @@ export class TreeDiff {
     yield [...this.leftOut].map(([path, why]) => ({ path, kind: "UNKNOWN", why }));
   }
 
-  /** The paths below `top` that may differ, in batches. Empty batches are yielded too, to flush pending results. */
+  /**
+   * Yields the paths below `top` that may differ, in batches. It yields empty batches too: the consumer reads ahead,
+   * and would otherwise hold back finished results during a long series of unchanged paths.
+   */
   private async *candidates(top: Node): AsyncGenerator<(Node | WalkObstacle)[]> {
     for await (const walked of rebatched(this.walk.below(top), WALKED_MAX)) {
       const same = await this.sameAmong(this.readable(walked));
@@ -122,8 +125,8 @@ export class TreeDiff {
     // Unless both points are snapshots, also require that the live entry matches the newest revision. A mismatch may
     // mean that there was a later change whose record is lost (I18).
     const same = new Set((await untouchedAmong(parts.volume, heads, this.walk.isLive)).keys());
-    // That check compares ctimes, which are recorded only for captured files. Identify the files that the service wrote
-    // with the slower `peekAll`.
+    // `untouchedAmong` compares ctimes, which are recorded only for captured files. For files that the service wrote,
+    // use the slower `peekAll`, which returns the revision that a live file corresponds to.
     const written = nodes.filter((node) => node.live && !same.has(node) && heads.get(node)?.sha256.length);
     const lives = await parts.files.peekAll(written.map(pathOf)).catch(() => []);
     for (const [at, node] of written.entries()) if (lives[at]?.revision === heads.get(node)?.revision) same.add(node);

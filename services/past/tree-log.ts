@@ -34,20 +34,24 @@ export interface Logged extends Dated {
   readonly capture: string | undefined;
 }
 
-/** What an operation did in the tree, without its record: a page of records would not fit into memory (I14). */
+/**
+ * A summary of what an operation changed in the tree. It is kept instead of the operation's record, because the records
+ * of a whole page might not fit into memory (I14).
+ */
 interface Summary extends Pick<Logged, "identity" | "kinds"> {
   readonly first: readonly Pick<PathChange, "path" | "revision">[];
   readonly paths: number;
 }
 
 /**
- * An operation that may become a log entry. If it was found in a journal, it has no summaries and may be uncommitted.
+ * An operation that may become a log entry. One from a pack is committed. One from a journal may be uncommitted, and
+ * its `summaries` are empty, because its record is read only later.
  */
 interface Candidate extends Dated {
   readonly operation: OperationId;
   /**
-   * One summary for each part of the operation's receipt (its record in a pack), keyed by the part's first path. A
-   * large transaction has several parts.
+   * A pack stores a "receipt" for each operation, which lists the changed paths. A large transaction's receipt is split
+   * into several parts. This map has one summary per part, keyed by the part's first path.
    */
   readonly summaries: ReadonlyMap<string, Summary>;
 }
@@ -162,7 +166,8 @@ export class TreeLog {
     const { archive, revisions } = this.parts;
     const record = archive.mayHave(operation) ? await archive.find(operation, path, revision) : undefined;
     const change = record && changeOf(record, path);
-    // A journal record may be uncommitted. Only the path's chain of revisions shows whether it has committed.
+    // A change that is found in a pack is committed. A change that is only in a journal may not be. So look its
+    // revision number up in the path's history, and check below that this operation made that revision.
     const info = change ? revisionsOf(path, { record, change }).at(-1) : await revisions.find(path, revision);
     if (info?.operation !== operation) return undefined;
     const own = changeOf(info.record, path) as PathChange;

@@ -127,7 +127,10 @@ export class TreeUsage {
       }
   }
 
-  /** The space of a content that is not packed yet. Hard-linked object files share their size equally. */
+  /**
+   * The disk space of a content that is not packed yet. A large content is stored in a file of its own (an object).
+   * Several revisions may share that file through hard links, so its size is divided by the link count.
+   */
   private async bytesOf(content: Content | undefined): Promise<number> {
     if (!content) return 0;
     const { body } = content;
@@ -146,7 +149,7 @@ export class TreeUsage {
     return row;
   }
 
-  /** The deepest row that includes `path`. */
+  /** Returns the row in which `path` is counted: its own, or that of its nearest ancestor that the request lists. */
   private rowOf(path: string, isDirectory: boolean): UsageRow {
     const { tree, depth, hasFiles } = this.request;
     const names = path === tree ? [] : path.slice(tree === "" ? 0 : tree.length + 1).split("/");

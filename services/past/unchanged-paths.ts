@@ -7,12 +7,14 @@ import { NOTHING, type PastPath } from "./held.js";
 import { untouchedAmong } from "./live-stats.js";
 
 /**
- * The fast path of a restore in place: finds the paths that are unchanged since `point`, without reading a record or a
- * baton. `heads` has the head entries that are valid at `point`, for paths that a complete capture covers.
+ * The fast path of a restore in place: finds the paths that are unchanged since `point` by `lstat` alone, without
+ * reading their records. `heads` has each path's head entry, a summary of its newest revision. The caller passes only
+ * captured paths whose newest revision was already current at `point`.
  *
- * A capture has compared the file with its revision, and stored its ctime in the entry. Any later change of bytes,
- * mode, owner, extended attributes, times or hard links updates the ctime, and no program can set it back. So a file
- * with the same inode and ctime still equals the revision, and `lstat` supplies the mode that the entry lacks.
+ * A capture has compared each file with its revision, and stored the file's ctime in the head entry. Any later change
+ * of bytes, mode, owner, extended attributes, times or hard links updates the ctime, and no program can set it back. So
+ * a file with the same inode and ctime still equals the revision. The head entry has no mode, so that is taken from
+ * `lstat`.
  *
  * Directories, symbolic links and hard links are excluded, because only their records describe them fully.
  */
@@ -25,8 +27,9 @@ export async function unchangedAmong(
   for (const [node, stat] of await untouchedAmong(volume, heads)) {
     const head = heads.get(node)!;
     if (stat && isPlainFile(head, stat) && hasTimeOf(point, head)) answers.set(node, fileAnswer(head, stat));
-    // A deleted path takes the fast path only for a snapshot. For a time, the path may have had a later revision whose
-    // record is lost. Only its baton (the ownership record, which names the last operation) would show that (I18).
+    // The path is absent on disk, and its head entry is a tombstone. For a snapshot, that proves that it held nothing.
+    // If the point is a time, the path may have had a later revision whose record is lost. Leave that case to the slow
+    // path, which detects the loss from the path's baton (I18).
     if (!stat && point.snapshot)
       answers.set(node, { path: head.path, held: NOTHING, live: undefined, isCaptured: true });
   }
@@ -37,8 +40,9 @@ const isPlainFile = ({ type, isLinked, isUnsteady }: HeadEntry, { links }: Stat)
   type === "file" && links === 1 && !isLinked && !isUnsteady;
 
 /**
- * Whether the file already had the head entry's mtime at the point. That is not a given: on a volume without the
- * feature `exact-trees`, a later capture updates the entry's mtime without making a revision.
+ * Whether the file already had the head entry's mtime at the point. Without the format feature `exact-trees`, a later
+ * capture may have updated that mtime without making a revision. So either the snapshot must have been made with that
+ * feature (`hasAllNames`), or the file's ctime must predate the point.
  */
 const hasTimeOf = ({ snapshot, timeMs }: Point, { ctimeNs }: HeadEntry): boolean =>
   snapshot?.hasAllNames === true || Number(ctimeNs / 1_000_000n) < timeMs;

@@ -16,8 +16,8 @@ export async function withLosses(volume: Pick<Volume, "rights">, step: Step, rec
 }
 
 /**
- * Whether a restored directory lacks some of its wanted attributes. They are read back from disk, because some are set
- * only after the commit, too late for the receipt to report a failure.
+ * Whether a restored directory lacks some of its wanted attributes. The result of the commit (`Receipt`) cannot tell,
+ * because some attributes are set only after the commit. So they are read back from disk.
  */
 async function hasOtherAttributes(volume: Pick<Volume, "rights">, { path, change }: Step): Promise<boolean> {
   const wanted = rightsOf(change?.rights);

@@ -61,9 +61,9 @@ export class RestoreComparison {
       const live = found ? found.live : (lives ?? (await this.directories.entriesAt([path]))).get(path);
       const step = await this.decide(selected, live, { ...idle, revision: live?.revision ?? 0, seen: stateOf(live) });
       if (step.change && (await this.isChangedSinceStart(path, live))) return left(step, SINCE_START);
-      // Check the configured link and content rules while planning. Otherwise other steps could remove obstacles or
-      // create parents for a file that is then rejected. Imported entries are checked later, to avoid reading them
-      // twice.
+      // The configured rules for symbolic links and file contents may reject this entry. Check them now, or the job
+      // would delete what is in the entry's way and create its parents for nothing. Imported files are checked only
+      // when they are written, so that they are not read twice.
       if (
         step.change?.kind === "RESTORE" &&
         (type === "symlink" || (step.change.operation && this.dependencies.contents))
@@ -97,8 +97,9 @@ export class RestoreComparison {
   }
 
   /**
-   * The step for a path that cannot be restored, for the reason `why`. With the overwrite policy "never", an existing
-   * file would stay anyway, so it is reported as KEPT instead of LEFT.
+   * Returns the step for a path that cannot be restored. Its action is LEFT, which warns the user with the reason
+   * `why`. But under the overwrite policy "never", an existing file would stay anyway, so it gets KEPT, which is no
+   * warning.
    */
   private leaving(idle: Step, why: string, live: FileInfo | undefined): Step {
     const step = { ...idle, sizeBytes: live?.sizeBytes ?? 0 };

@@ -36,8 +36,8 @@ export interface RestoreDependencies extends JobsDependencies<RestoreRequest, Re
   readonly contents: Contents | undefined;
   readonly archives?: Archives;
   /**
-   * `hold` protects the revisions that a job needs from retention, until `release`. It covers the states of `path`
-   * since a time, or its state in a snapshot.
+   * `hold` keeps retention from pruning the revisions that a job will restore, until `release` is called. It protects
+   * either all states of `path` since a given time, or the state of `path` in a given snapshot.
    */
   readonly history: Pick<History, "compact" | "dropping" | "rebuiltMs" | "upgrade"> & {
     hold(id: string, path: FilePath | "", since: number | Snapshot): Promise<void>;
@@ -48,13 +48,13 @@ export interface RestoreDependencies extends JobsDependencies<RestoreRequest, Re
   readonly limits: Readonly<
     Record<"restoresMax" | "restoreParallel" | "restoreGroupMin" | "operationsMax" | "lockWaitMs", number>
   >;
-  /** Aborted when changes that have not reached the journal must stop. */
+  /** Aborted when the replica gives up waiting for running changes. Those that are not yet journaled then stop. */
   readonly aborting: AbortSignal;
   readonly submit: Submit;
   readonly large: {
     /** Whether the volume has the format for large transactions. */
     isReady(): Promise<boolean>;
-    /** The receipt of the large transaction that has committed `request`, if any. */
+    /** Looks a request id up: returns the record of the large transaction that has already committed it, if any. */
     earlier(request: RequestName & { readonly isRepeatable: boolean }): Promise<OperationRecord | undefined>;
   };
   /** Takes a lease on a tree. */

@@ -27,11 +27,15 @@ type FileName = Name & { readonly id: string };
 export class HardLinks {
   /** The paths that already have the right content. `applyTo` adds those that the plan restores. */
   private readonly names: SpillList<FileName>;
-  /** The paths that need a change. They join their group only if the plan keeps their steps. */
+  /**
+   * The paths that the restore intends to rewrite. The planner may still drop their steps, so they are added to `names`
+   * only in `applyTo`, which sees the remaining steps.
+   */
   private readonly changing: SpillMap<FilePath, FileName>;
   /**
-   * Maps the id of a hard-linked live file to the id of the past file that it is reused for. One inode must not serve
-   * two past files, or paths that were separate would stay linked.
+   * Maps each hard-linked live file to the one past file that it may stand for. Suppose that `a` and `b` were separate
+   * files with equal content, and are hard links of one inode now. Only one may keep that inode; the other must be
+   * rewritten.
    */
   private readonly claims: SpillMap<string, string>;
 
@@ -96,8 +100,9 @@ export class HardLinks {
 }
 
 /**
- * Sort order within a group, whose first path becomes the link target: live files with hard links, other live files,
- * then paths to restore. The first kind is preferred, since this preserves its links outside the plan.
+ * The sort order of a file's paths. The others are linked to the first. Rank 0 is a correct live file that has hard
+ * links, 1 is any other correct live file, and 2 is a path to restore. Rank 0 goes first because that file may have
+ * links outside the restore, which replacing it would break.
  */
 const rankOf = ({ path, liveId }: Name): number => (liveId === undefined ? 2 : Number(liveId === path));
 

@@ -86,7 +86,10 @@ export class RestoreIntents {
     );
   }
 
-  /** The intent of a step, without a precondition. `made` is the change that made its source, if that is at hand. */
+  /**
+   * Builds the intent of a step, without a precondition. If the caller has already read the source revision's record
+   * (see `sourcesOf`), it passes that as `made`, which saves a read.
+   */
   async of(step: Step, change: StepChange, made?: Head): Promise<Intent> {
     if (change.switchText) return switchIntent(step, change.switchText);
     const intent = await this.plainOf(step, change, made);

@@ -10,7 +10,7 @@ export { hasEnded } from "../jobs/job.js";
 
 export type RestoreJob = jobs.Job<RestoreRequest>;
 export type RestoreView = jobs.JobView<RestoreRequest, RestoreLogEntry>;
-/** In every state, a file that failed or was not begun stays as it was. */
+/** The state of a restore job. Whatever the state, a file whose restore has failed or has not begun is unchanged. */
 export type RestoreState = jobs.JobState;
 
 const NO_COUNTS = {
@@ -53,7 +53,10 @@ export type RestoreProgress = typeof NO_COUNTS &
     directoryTimesNotKept?: number;
     /** Examples of the directories that `directoryTimesNotKept` counts. */
     undatedPaths?: readonly string[];
-    /** High-water marks of the work that is done or staged. They do not fall when a transaction fails. */
+    /**
+     * Like `filesDone` and `bytesDone`, but including the files that a running transaction has written and not yet
+     * committed. They are for progress displays, and do not fall if that transaction fails.
+     */
     filesProcessed?: number;
     bytesProcessed?: number;
     remainingMs?: number | undefined;

@@ -21,7 +21,10 @@ const LOOK_AHEAD = 1_000;
 export interface LayoutRules {
   /** Whether a file or link may replace a directory, and a directory may replace a file or link. */
   readonly mayReplace: boolean;
-  /** For an undo: the revision number to record as `StepChange.undoTo` when it removes an entry that is in its way. */
+  /**
+   * Set only for an undo. Returns the value of `StepChange.undoTo` for a step that removes the entry at `path` because
+   * it is in the way. That value tells later undos which revisions this step has reverted.
+   */
   clearedAt?(path: FilePath): Promise<number>;
   /** Whether this empty directory must be kept, even though that prevents the removal of its parent. */
   mustStay?(directory: FilePath): Promise<boolean>;
@@ -87,7 +90,8 @@ export class TreeLayout {
       if (change && seen === "" && !over.has(parentOf(path) as FilePath))
         for (const at of ancestorsOf(path)) over.add(at);
     });
-    // Skip directories whose own step carries their rights. If that step fails, `withParents` looks the rights up.
+    // A directory with a MAKE_DIRECTORY step of its own needs no prefetch, because the step already has its rights. If
+    // that step turns out to be impossible, `withParents` looks the rights up itself.
     await forEachInSlices(wanted, ({ path, change }) => change?.kind === "MAKE_DIRECTORY" && over.delete(path));
     const probe = async (path: FilePath): Promise<void> => {
       if ((await this.types.has(path)) || (await this.directories.at(path))) return;

@@ -49,7 +49,10 @@ export class Planner {
   unlisted = { files: 0, bytes: 0 };
   private examined = 0;
   private readonly intents: RestoreIntents;
-  /** With `makeRoom`: the paths that need no step. Their revisions may still be discarded to free space. */
+  /**
+   * The selected paths that need no step. Collected only with `makeRoom`, which may discard revisions of these paths to
+   * free space.
+   */
   private stepless: SpillList<FilePath>;
   private directories: FoundDirectories;
   private hardLinks: HardLinks;
@@ -117,8 +120,9 @@ export class Planner {
   }
 
   /**
-   * Plans, restores the modes of the inaccessible directories that it found, and repeats until none is left. A job that
-   * applies the plan of a dry run also restores those modes, but keeps the dry run's steps.
+   * Plans a restore of a tree that may have directories which the service cannot enter. It plans, restores the modes of
+   * such directories, and plans again to see their contents, until none is left. A job that applies the plan of a dry
+   * run also restores those modes, but keeps the dry run's steps.
    */
   private async reopened(reopening: Reopening): Promise<Outline> {
     const first = await this.outline();
@@ -242,8 +246,8 @@ export class Planner {
 }
 
 /**
- * Whether a step can be omitted. Hard links and directories cannot: `HardLinks` and `Reopening` may still alter their
- * steps.
+ * Whether a step does nothing and can be omitted from the plan. The step of an unchanged hard link must stay, since
+ * `HardLinks` may still relink it. So must that of a directory, since `Reopening` may report a restored mode in it.
  */
 const needsNothing = ({ step: { action, type, note, isUnowned }, source }: Compared): boolean =>
   action === "UNCHANGED" && type !== "directory" && !note && !isUnowned && !source?.hardLinkId;

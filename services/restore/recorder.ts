@@ -10,8 +10,8 @@ import { type Drop, itemOf, type RestoreItem, type Step } from "./step.js";
  */
 export const UNLOGGED_MAX = 1_000;
 /**
- * The most drops (contents that `--make-room` discards) per log entry. They must fit one watch message and one audit
- * entry.
+ * The most drops (contents that `--make-room` discards) per log entry. The drops of an entry are sent to watching
+ * clients as one message, and are written as one audit entry. Both are limited in size.
  */
 const DROPS_MAX = 500;
 /** The fixed cost of changing a file, in equivalent bytes written, for the estimate of the remaining time. */
@@ -101,8 +101,9 @@ export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
   }
 
   /**
-   * Builds the next log entry. Steps are held back until all pending drops fit into the entry, so a drop is never
-   * logged later than its step. A replica that takes over could not rediscover the drop of a logged step.
+   * Builds the next log entry. If more drops are pending than fit into one entry, the entry gets only drops and no
+   * steps. A step must not be logged before the drop that it caused: after a crash, the next replica does not revisit
+   * logged steps, and so would never report that drop.
    */
   protected override entryOf(status: RestoreStatus): RestoreLogEntry {
     if (this.drops.length === 0) return this.stepsEntryOf(status);

@@ -61,7 +61,10 @@ export function switchIntent({ path, type, seen }: Step, text: string): Intent {
   return { path, kind: "WRITE", source, mode: undefined, precondition, createOnly: !seen };
 }
 
-/** The undo of such a restore switches back first, so that no reader sees the release while it is deleted. */
+/**
+ * Moves the step for `link` to the front of an undo's plan. Undoing such a restore may delete the release directory, so
+ * the link must first point back to the previous release, or readers would see a half-deleted one.
+ */
 export const withSwitchFirst = (steps: Items<Step>, link: FilePath): Items<Step> =>
   chained<Step>(
     mapped(steps, (step) => (step.path === link ? { ...step, round: -1 } : undefined)),

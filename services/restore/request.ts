@@ -9,8 +9,9 @@ export type Cause =
   | { readonly by: "restore"; readonly id: string; readonly identity: string }
   | { readonly by: "operation"; readonly id: string }
   /**
-   * All changes of one capture. The planner derives this variant from an operation of that capture, so it is never
-   * stored. All records of the capture have the trace id `mark`, and none is older than `sinceMs`.
+   * All changes of one capture, which may span many operations. Their records share the trace id `mark`, and none is
+   * older than `sinceMs`. A request never stores this variant: it names one operation, and the planner widens that to
+   * the capture.
    */
   | { readonly by: "capture"; readonly id: string; readonly mark: string; readonly sinceMs: number }
   | {

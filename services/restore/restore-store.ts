@@ -9,8 +9,8 @@ import type { Drop, RestoreItem, RestorePlan } from "./step.js";
 import { StoredPlan } from "./stored-plan.js";
 
 /**
- * Runs `write`, and falls back to the reserved disk space if the job has `makeRoom`. Such a job frees space, and so
- * must be able to run on a full volume (I20).
+ * Runs `write`, which stores one of the job's files. If the volume is full and the job has `makeRoom`, it may use the
+ * disk space reserved for emergencies. Such a job frees space, and so must be able to run on a full volume (I20).
  */
 const withReserve = <T>({ request }: RestoreJob, write: () => Promise<T>): Promise<T> =>
   request.makeRoom ? orFromReserve(write) : write();

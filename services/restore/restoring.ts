@@ -34,13 +34,13 @@ export class Restoring {
   /** The start of the current series of transient errors; undefined after any other result. */
   private refusedSinceMs: number | undefined;
   /**
-   * Maps a path to the step that failed to remove an entry in that path's way. The path's remaining steps get the same
-   * result.
+   * Restoring a path may first need a step that removes an entry in its way. If that removal fails, its result is
+   * stored here under the path to restore. The later steps for that path are not run, and report the same result.
    */
   private readonly blocked: SpillMap<FilePath, Step>;
   /**
-   * Whether changes require the state that the planner saw, as a precondition. Otherwise they replace whatever they
-   * find.
+   * Whether each change has the precondition that its path is still as the planner saw it. If false, a change
+   * overwrites whatever is at the path.
    */
   readonly isGuarded: boolean;
 
@@ -86,8 +86,8 @@ export class Restoring {
   }
 
   /**
-   * The intents of the steps that can join a transaction, by path. The other steps later run alone, and report their
-   * errors.
+   * Builds the write requests (intents) for a transaction of `steps`, by path. A step is omitted if it is blocked,
+   * forbidden, or its source cannot be read. The caller later runs such a step alone, which reports the problem.
    */
   async readyIntents(steps: readonly Step[]): Promise<Map<FilePath, TreeIntent>> {
     const { intents } = this;
@@ -115,8 +115,9 @@ export class Restoring {
   }
 
   /**
-   * For the undo of a move: returns an old name of the file that this job has not restored yet. The step must not run
-   * while there is one, or the file would exist under neither name.
+   * Undoing a move takes two steps: restore the old name, then remove the new one. Given the second step, this returns
+   * an old name that the job has not restored yet. The step must not run then, or the file would exist under neither
+   * name.
    */
   private async awaitedBy({ after = [] }: Step): Promise<FilePath | undefined> {
     const { dependencies, job } = this;
@@ -127,8 +128,9 @@ export class Restoring {
   }
 
   /**
-   * Handles a failed precondition. A capture may have stored the file since planning, which changes its etag but not
-   * its content. In that case, retry with the new etag, and clear `discards`, since the file is already saved.
+   * Handles a failed precondition. A capture may have stored the file as a revision since planning, which changes its
+   * etag but not its content. In that case, retry with the new etag. Also clear `discards` (replace the file without
+   * saving it), since the file is saved already.
    */
   private async afterConflict(step: Step, position: number, signal: AbortSignal): Promise<Step> {
     const { volume, revisions } = this.dependencies;
@@ -150,8 +152,9 @@ export class Restoring {
    * Retries `attempt` after transient errors, so that a short outage of Redis, for example, does not fail files. If
    * `isPatient` is false, it retries only after an attempt whose outcome is unknown.
    *
-   * If it gives up after such an attempt, it throws that attempt's error, because the change may have committed. The
-   * exception is a later conflict, which proves that the request id was looked up and had not committed.
+   * An attempt with an unknown outcome may have committed. So if the retries fail too, that attempt's error is thrown
+   * rather than the last one. The exception is a retry that fails its precondition. Preconditions are checked only
+   * after the request id was found to be uncommitted, so that error proves that nothing was committed.
    */
   async withRetries<Result>(attempt: () => Promise<Result>, signal: AbortSignal, isPatient = true): Promise<Result> {
     for (let doubt: unknown; ; ) {
@@ -163,7 +166,8 @@ export class Restoring {
         if (isInDoubt(error)) doubt = error;
         if (!doubt && !isPatient) throw error;
         const afterMs = mayPassAfterMs(error);
-        // A permanent error also proves that the service responds again, so it resets the timer.
+        // The time limit applies to an unbroken series of transient errors. A permanent error is a definite answer, so
+        // it ends the series, as a success does.
         this.refusedSinceMs = afterMs === undefined ? undefined : (this.refusedSinceMs ?? performance.now());
         const isOver = signal.aborted || this.standing?.lost.aborted;
         if (afterMs === undefined || isOver || performance.now() > (this.refusedSinceMs ?? 0) + AGAIN_MS_MAX)
@@ -192,8 +196,8 @@ export class Restoring {
         ...(step.discards && {
           large: { intents: [{ ...inTransaction(only, undefined), discards: true }], yields: !standing },
         }),
-        // The request's fingerprint. It is the same on every replica, so the step stays idempotent after a takeover
-        // (I5).
+        // A retry with the same request id must have the same `asked`, or it is rejected. These two values are the same
+        // on every replica, so a replica that takes the job over can safely repeat the step (I5).
         asked: [requestId, path],
         labels: this.labelsOf(step),
       });

@@ -38,14 +38,15 @@ const SMALL_FILES = 32;
 const PARALLEL_MAX = 512;
 
 /**
- * Runs a restore, an undo or an import: stores the plan (or reads it after a takeover), runs its steps in transactions
- * or individually, and logs those that are done.
+ * Runs a restore, an undo or an import. It stores the plan, or reads it after a takeover from another replica. It then
+ * runs the plan's steps, in transactions or individually, and logs those that are done.
  *
  * Invariant: each step commits at most once and is logged once, across any number of takeovers. The plan is durable
  * before its first step runs, and request ids derive from positions in it, so steps and transactions are idempotent.
- * Steps begin in order, and the runner stays a bounded number of steps ahead of its log. So a successor (`reconcile`)
- * looks up only the first unfinished steps: first their transactions, whose receipts list the committed paths, and then
- * their own request ids.
+ *
+ * A crash can leave steps committed but not logged. Steps begin in order, and the runner stays a bounded number of
+ * steps ahead of its log, so these can only be among the first unlogged steps. `reconcile` finds them by request id:
+ * first that of the step's transaction, and then the step's own.
  *
  * A runner that loses its lease or cannot write the log stops, and a new runner resumes the job in the same way.
  */
@@ -67,8 +68,8 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
    */
   private readonly spill: Spill;
   /**
-   * Counts the memory of `spill` in the replica's budget. It is small and never refused, so only planning can fail for
-   * lack of memory.
+   * Charges the memory of `spill` to the replica's memory budget. The amount is small and is always granted, so a job
+   * that has a plan cannot fail for lack of memory.
    */
   private readonly spillMemory = memory.draw("plans", 0);
 
@@ -114,8 +115,8 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       Object.assign(recorder.progress, await dateDirectories(dependencies, after));
     }
     const { filesFailed, filesLeft } = recorder.progress;
-    // A restore that left files alone still ends as SUCCEEDED, because CLI versions up to 0.4.0 list such files only
-    // then.
+    // `filesLeft` counts files that were deliberately not restored, for example because they changed meanwhile. A
+    // restore with such files still ends as SUCCEEDED, because CLI versions up to 0.4.0 list them only in that state.
     return filesFailed > 0 || (job.request.undo && filesLeft > 0) ? "PARTIALLY_FAILED" : "SUCCEEDED";
   }
 
@@ -136,14 +137,15 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
 
   protected async summary(): Promise<Summary<RestoreLogEntry>> {
     await this.recorder.flushDrops();
-    // Release the retention hold before callers see the end. If this fails, `Restores.release` retries it.
+    // Let retention prune the source revisions again (see `hold`) before callers see that the job has ended. If this
+    // fails, `Restores.release` retries it.
     await this.dependencies.history.release(this.job.id).catch(() => undefined);
     return { progress: { currentPath: "" } };
   }
 
   /**
-   * Erases the remaining revisions that `--make-room` chose, unless a file has failed. An error here is only logged,
-   * since all files are restored.
+   * With `--make-room`, the plan lists revisions to erase, and the job erases them when it runs short of space. This
+   * erases the rest at the end, unless a file has failed. An error here is only logged, since all files are restored.
    */
   private async eraseRest(): Promise<void> {
     if (this.recorder.progress.filesFailed > 0) return;
@@ -247,8 +249,9 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
     const byTransactions = new Map<number, Map<FilePath, number> | undefined>();
     const find = async (transaction: number, path: FilePath) => {
       const request = { identity, requestId: transactionIdOf(job, transaction), isRepeatable: true };
-      // The second lookup is for jobs begun by version 0.2.0. It used ordinary transactions, which may not be indexed
-      // yet.
+      // Version 0.2.0 ran these groups of steps as ordinary transactions, which `large.earlier` does not find. The
+      // second lookup is for jobs that it began. That lookup takes a path, to find a transaction that is not yet in the
+      // index.
       const record = (await dependencies.large.earlier(request)) ?? (await dependencies.outcomes.find(request, path));
       return record && (await revisionsBy(dependencies, record));
     };
@@ -262,7 +265,8 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
       }
     await eachOf(await firstOpen(USUAL.steps), BATCH, async ([position, step]) => {
       if (!step.change) return;
-      // If the record is damaged, the step stays unfinished, and reports the error when it runs.
+      // Look up whether the step has committed on its own. A permanent error, such as a damaged record, is ignored
+      // here. The step then stays unfinished, and reports the error when it runs.
       const request = { identity, requestId: requestIdOf(job, position), isRepeatable: true };
       const search = step.discards
         ? dependencies.large.earlier(request)
@@ -273,7 +277,8 @@ export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
   }
 
   private async carryOut(restoring: Restoring): Promise<void> {
-    // This signal does not fire at the start of a drain, so that changes in progress can finish.
+    // The signal that aborts changes in progress. Unlike `this.stop`, it does not fire when the replica starts
+    // draining, so those changes can finish.
     const signal = AbortSignal.any([this.dependencies.aborting, this.halt]);
     const transacting = new Transacting(this.dependencies, this.job, restoring, (files, bytes) =>
       this.recorder.staged(files, bytes),

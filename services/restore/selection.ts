@@ -34,10 +34,14 @@ export interface Selected {
 /** Turns what the paths of a restore held at the point into what their targets should become. */
 export class Selection {
   /**
-   * The most recent file that was skipped because it is unchanged and has no revision. `rivalsOf` may still select it.
+   * The last file that `run` has omitted because it is unchanged and has no revision. It is remembered in case the
+   * history has a path below it: see `rivalsOf`.
    */
   private lastAsThen: Selected | undefined;
-  /** The last path that was a file at the point and is a directory now. All paths below it are selected. */
+  /**
+   * The last path that was a file at the point and is a directory now. Below it, `run` does not omit unchanged entries:
+   * they contradict that file, so the planner must see them.
+   */
   private replacedFile: FilePath | undefined;
   /** The live files that did not exist at the point and are not deleted: their count, and a few examples. */
   readonly extra = { filesExtra: 0, extraPaths: [] as string[] };
@@ -77,9 +81,9 @@ export class Selection {
   }
 
   /**
-   * Returns the skipped file `lastAsThen` if it is an ancestor of the given entry. A path cannot have been both a file
-   * and a directory, and the later pass `withoutCovered` must see both entries to choose one. This relies on paths
-   * arriving in pre-order.
+   * Handles a contradiction: the file `a` was omitted as unchanged, but the history says that the given entry `a/b`
+   * existed at the point. This returns `a` so that it is selected after all, and `withoutCovered` (contradictions.ts)
+   * can keep the newer of the two. Paths arrive in pre-order, so `a` can only be `lastAsThen`.
    */
   private rivalsOf({ target, source, found }: Selected): Selected[] {
     if (!source || !found) return [];
@@ -127,7 +131,8 @@ export class Selection {
     // might be more permissive than those at the point.
     if (isInPlace && held.isDoubtful && source.type === "directory" && live?.type === "directory")
       return { ...plain, left: `It ${this.past.uncaptured}. It keeps its rights.` };
-    // Snapshots of version 0.3.0 have no hard links.
+    // A capture records hard links, so a captured file without any must not have any after the restore. That does not
+    // hold for snapshots of version 0.3.0, which recorded none. They are recognized by the missing `hasAllNames`.
     const knowsHardLinks = isCaptured === true && (!this.past.snapshot || this.past.snapshot.hasAllNames === true);
     if (isInPlace)
       return { ...plain, source, note, knowsHardLinks, isAsThen: isPlainDirectory || source.stamp !== undefined };

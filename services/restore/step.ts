@@ -27,7 +27,7 @@ export interface RestoreItem {
   readonly isUnlinked?: true;
 }
 
-/** An item, with the one operation that brings it about. */
+/** One entry of a plan: the expected result for a path, and the change that produces this result. */
 export interface Step extends RestoreItem {
   /**
    * The live state that the planner saw at the path: an etag, a type, or "" for nothing. Undefined if it does not
@@ -42,7 +42,10 @@ export interface Step extends RestoreItem {
   readonly discards?: boolean;
   /** Undefined when the path stays as it is. */
   readonly change?: StepChange | undefined;
-  /** The path for which this step removes an obstacle or creates a parent. Such a step is not reported as an item. */
+  /**
+   * Set on an auxiliary step, which removes an entry in the way of another path or creates that path's parent. The
+   * value is that other path. Auxiliary steps are not reported to the user.
+   */
   readonly serves?: FilePath;
   /** This step also creates the entry's missing parent directory. */
   readonly makesParent?: boolean;
@@ -85,7 +88,10 @@ export interface StepChange {
   readonly at?: number | undefined;
   /** In an undo, the revision whose state the path has afterwards; 0 for none. */
   readonly undoTo?: number | undefined;
-  /** For the switch to a release: the target of the symbolic link, or the content of the release's metadata file. */
+  /**
+   * Set when a restore makes a deployed release (`safefile deploy`) the current one. It is the text to write: the
+   * target of the deployment's symbolic link, or the content of the release's metadata file.
+   */
   readonly switchText?: string;
   /** Set for a file with hard links. `of` is the path to link to; the first path of a group has none. */
   readonly hardLink?: { readonly of?: FilePath | undefined } | undefined;

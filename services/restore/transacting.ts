@@ -19,12 +19,16 @@ const REPEATS_MAX = 2;
  */
 const RESTS_MAX = 16;
 /**
- * The time limit of a transaction, as a fraction of `lockWaitMs`, so that the writers it blocks do not time out. It
- * waits for its own lease for a fifth of that limit.
+ * The time limit of a transaction, as a fraction of `lockWaitMs`. Other writers wait up to `lockWaitMs` for the paths
+ * that the transaction locks, so it must end well before. The transaction itself waits for its locks for a fifth of its
+ * limit.
  */
 const WAIT_SHARE = 1 / 4;
 
-/** A transaction is used for at least `restoreGroupMin` steps, or for fewer if they total that many times this size. */
+/**
+ * A transaction is worthwhile for at least `restoreGroupMin` steps. It is also used for fewer steps, if their files
+ * total at least `restoreGroupMin * STEP_BYTES`.
+ */
 const STEP_BYTES = 64 * 1024;
 
 /** The revision of each path that an operation has changed. */
@@ -66,7 +70,8 @@ export class Transacting {
     isBulk = false,
   ): Promise<Map<Step, Step>> {
     const { dependencies, restoring } = this;
-    // When space is low, always use a transaction: an individual step stores its file twice.
+    // The planner sets `roomBytes` when space is low. Then always use a transaction, because a step that runs
+    // individually also copies its file into the history, and so needs twice the space.
     const isTight = steps[0]?.roomBytes !== undefined;
     const { restoreGroupMin } = dependencies.limits;
     const isLarge = steps.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) >= restoreGroupMin * STEP_BYTES;
@@ -95,8 +100,9 @@ export class Transacting {
         break;
       }
       this.rests = { left: 0, next: 1 };
-      // Take the results from the receipt, not from `intents`. Before a takeover, another replica may have committed
-      // this transaction with a different set of steps (I5).
+      // Read from the commit's result which paths were changed, rather than assume those in `intents`. The job's
+      // previous replica may already have committed this request id with other steps, and the result is then that
+      // earlier commit's (I5).
       const revisions = await revisionsBy(dependencies, receipt.record as OperationRecord, receipt.named);
       const results = new Map<Step, Step>();
       for await (const step of inSlices(steps)) {
@@ -110,9 +116,9 @@ export class Transacting {
 
   private async intentsOf(steps: readonly Step[]): Promise<Map<FilePath, TreeIntent>> {
     const { dependencies, restoring } = this;
-    // On a network volume, a step that must not replace an existing file runs individually. A transaction would create
-    // that file by link(2). A file server may perform a delayed link even after the staged name was removed, which
-    // defeats fencing (I3).
+    // On a network volume, a step that creates a file only if none exists must run individually. A transaction would
+    // create it by link(2) from a temporary name. Other replicas stop a stalled transaction by removing that name, but
+    // a file server may still carry out a delayed link afterwards (I3).
     const isSingle = ({ seen, type }: Step) =>
       restoring.isGuarded && dependencies.volume.kind === "network" && type !== "directory" && !isFileState(seen);
     return await restoring.readyIntents(steps.filter((step) => !isSingle(step)));
@@ -134,8 +140,9 @@ export class Transacting {
     const timer = setTimeout(giveUp, waitMs);
     const onProgress = ({ stage, doneCount, pathCount }: LargeProgress): void => {
       if (stage !== "execute") return;
-      // Staging has begun, so the waits for other replicas and for compaction are over. Cancel the time limit if giving
-      // up would not help: the job's lease blocks other writers anyway, or space is too low for individual steps.
+      // The transaction has begun to write files, so it no longer waits for other replicas or for compaction. Cancel
+      // the time limit in two cases where giving up would not help. Either the job holds a lease on the whole tree
+      // (`standing`), which blocks other writers anyway, or space is too low to run the steps individually.
       if (restoring.standing || isTight) clearTimeout(timer);
       if (doneCount > 0) onStaged(doneCount / pathCount);
     };
@@ -145,7 +152,8 @@ export class Transacting {
         ...restoring.submission(requestId, restoring.standing, AbortSignal.any([signal, late.signal])),
         intents: [],
         large: { intents, sparesNew: restoring.isGuarded, yields: !restoring.standing, onProgress },
-        // The request's digest omits the steps, so a retry with other steps still replays the first commit.
+        // A retry with the same request id must have the same `asked`. Leave the steps out of it, so that a retry with
+        // different steps gets the result of the first commit instead of an error.
         asked: [requestId],
         lockWaitMs: waitMs / 5,
       });

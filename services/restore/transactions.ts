@@ -19,11 +19,14 @@ interface Size {
 
 export const USUAL: Size = { steps: PART_CHANGES_MAX, bytes: 32 * MIB, fileBytes: MIB };
 /**
- * Larger limits, which amortize the fixed cost of a transaction: two file system syncs and one index table. They are
- * still small enough that watch events and the audit trail can name every path.
+ * The larger limits for restores of whole trees. They amortize the fixed cost of a transaction: two file system syncs
+ * and one new index file. They are still small enough that watch events and the audit trail can list every path.
  */
 export const BULK: Size = { steps: NAMED_CHANGES_MAX, bytes: 256 * MIB, fileBytes: 16 * MIB };
-/** Each character of a path counts as this many bytes, so that a transaction's paths fit into one audit entry. */
+/**
+ * Each character of a path is charged as this many bytes against `Size.bytes`. This indirectly limits the total length
+ * of a transaction's paths, which must fit into one audit entry.
+ */
 const CHARACTER_BYTES = 64;
 
 /** A step with its position in the plan. */
@@ -60,7 +63,10 @@ class Cutter {
   }
 }
 
-/** Sorts creations by path, so that a new directory directly precedes its entries and one rename publishes them all. */
+/**
+ * Returns the sort order for the steps of a phase, if it needs one. Creations are sorted by path, so that a new
+ * directory and its entries fall into the same transaction, which can then move them into place with one rename.
+ */
 export const orderIn = (phase: string | undefined) =>
   phase?.endsWith("make") ? (one: Step, other: Step) => byText(one.path, other.path) : undefined;
 
@@ -76,7 +82,8 @@ export async function* withTransactions(
   for await (const [phase, all] of runsOf(steps, phaseOf)) {
     const isSmall = ({ sizeBytes }: Step) => phase !== undefined && sizeBytes <= size.fileBytes;
     using small = spill.list(orderIn(phase));
-    // The steps that run individually. Also gets the first small steps, in case they are too few for a transaction.
+    // The steps that run individually. Whether there are enough small steps for a transaction is known only after the
+    // loop. So the first small steps go into both lists, and are skipped in this one if a transaction is used.
     using single = spill.list<Step>();
     for await (const step of all) {
       if (isSmall(step)) await small.push(step);

@@ -9,13 +9,13 @@ import type { RestoreDependencies } from "./dependencies.js";
 import type { Cause } from "./request.js";
 
 /**
- * The allowed clock skew between the replicas that ran a capture. All records of a capture share a trace id, its
- * *mark*, which begins with the capture's start time. The search for its records begins this much earlier.
+ * A margin for clock skew between replicas. All records of a capture share a trace id, called its mark, whose first 12
+ * hex digits are the capture's start time. The search for those records includes this much time before the start.
  */
 const CLOCKS_MS_MAX = 3_600_000;
 /**
- * The longest plausible duration of a capture. A mark that implies a longer one holds no start time: version 0.3.0 used
- * random trace ids.
+ * The longest plausible duration of a capture. Version 0.3.0 used random marks, which encode no time. So a decoded
+ * start time is ignored if it lies further than this before the capture's record.
  */
 const CAPTURE_MS_MAX = 30 * 86_400_000;
 
@@ -80,7 +80,8 @@ export class UndoCapture {
 }
 
 /**
- * The capture's trace id. Compaction strips it from old receipts, so it may have to come from the record of a change.
+ * Returns the capture's mark (trace id). `record` may be a compacted summary of the operation, which has lost that
+ * field. The mark is then read from one of the revisions that the operation made.
  */
 async function markOf({ revisions }: RestoreDependencies, record: OperationRecord): Promise<string> {
   for (const { path, revision } of record.traceId ? [] : record.changes) {

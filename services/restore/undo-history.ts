@@ -69,8 +69,8 @@ function isCaused(info: RevisionInfo, cause: Cause): boolean {
 }
 
 /**
- * Whether the revision stands for a file that `--make-room` discarded. That is recorded as an external deletion, but an
- * undo must not conclude that the path was empty before the restore.
+ * Whether the revision stands for a file that a restore with `--make-room` discarded without saving it. The history
+ * records that as a deletion by another program. An undo must treat it as unknown content, not as an absent file.
  */
 const wasDropped = ({ kind, record }: RevisionInfo): boolean =>
   kind === "EXTERNAL_DELETE" && isJobId(record.labels[DROPPED] ?? "");
@@ -150,8 +150,8 @@ export class UndoHistory {
   }
 
   /**
-   * Whether the path has selected revisions, but all are minor (such as a directory's new mtime) and skipped by an
-   * undo.
+   * Whether the path has selected revisions, but the undo skips them all as minor (see `isPassed`). A minor revision is
+   * one that a capture made only for details such as an mtime or a hard link.
    */
   get hasOnlyMinor(): boolean {
     return this.hasSelected && [...this.revisions.values()].every((each) => !each.isSelected || this.isPassed(each));
@@ -181,8 +181,9 @@ export class UndoHistory {
   }
 
   /**
-   * The changes that are still in effect, newest first. An undo and the changes that it reverted cancel out. So an undo
-   * is idempotent, and once one agent's work is undone, that of the agent before it can be undone, too.
+   * Yields the changes that are still in effect, newest first. An earlier undo and the changes that it reverted are
+   * both omitted. So repeating an undo finds nothing to do. And if A and then B changed a file, undoing B makes A's
+   * change the newest again, so that it can be undone too.
    */
   *inEffect(): Generator<UndoRevision> {
     let newest = Number.POSITIVE_INFINITY;
@@ -217,8 +218,9 @@ export class UndoHistory {
   private undoneTo(each: UndoRevision): number | undefined {
     const { undoTo, isSelected } = each;
     if (undoTo === undefined || !isSelected) return undoTo;
-    // This undo is itself selected. If the changes that it reverted are selected too, the two cancel out. Otherwise it
-    // counts as an ordinary change, and is reverted.
+    // `each` was made by an earlier undo, and is itself selected for this undo. If the changes that it reverted are
+    // selected too, both cancel out, and nothing needs to be done for them. Otherwise treat `each` as an ordinary
+    // change to revert.
     const undone = this.revisions.get(undoTo + 1);
     return undone !== each && undone?.isSelected ? undoTo : undefined;
   }

@@ -65,10 +65,12 @@ export async function movesOf(spill: Spill, paths: Items<UndoPath>): Promise<Spi
 /**
  * Makes an undo treat each move as one change: it reverts both ends or neither.
  *
- * Invariant: a failure or a cancellation leaves a moved file at both names, never at neither. So the step for the new
- * name goes into a later round, and runs only if the job has restored the old name. Two cases cannot wait: a file that
- * is in the way of a restored one, and one of several files that swapped names. Their content exists only as a revision
- * in the meantime.
+ * Invariant: a failure or a cancellation leaves a moved file at both names, never at neither. So the step that removes
+ * the new name is put into a later round (rounds run one after the other), and runs only if the old name was restored.
+ *
+ * There are two exceptions, in which the new name must go first: it blocks a restored path (as after moving `a` to
+ * `a/b`), or several files have swapped names. The content then exists only in the history until its old name is
+ * restored.
  */
 export class UndoMoves {
   /** The paths that are not reverted because the other end of their move is not, each with the message for the user. */
@@ -123,8 +125,8 @@ export class UndoMoves {
   }
 
   /**
-   * Marks the steps of unreverted paths as LEFT, and defers each new name's step until the file is back at its old
-   * name.
+   * Adapts the planned steps to the moves. A path in `staying` gets the action LEFT (not reverted). The step for a
+   * move's target is put into a round after the one that restores the move's source.
    */
   async *applyTo(wanted: Items<Step>): AsyncGenerator<Step> {
     const steps = mapped(wanted, async (step) => {
@@ -148,7 +150,7 @@ export class UndoMoves {
     }
   }
 
-  /** For each new name that can wait, the old names that it waits for. */
+  /** Maps the target of each move to the old names that must be restored before the target is removed. */
   private async waitsOf(steps: Items<Step>): Promise<Paths> {
     const { spill } = this;
     using restored = await spill.setOf(steps, ({ path, change }) => (change?.kind === "RESTORE" ? [path] : []));
@@ -177,9 +179,11 @@ export class UndoMoves {
 }
 
 /**
- * A topological sort by depth-first search: gives each path a later round than those that it waits for. A cycle
- * (swapped names) is broken where the search closes it. A chain of moves may be as long as the plan, so parent pointers
- * in the spill map `callers` replace the stack.
+ * Gives each path a later round than the paths that it waits for, by a depth-first topological sort. In a cycle
+ * (swapped names), the edge that closes the cycle is ignored.
+ *
+ * A chain of moves may be too long for the call stack or for memory. So the search is iterative, and remembers its way
+ * back in `callers`, a map that overflows to disk.
  */
 async function roundsOf(spill: Spill, waits: Paths): Promise<SpillMap<FilePath, number>> {
   const rounds = spill.map<FilePath, number>();

@@ -32,9 +32,9 @@ import { UndoHistory, type UndoRevision } from "./undo-history.js";
 import { movesOf, type UndoMove, type UndoMoveEnd, UndoMoves, type UndoPath } from "./undo-moves.js";
 
 /**
- * The most passes of `Undo.arrange`. Several may be needed, since a move that cannot be reverted may block another.
- * Stopping early is safe: before a moved file is removed from its new name, the job checks that its old name is
- * restored.
+ * The most passes of `Undo.arrange`. A pass may find that a file move cannot be reverted. The file then stays, and may
+ * be in the way of another move, which takes another pass to find. Stopping early loses no file: at run time, a moved
+ * file is removed from its new name only if its old name was restored.
  */
 const PASSES_MAX = 4;
 
@@ -51,7 +51,7 @@ export class Undo {
   private readonly globs: TreeGlobs;
   private readonly hidden: SpillList<FilePath>;
   private readonly hardLinks: HardLinks;
-  /** The times that directories had before the cause. */
+  /** The mtimes that directories had before the changes that are undone. */
   private readonly times: SpillMap<FilePath, bigint>;
   private readonly oldNames: OldNames;
   private capture: UndoCapture | undefined;
@@ -154,8 +154,8 @@ export class Undo {
   }
 
   /**
-   * Yields the paths that match the globs. Paths that the caller may not read are set aside first, since the effect of
-   * globs on the counts could leak their names.
+   * Yields the paths that match the request's globs. Paths that the caller may not read go to `hidden` before any glob
+   * is applied. Otherwise the caller could guess their names by trying globs and watching the job's counts.
    */
   private async *selected(paths: Items<FilePath>, onPath: () => void) {
     for await (const path of paths) {
@@ -205,9 +205,9 @@ export class Undo {
   }
 
   /**
-   * The moves of the selected paths. A move has two ends, its source and its target, and an end outside the selection
-   * is normally not reverted. But a request to undo a single file's last change cannot name both ends. In that case the
-   * other end is reverted too, and returned in `others`.
+   * Finds the file moves that involve the selected paths. A move is reverted only if both its source and its target are
+   * selected. The exception is an undo of one file's last change, since that request can name only one path. The move's
+   * other path is then reverted too, and returned in `others`.
    */
   private async movesAt(found: Items<UndoPath>): Promise<{ moves: Items<UndoMove>; others?: Items<UndoPath> }> {
     const { cause, job, spill } = this;
@@ -229,7 +229,8 @@ export class Undo {
   }
 
   /**
-   * The unselected paths that were changed by the same operations as the selected moves. They include the other ends.
+   * Finds the other paths of the operations that moved the selected files. If only a move's source or only its target
+   * is selected, its counterpart is among these.
    */
   private async pathsBeside(found: Items<UndoPath>): Promise<Items<UndoPath>> {
     const { dependencies, job, spill } = this;
@@ -244,7 +245,10 @@ export class Undo {
     return await spill.listOf(flattened(inBatches(paths.keys(), (path) => this.pathOf(path, false))));
   }
 
-  /** The moves for the undo of an undo. Reverting a move is itself a move, and the earlier plan names both ends. */
+  /**
+   * Finds the file moves when the job being undone was itself an undo. That job reverted each move by a restore and a
+   * deletion, which must again be reverted together. Its plan pairs the two paths in `Step.after`.
+   */
   private async movesBack(earlier: Items<Step>, found: Items<UndoPath>): Promise<Items<UndoMove>> {
     using planned = await this.spill.setOf(found, ({ path, steps }) => (steps[0]?.change ? [path] : []));
     const endAt = async (path: FilePath): Promise<UndoMove["source"]> => {
@@ -280,8 +284,9 @@ export class Undo {
     const isLastOnly = cause.by === "labels" && cause.isLastOnly;
     const oldest = changes[(isLastOnly ? Math.min(onTop, 1) : onTop) - 1];
     const step = oldest && (await this.stepBefore(path, history, oldest));
-    // If the change to undo is not the newest, retention may have removed its revision. Assume so unless the cause is
-    // labels, since any other cause is known to have touched this path.
+    // `isBuried`: a change to undo lies below somebody else's change, which the user is told. Retention may have
+    // removed the buried revision, so a removed revision counts too. That does not apply to an undo by labels, which
+    // visits all paths of a tree, including those that no labelled change has touched.
     const mayBeRemoved = onTop === 0 && cause.by !== "labels" && other?.kind !== "REMOVED";
     const isBuried =
       other && changes.slice(onTop).some(({ isSelected, kind }) => isSelected || (mayBeRemoved && kind === "REMOVED"));
@@ -297,8 +302,8 @@ export class Undo {
     const before = history.heldBefore(oldest);
     const undoTo = oldest.revision - 1;
     if (before.is === "unknown" && !oldest.before) return left(idle(path), before.why);
-    // Infer a directory from `oldest` itself: an implicitly created directory has no earlier revision that `before`
-    // could show.
+    // The type to restore. An implicitly created directory has no revision, so `before` cannot show it. But if `oldest`
+    // removed or replaced a directory, there must have been one.
     const type = oldest.kind === "REMOVE_DIRECTORY" || oldest.before ? "directory" : typeOf(before);
     if (type === "" && typeOf(head.held) === "") return undefined;
     const live = await this.liveAt(path);
@@ -351,15 +356,19 @@ export class Undo {
 }
 
 /**
- * Omits the notes about non-empty directories from the undo of a capture. A capture also records the implicit parents
- * of files that the service wrote, and those are expected to stay.
+ * For the undo of a capture: drops the warnings that a directory was not removed because it is not empty. A capture
+ * gives a first revision to the parent directories that the service had created implicitly. So the undo tries to remove
+ * them, although the files in them are rightly staying.
  */
 const withoutParents = (steps: Items<Step>): Items<Step> =>
   mapped(steps, (step) => (step.type === "directory" && step.note === NOT_EMPTY ? undefined : step));
 
 const typeOf = (held: Held): Step["type"] | "" => (held.is === "content" ? held.source.type : "");
 
-/** The ends of moves in a history whose revisions from `fromRevision` on are taken back. */
+/**
+ * Lists each move in which this path was the source or the target, with what the undo does about it. The undo reverts
+ * the path's revisions from `fromRevision` on.
+ */
 function endsOf(history: UndoHistory, fromRevision = Number.POSITIVE_INFINITY): UndoMoveEnd[] {
   const inEffect = new Set(history.inEffect());
   return history.moves.map((move) => {

@@ -2,7 +2,7 @@ import type { Step } from "./step.js";
 
 /** Files up to this size take little memory, so many of them are restored at once. */
 export const SMALL_BYTES_MAX = 64 * 1024;
-/** More than the number of components in the deepest path. */
+/** The size of the range of wave numbers for steps that are ordered by path depth. It exceeds the depth of any path. */
 const DEPTHS = 10_000;
 
 /**
@@ -27,7 +27,9 @@ function waveInRound({ path, change, sizeBytes, makesParent }: Step): number {
       return ((change.mode ?? 0) & 0o700) === 0o700 ? 1 : 3 * DEPTHS - path.split("/").length;
     case "RESTORE":
       if (change.hardLink?.of) return 2 * DEPTHS + 4;
-      // Files that create their parent run first, since the others need fewer round trips once the directory exists.
+      // Files whose step also creates the parent directory run first. The other files in that directory then find it in
+      // place, which saves them file system calls. Small and large files get separate waves, as their concurrency
+      // differs.
       return 2 * DEPTHS + (makesParent ? 0 : 2) + Number(sizeBytes > SMALL_BYTES_MAX);
   }
 }

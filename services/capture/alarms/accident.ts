@@ -18,7 +18,10 @@ export const EMPTIED_FILES_MIN = 10;
  * The largest number of lost files that are treated as stray losses, unrelated to an accident that comes much later.
  */
 export const STRAY_MAX = 2;
-/** An earlier snapshot is preferred as the good state only if it contains this share of the lost files. */
+/**
+ * The good state is moved back to an earlier snapshot only if that snapshot has at least this fraction of the files
+ * that the accident has lost. A snapshot that predates most of those files could not restore them.
+ */
 const HELD_SHARE_MIN = 0.9;
 
 export interface Accident {
@@ -80,7 +83,11 @@ export async function accidentOf(
   return { good, latest, losses: { files, deleted, rewritten: lost - deleted }, details };
 }
 
-/** The index of the round in which the accident began: the oldest with the same kinds of loss as round `found`. */
+/**
+ * Returns the index of the round in which the accident began. `found` is the newest round whose counter exceeds an
+ * alarm threshold. The damage may have started slowly before it, so this picks the oldest round with the same kinds of
+ * loss.
+ */
 function beginningOf(tally: LossTally, censuses: readonly LossCounter[], found: number): number {
   const { counts, lost, hasLostShare } = censuses[found]!;
   const kinds = mainKindsOf(hasLostShare ? counts : { ...counts, edited: 0 });

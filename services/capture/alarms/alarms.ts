@@ -49,13 +49,14 @@ export class Alarms {
           id >= good.id &&
           (role?.is === "precaution" || (role?.is === "good state" && role.incident === replaced)),
       );
-      // A concurrent capture has opened an alarm for the same damage, so only drop the provisional snapshots.
+      // The tree has an alarm that is not in `known`, so a concurrent capture has reported the same damage. Open no
+      // second alarm. Only delete the provisional snapshots that would have become its good state.
       if (alarmsOf(all, good.path).some((id) => !known.some((each) => each.incident === id)))
         return all.filter((each) => !reported.includes(each) || each.role?.is !== "precaution");
       return all.flatMap((each) => {
         if (!reported.includes(each)) return each;
-        // The oldest reported snapshot stores the finding. That snapshot is `good`, unless `good` was deleted
-        // meanwhile.
+        // Of the snapshots that this alarm takes over (`reported`), keep only the oldest and `latest`. The oldest
+        // stores `finding`, the counts of lost files. It is normally `good`, unless `good` was deleted meanwhile.
         const role = { is: "good state", incident, ...(each === reported[0] && { finding }) } as const;
         return role.finding || each.id === latest.id ? { ...each, expireMs: undefined, role } : [];
       });
@@ -75,8 +76,8 @@ export class Alarms {
   }
 
   /**
-   * Records the incident of each open alarm that has none yet. Once per SWEEP_MS it also removes old loss files that no
-   * open alarm needs.
+   * Records the incident of each open alarm that has none yet. Once per SWEEP_MS it also removes old `LossFiles`
+   * (stored counts of lost files, and details of alarms) that no open alarm needs.
    */
   async poll(): Promise<void> {
     const open = openAlarmsIn(this.history.manifests.known.manifest.snapshots ?? []);
@@ -108,9 +109,13 @@ export class Alarms {
     await this.files.remove(detailsNameOf(id));
   }
 
-  /** For each alarm, open or closed, the snapshots that may hold its damage. */
+  /**
+   * Lists the "suspects" of each alarm, open or closed: the snapshots that were taken after its good state, and so may
+   * contain damaged files.
+   */
   async suspects(): Promise<Suspects[]> {
-    // Read the snapshots before the stored lists, so that an alarm that closes meanwhile appears in at least one.
+    // The suspects of an open alarm are derived from the snapshots, and those of a closed alarm come from a list that
+    // `close` has stored. Read the snapshots first, so that an alarm that closes between the two reads is not missed.
     const all = await this.history.snapshots();
     const stored = [...(await this.incidents.ledger.suspects())].map(([name, text]) => decodeSuspects(name, text, all));
     const damaged = stored.find(({ isDamaged, snapshots }) => isDamaged && snapshots.length > 0);

@@ -38,7 +38,8 @@ export class CaptureFilter {
   readonly check = (item: Item): void => {
     const { path, verdict, head } = item;
     const { tight } = this;
-    // The path has changed after the assessment. Treat it as unchanged: the next capture will assess and store it.
+    // The item may differ from its history (verdict "open"), but did not differ during the assessment. So the change is
+    // newer, and was not checked for damage. Treat the item as unchanged: the next capture will assess and store it.
     if (verdict === "open" && !this.has(path)) item.verdict = "same";
     const stat = item.probed?.is === "entry" ? item.probed.stat : item.walked?.stat;
     if (stat?.type !== "file" || !tight?.trees.some((tree) => isWithin(path, tree))) return;

@@ -109,8 +109,8 @@ export class CaptureGuard {
       lostBytes = Math.max(lostBytes, (await alarms.detailsOf(incident))?.lostBytes ?? 0);
     const leftBytes = Math.max(0, estimate.freeBytes - (sharesSpace(volume) ? lostBytes : 0));
     const trees = open.map(({ good }) => good.path);
-    // A hold on one of the trees means that a restore is running. That restore backs up the damaged files too, and
-    // relies on the free space for it. So there must be space for two copies.
+    // A running restore protects its tree from pruning by a "hold" in the manifest. Such a restore backs up the damaged
+    // files before it replaces them, while this capture stores them too. So a hold means that two copies must fit.
     const copies = holds.some(({ path }) => trees.some((each) => treesOverlap(each, path))) ? 2 : 1;
     if (copies * estimate.sizeBytes > leftBytes) filter.tighten(trees, leftBytes);
     return filter;
@@ -127,7 +127,8 @@ export class CaptureGuard {
     const known = () => history.manifests.known.manifest.snapshots ?? [];
     if (!versions.get(path) && provisionalSnapshotsOf(known(), path).length === 0) return;
     const tally = await loadTally(this.dependencies, watched);
-    // Account for twice the tally's memory, because `endCapture` copies the table of losses.
+    // The tally is the tree's stored table of recently lost files. `endCapture` copies that table, so charge twice its
+    // size to the memory budget.
     using _drawn = memory.draw("judgement", 2 * tally.size);
     // Another capture has added losses to the tally meanwhile. Leave the settle step to that capture.
     if (tally.version !== versions.get(path)) return;

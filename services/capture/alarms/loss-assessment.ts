@@ -68,7 +68,10 @@ export class LossAssessment implements Disposable {
   readonly filter = new CaptureFilter();
   /** The total size of the lost files whose deletion or damage is not captured yet. */
   pendingBytes = 0;
-  /** By tree: the version of its tally at the end of this assessment. */
+  /**
+   * For each tree, the version of its tally at the end of this assessment. `CaptureGuard` compares it later, to detect
+   * that a concurrent capture has changed the tally.
+   */
   readonly versions = new Map<string, string>();
   private readonly moveCandidates = new MoveCandidates();
   private readonly classifier: LossClassifier;
@@ -114,8 +117,9 @@ export class LossAssessment implements Disposable {
     if (trees.some(({ hasSuspects }) => hasSuspects)) await this.count(trees, open, found);
     const alarmed: Watched[] = [];
     for (const tree of trees) {
-      // If an enclosing tree has just opened an alarm, that alarm covers this tree's losses, and the tally is reset. A
-      // tree with only a few new losses was not hit by that accident, and keeps its tally.
+      // Avoid two alarms for one accident. If an enclosing tree has just opened an alarm, and this tree is empty or has
+      // more than a few new losses, that alarm reports them, so reset this tree's tally. Otherwise assess this tree on
+      // its own.
       const isHit = tree.isEmpty || !isFew(totalOf(tree.tally.fresh.counts), tree.tally.timing);
       if (isHit && (await isCoveredBy(alarmed, tree.path))) {
         await tree.tally.dismiss();
@@ -187,7 +191,9 @@ export class LossAssessment implements Disposable {
       await tally.addRound(await takeProvisionalSnapshot(history, tree, signal));
       isSaved = await this.save(tree);
     }
-    // Check even without new losses: an earlier capture may have saved its losses, and died before opening the alarm.
+    // Go on only if there is an unreported round (the losses that one capture has found) since which no capture has
+    // finished. That is normally the round just added. It may also come from a capture that died before opening its
+    // alarm.
     if (!tally.rounds.some((round) => round.captures === 0 && !isReported(round))) return false;
     const accident = await accidentOf(archive, tree, limits, signal);
     if (!accident) return false;
@@ -209,7 +215,8 @@ export class LossAssessment implements Disposable {
     if (lost === 0) return false;
     if (isGone || lost + tally.unreported >= Math.min(alarmFilesMin, isEmpty ? EMPTIED_FILES_MIN : Infinity))
       return true;
-    // Without a schedule, up to STRAY_MAX deletions are not suspicious. A user may have deleted a file and run this
+    // Losses are suspicious if files were emptied or corrupted (`hasLasting`), or were deleted or replaced. A tree
+    // without a schedule may have STRAY_MAX losses of the latter kinds: a user may have deleted a file and run this
     // capture in order to purge the file, and a snapshot would block that purge.
     const isOdd = hasLasting(counts) || lost - counts.edited > (intervalMs > 0 ? 0 : STRAY_MAX);
     if (files + tally.unreported >= alarmFilesMin) return isOdd || !isFew(lost, tally.timing);

@@ -16,11 +16,15 @@ import { holdsFile, type MoveCandidates } from "./move-candidates.js";
 import { ContentProbe, DELETION, EDITED, type ProbeDependencies } from "./probe.js";
 
 const PARALLEL = 8;
-/** A file that the service wrote is taken as untouched if its ctime is at most this much after its revision's time. */
+/**
+ * The service records no ctime for the files that it writes itself. Such a file is taken as untouched by other programs
+ * if its ctime is at most this much later than the time of its revision.
+ */
 const PUBLISHED_MS_MAX = 1_000;
 /**
- * Files that have changed in the same way are sampled. The first PROBED_MIN files are all read. Of the next PROBED_MIN,
- * one in two is read, then one in three, down to one in STRIDE_MAX.
+ * To limit the reads after a mass change, only a sample is read among the files whose size and mtime have changed in
+ * the same way. The first PROBED_MIN files are all read. Of the next PROBED_MIN, one in two is read, then one in three,
+ * down to one in STRIDE_MAX.
  */
 const PROBED_MIN = 512;
 const STRIDE_MAX = 32;
@@ -79,7 +83,8 @@ export class LossClassifier {
     const { archive } = this.dependencies;
     const classifications = new Map<Suspect, Classification>();
     if (suspects.length === 0) return classifications;
-    // Skip the paths of large transactions, which commit their revisions before they update the live files.
+    // A large transaction commits its revisions before it updates the live files. In between, those files differ from
+    // their heads and would look damaged. So skip the paths that such a transaction has claimed.
     const { manifest } = await archive.manifests.current();
     const unclaimed = suspects.filter(({ path }) => !isClaimed(manifest, path));
     await eachOf(await this.withoutRestored(unclaimed), PARALLEL, async (each) => {
@@ -98,8 +103,8 @@ export class LossClassifier {
   }
 
   /**
-   * Returns the suspects whose head has changed since the walk. If the manifest generation is unchanged, only paths
-   * with a baton (an ownership record) can have been written, so only those paths are checked.
+   * Returns the suspects whose head has changed since the walk. A write either leaves a baton for its path or advances
+   * the manifest generation. So if the generation is unchanged, only the paths with a baton need a check.
    */
   private async outdated(suspects: readonly Suspect[]): Promise<Item[]> {
     const { volume, archive, captures } = this.dependencies;
@@ -128,7 +133,8 @@ export class LossClassifier {
       return !walked && stat.sizeBytes === head.sizeBytes;
     };
     const there = new Set(doubtful.filter(isThere));
-    // After a rename on another host, GlusterFS may still find the file by its old name. Such a file stays a suspect.
+    // After a rename on another host, `stat` on GlusterFS may still succeed for the old name. `OldNames` detects such
+    // stale names. The file is really gone from that path, so it stays a suspect.
     const oldNames = new OldNames(this.dependencies.volume);
     for (const each of there) if (!each.walked && (await oldNames.has(each.path))) there.delete(each);
     return suspects.filter((each) => !there.has(each));

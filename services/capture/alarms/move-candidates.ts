@@ -49,7 +49,7 @@ export class MoveCandidates {
   private readonly all: MoveCandidate[] = [];
   private sizeBytes = 0;
 
-  /** The memory use, in fingerprint table entries. */
+  /** The approximate memory use. The unit is one entry of a `Fingerprints` hash table. */
   get size(): number {
     return this.identities.size + 2 * this.indexes.size;
   }
@@ -57,8 +57,8 @@ export class MoveCandidates {
   add({ path, walked, verdict, head }: Item): void {
     const stat = walked?.stat;
     if (!stat || stat.type === "directory") return;
-    // Index unchanged files, too. A killed capture may have stored the new name of a moved file, but not the deletion
-    // of the old name. The move target then looks unchanged.
+    // Record the identity of unchanged files too, because a move target can look unchanged. That happens if a capture
+    // stored the new name of a moved file, and was killed before it stored the deletion of the old name.
     this.identities.set(identityOf(stat));
     if (verdict !== "open" || stat.type !== "file" || this.sizeBytes > BYTES_MAX) return;
     const index = this.all.length;

@@ -33,8 +33,9 @@ export function noticeOf(
   isFollowUp: boolean,
 ) {
   const { id, name, path } = good;
-  // The good snapshot was taken after the damage, but it shows the tree as the previous capture saw it. So report the
-  // time of that capture as the time of the snapshot.
+  // `good` is the snapshot to restore. It was taken of the history when the damage was detected but not yet stored, so
+  // it shows the tree as the previous capture saw it. Report the time of that capture, which is the true age of the
+  // data.
   const seenMs = newestState(capturedUntil(captures, good.timeMs) ?? [], path)?.lastMs;
   const snapshotMs = Math.min(good.timeMs, seenMs ?? good.timeMs);
   const { files, deleted, rewritten, isGone } = finding;

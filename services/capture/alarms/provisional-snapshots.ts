@@ -38,8 +38,9 @@ export const provisionalSnapshotsOf = (all: All, tree: string): Snapshot[] =>
  */
 export async function takeProvisionalSnapshot(history: History, scope: Scope, signal: AbortSignal | undefined) {
   const { path, exclude } = scope;
-  // A path without a revision is known to be absent only if a complete capture has covered it. So the snapshot inherits
-  // the uncaptured paths of the last complete capture. Without such a capture, the whole tree is marked as uncaptured.
+  // A restore must not delete a file only because no capture had seen it. So a snapshot lists the paths whose state it
+  // does not know (`uncaptured`). This snapshot runs no capture, and takes that list from the last complete capture. If
+  // there was none, the whole tree is listed.
   const last = await lastWhole(history, scope);
   const inTree = (last?.uncaptured ?? [path]).flatMap((each) =>
     isWithin(each, path) ? each : isWithin(path, each) ? path : [],
@@ -58,7 +59,10 @@ export async function takeProvisionalSnapshot(history: History, scope: Scope, si
   );
 }
 
-/** The newest complete capture that covers the tree. It prefers captures that exclude no more than `exclude`. */
+/**
+ * Returns the newest complete capture that includes the tree. It prefers captures whose exclude globs are all in
+ * `exclude`, because those have seen every file that the snapshot should have.
+ */
 async function lastWhole(history: History, { path, exclude }: Scope) {
   const seeing: CapturedTree[] = [];
   for (const each of await history.captures())
@@ -88,12 +92,17 @@ export function withinLimit(all: All, tree: string): All {
   return all.filter((each) => !gone.has(each));
 }
 
-/** Sets each provisional snapshot of `tree` to expire with its losses in `tally`, and drops the expired ones. */
+/**
+ * Returns `all` with updated expiry times. Each provisional snapshot of `tree` expires when the file losses that
+ * followed it stop counting towards an alarm, according to `tally`. Snapshots that have already expired are dropped.
+ */
 export function asNeededBy(all: All, tree: string, tally: LossTally): All {
   const own = provisionalSnapshotsOf(all, tree);
   return all.flatMap((each) => {
     if (!own.includes(each)) return each;
-    // A snapshot that the tally has never listed may belong to a running capture, so it gets a grace period.
+    // The expiry for a snapshot that the tally does not use. If the tally used it earlier, it expires at once.
+    // Otherwise a concurrent capture may just have taken it and not yet saved its tally, so the snapshot gets a grace
+    // period.
     const unknownMs = tally.snapshotIds.has(each.id) ? 0 : (each.expireMs ?? each.timeMs + UNSCHEDULED_MS);
     const expireMs = tally.endMsOf(each.id) ?? unknownMs;
     if (expireMs <= tally.timing.nowMs) return [];

@@ -7,8 +7,9 @@ import type { Snapshot } from "../../model/snapshot.js";
 
 const DAY_MS = 24 * 3_600_000;
 /**
- * The time window in which ordinary losses are added up. A loss also counts for two captures. Without the window,
- * frequent captures would split one accident into parts that each stay below the alarm threshold.
+ * The minimum time for which a loss counts towards an alarm. If captures are rarer than this, a loss can count longer:
+ * see `plainEndOf`. Without this window, frequent captures would split one accident into parts that each stay below the
+ * alarm threshold.
  */
 export const WINDOW_MS = 10 * 60_000;
 /**
@@ -75,7 +76,8 @@ export function endsOf(rounds: readonly Round[], at: number, timing: Timing): { 
 function plainEndOf(rounds: readonly Round[], at: number, timing: Timing): number {
   const round = rounds[at]!;
   const { counts, captures, lastMs } = round;
-  // An alarm has reported this round, and a later capture has found that the damage has stopped. So expire it now.
+  // While reported damage continues, `LossTally.addRound` resets `captures` to 0. So a value of 2 means that a later
+  // capture has found that the damage has stopped, and the round can expire now.
   if (isReported(round) && captures > 1) return 0;
   const next = rounds[at + 1];
   // If losses rise sharply in the next round, this round was the start of the same accident. Both expire together.
@@ -94,7 +96,9 @@ function plainEndOf(rounds: readonly Round[], at: number, timing: Timing): numbe
 export function closestOf(rounds: readonly Round[], timing: Timing): number | undefined {
   const costOf = (at: number): number => {
     const spanMs = rounds[at]!.lastMs - rounds[at - 1]!.snapshot.timeMs;
-    // Penalize a merge that would give recent losses a much older snapshot to restore from.
+    // A merged round keeps only the older of the two snapshots. If the later round's losses can still open an alarm,
+    // that alarm would offer the older snapshot, and restoring it would discard more work. So such a merge is a last
+    // resort.
     const isRecent = plainEndOf(rounds, at, timing) > timing.nowMs;
     return isRecent && spanMs > WINDOW_MS / 2 ? spanMs + LASTING_MS_MAX : spanMs;
   };

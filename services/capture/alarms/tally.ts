@@ -27,7 +27,10 @@ import {
   type Timing,
 } from "./rounds.js";
 
-/** The round index of an expired loss. The loss is remembered until it is captured, so that it is not counted again. */
+/**
+ * The value of `FileLoss.round` for a loss that is too old to count towards an alarm. Such a loss stays in the table
+ * until a capture has stored the change. Otherwise the next capture would find it again, and count it as new.
+ */
 const NO_ROUND = 15;
 const SUFFIXES_MAX = 64;
 
@@ -41,7 +44,10 @@ export interface FileLoss {
    */
   readonly round: number;
   readonly firstRound: number;
-  /** The current walk has seen this loss, which means that it is not captured yet. */
+  /**
+   * Whether the running capture has seen this loss as a difference between the live tree and the history. If so, the
+   * deletion or damage is not stored as a revision yet.
+   */
   readonly isPending: boolean;
   /**
    * Two 16-bit hashes. `digest` identifies the lost content, to detect that the file was restored. `state` identifies
@@ -92,7 +98,10 @@ export class LossTally {
   version = "";
   /** The totals of the losses that were passed to `add`. `addRound` turns them into a round. */
   readonly fresh = { counts: noCounts(), lostBytes: 0 };
-  /** The rounds with a file that was damaged again before anybody restored it. */
+  /**
+   * The rounds that an alarm has reported, and in which a lost file has now been damaged again without having been
+   * restored.
+   */
   readonly repeated = new Set<Round>();
   /** The snapshot ids of all stored rounds at load time, including rounds that have expired since. */
   readonly snapshotIds = new Set<number>();
@@ -202,7 +211,10 @@ export class LossTally {
     return count;
   }
 
-  /** Whether a round is so recent that even its plain edits and deletions have not expired. */
+  /**
+   * Whether all losses of a round still count towards an alarm. Edits are among the kinds that expire first, so it is
+   * enough to test those.
+   */
   isRecent(round: number): boolean {
     return this.counts({ round, kind: "edited" });
   }
@@ -235,7 +247,10 @@ export class LossTally {
     await this.regroup([], (loss) => loss);
   }
 
-  /** Notes the end of a capture of the whole tree. Returns whether that changes the tally. */
+  /**
+   * Records that a capture of the whole tree has ended: ages the rounds, and forgets the expired losses that the
+   * capture has stored. Returns whether the tally has changed.
+   */
   async endCapture(isStored: (fingerprint: number) => boolean): Promise<boolean> {
     const { size } = this;
     const young = this.rounds.filter(({ captures }) => captures < 2);

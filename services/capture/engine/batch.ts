@@ -24,8 +24,8 @@ export interface CapturedDelta {
 }
 
 /**
- * A cold path is one whose whole history is in packs; any other path is hot. This cold path needs either a new
- * revision, or only an updated entry in the head tables (the index of newest revisions).
+ * An item whose path is cold (has no baton), so that it can be committed directly into a pack, without the journal. It
+ * needs either a new revision, or only new timestamps in the head tables, which list each path's newest revision.
  */
 export interface ColdItem {
   readonly item: Item;
@@ -58,7 +58,10 @@ export class CaptureBatch {
 
   constructor(
     work: Work,
-    /** The manifest's `erasures` counter from before the first file was read. It reveals a concurrent purge. */
+    /**
+     * The manifest's counter of erasures (such as purges), from before the batch's first file was read. The commit
+     * compares it with the current value, so that it does not store content again that was purged in between.
+     */
     readonly erasures: number | undefined,
   ) {
     this.blocks = new Blocks(work);

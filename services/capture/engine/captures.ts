@@ -70,8 +70,9 @@ export class Captures {
   }
 
   /**
-   * Retries the large transactions in `tree` that are committed, but have failed to update the live files. Their paths
-   * cannot be captured until that update succeeds. Merely reading the paths triggers no retry.
+   * A large transaction commits its revisions first, and then updates the live files. If that update has failed, the
+   * transaction's paths cannot be captured. So this retries the failed updates if a transaction overlaps `tree`. The
+   * capture's own reads would not trigger such a retry.
    */
   private async retryClaims(tree: string): Promise<void> {
     const { archive, batons } = this.dependencies;
@@ -125,7 +126,8 @@ export class Captures {
       if (see) await forEachInSlices(items, see);
       for (const { head, walked } of items.filter(({ verdict }) => verdict === "open")) {
         const stat = walked?.stat;
-        // The service wrote this file, and at most its attributes have changed since. Those need hardly any space.
+        // A head without a ctime normally comes from a write by the service. With the same inode and mtime, the bytes
+        // are most likely unchanged, so leave the file out of the estimate.
         if (stat && head?.inode === stat.inode && head.mtimeNs === stat.mtimeNs && head.ctimeNs === 0n) continue;
         if (head?.mayLackXattrs && isProven(head, stat)) continue;
         if (!walked && !typeOfHead(head)) continue;

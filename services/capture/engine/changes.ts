@@ -84,10 +84,11 @@ function sinceMsOf({ head, walked }: Item, probed: ScannedEntry | Missing): numb
 }
 
 /**
- * The latest time at which `directory` or an ancestor may have been renamed into place; 0 if none was. Such a rename
- * does not change the ctimes of the entries below, so a ctime alone could date an entry to before it had this path. A
- * rename is assumed for a directory that is not in the history, if its parent is, or if its timestamps suggest a
- * rename.
+ * Returns the latest time at which `directory` or an ancestor may have been renamed to its present path, or 0. Renaming
+ * `old/` to `new/` does not change the ctime of `new/file`, so that ctime alone would date the path too early.
+ *
+ * Only a directory that is not in the history can have been renamed. A rename is assumed in two cases: its parent is in
+ * the history, or its timestamps suggest a rename.
  */
 function arrivalNs(directory: Walked | undefined): bigint {
   const { stat, parent, isKnown } = directory ?? {};

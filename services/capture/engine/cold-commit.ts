@@ -27,18 +27,16 @@ import type { WatchNotifier } from "./watch-notifier.js";
 /** The limit of paths per operation record, the same as for a transaction. */
 const OPERATION_PATHS_MAX = 1000;
 /**
- * The smallest number of paths to which a conflicting commit attempt is reduced. If such an attempt still conflicts,
- * its paths are committed through the journal instead, where leases make other writers wait.
+ * After a conflict with another writer, a commit is retried with half as many paths, down to this number. If that still
+ * conflicts, the paths are committed through the journal instead, where leases make other writers wait.
  */
 const SHARE_MIN = 32;
 /**
- * The number of extra attempts before files stored as deltas fall back to the journal, which would store them in full.
+ * How many more times an attempt of the smallest size is retried if it includes delta-encoded files. Falling back to
+ * the journal is costly for those, because the journal stores them in full.
  */
 const DELTA_ATTEMPTS_MAX = 3;
-/**
- * The bounds on how long a commit waits for another replica's compaction. Within them, the timeout is the time that has
- * passed since this capture's first commit.
- */
+/** The bounds of the timeout in `yieldToRivals`, where a commit waits for another replica's compaction. */
 const RIVAL_MS = { min: 500, max: 60_000 };
 
 /** The result of one successful attempt. */
@@ -142,15 +140,17 @@ export class ColdCommit {
   private async attempt(run: Maintenance, batch: CaptureBatch, all: readonly ColdItem[]): Promise<Swapped> {
     const { dependencies, throttle } = this;
     const { volume, archive } = dependencies;
-    // Merge the head tables now rather than after the commit, where a failure would hide that the commit succeeded.
+    // Each commit adds a head table (a sorted list of heads), so the tables need merging from time to time. Merge
+    // before the commit: a merge that failed after it would make a successful commit look failed.
     await run.maintainTables();
     const paths = all.map(({ item }) => item.path);
     const hot = await hotAmong(volume, paths);
     const { manifest } = await archive.manifests.durable();
     const heads = await run.under(manifest, headsOf(archive.tables, manifest, paths, throttle));
     const pendingDeltas = await run.under(manifest, this.pendingDeltasOf(manifest, all));
-    // A path without a head may have been written and then purged since its file was read. Committing it would bring
-    // purged content back. So such a path is accepted only if the purge counter `erasures` is unchanged.
+    // An item may be committed only if its path is still cold and has the same head. "No head" before and after proves
+    // nothing, though: the path may have been written and purged in between, and the commit would bring purged content
+    // back. So in that case the purge counter `erasures` must be unchanged too.
     const isCurrent = ({ item: { path, head }, asDelta }: ColdItem): boolean =>
       (!asDelta || pendingDeltas.has(asDelta)) &&
       !hot.has(path) &&
@@ -256,7 +256,8 @@ export class ColdCommit {
         });
       }
       const { incarnation, sequence } = partsOf(record.operation);
-      // Sequence 0, because this record is in no journal.
+      // A receipt is the pack's entry for a whole operation. Its `sequence` is the record's number in a journal, and is
+      // 0 here because this record was never journaled.
       pack.addReceipt({ record, sequence: 0 });
       pack.addSpan(incarnation, { first: sequence, last: sequence, record: 0 });
     }

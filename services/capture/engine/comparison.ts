@@ -32,15 +32,19 @@ const ROUNDS_MAX = 3;
  * volume, where the clocks of several hosts set the times.
  */
 const TICK_NS = { local: 10_000_000n, network: 2_000_000_000n };
-/** A file that the service wrote is taken as untouched if its ctime is this close to its revision's time. */
+/**
+ * The service records no ctime for the files that it writes itself. `isTrusted` takes such a file as untouched by other
+ * programs if its ctime is this close to the time of its revision.
+ */
 const PUBLISHED_MS_MAX = 1_000;
-/** `isTrusted` applies from this size on. Smaller files are always read. */
+/** The minimum size at which a file may be taken as unchanged without being read (see `isTrusted`). */
 const TRUSTED_BYTES_MIN = 1024 * 1024;
 /** On a network volume, the mtime of a file that the service wrote may differ this much from the recorded one. */
 const NETWORK_SKEW_NS = 1_000_000_000n;
 /**
- * A value for `settledNs`, the threshold below which a ctime is old enough to prove a file unchanged later. This value
- * accepts every ctime, which is safe for a comparison that stores nothing.
+ * A ctime is "settled" if it is older than the threshold `settledNs`, so that any later write must change it. Only a
+ * settled ctime may be stored as proof that a file is unchanged. A comparison that stores nothing needs no such check,
+ * and uses this threshold, under which every ctime is settled.
  */
 const ALL_SETTLED = 2n ** 100n;
 
@@ -103,7 +107,10 @@ export class HeadComparison {
     }
   }
 
-  /** Examines differing and left-out items again if their heads have changed since they were read. */
+  /**
+   * Checks that the items which differ or cannot be captured were compared with their current heads. An item whose head
+   * has changed meanwhile is examined again.
+   */
   async confirm(items: readonly Item[], examining: Examining): Promise<void> {
     let open = items.filter(({ verdict, path }) => path !== "" && (verdict === "differs" || verdict === "left out"));
     for (let round = 1; open.length > 0; round++) {
@@ -136,7 +143,9 @@ export class HeadComparison {
 
   private judge(item: Item, probed: ProbeResult, settledNs: bigint, examining: Examining): Item["verdict"] {
     const verdict = judge(item, probed, settledNs, this.isExact(examining));
-    // An older replica may drop these attributes. Store no ctime, so that each capture compares them again.
+    // A replica of version 0.4.0 may drop the system xattrs when it compacts this revision. Clearing `isSettled` keeps
+    // the ctime from being stored. The next capture then cannot skip the entry as unchanged, and notices missing
+    // xattrs.
     if (this.hasOlderPeer && probed.is === "entry" && hasAnyXattr((probed.rights ?? probed.extended).systemXattrs))
       item.isSettled = false;
     return verdict;
@@ -228,10 +237,12 @@ export class HeadComparison {
     if (!head || head.change.isLost || !hasAttributesOf(head.change, entry)) return;
     const isCompared = entry.stat.type !== "file" || entry.sha256 !== undefined;
     if (this.isExact(examining) && !this.hasDetailsOf(head.change, item, entry)) {
-      // The change is minor (metadata only) if the bytes are known to match. A large file has not been hashed yet, so
-      // for it this is decided later, when it is copied.
+      // The entry needs a revision for its mtime, hard links or system attributes. That revision is "minor" if the
+      // bytes are known to be unchanged. A large file has not been hashed yet, so it is classified later, when it is
+      // copied.
       item.isMinor = isCompared;
-      // The bytes equal those of the head. If the head was read while the file changed, keep that flag (`isUnsteady`).
+      // The new revision has the same bytes as the head. If those bytes came from a fuzzy read (`isUnsteady`), the new
+      // revision must carry that flag too.
       if (isCompared) item.probed = { ...entry, isUnsteady: head.change.content?.isUnsteady };
     } else if (isProven(item.head, entry.stat)) item.verdict = item.head?.mayLackXattrs ? "touched" : "same";
     else if (isCompared) item.verdict = "touched";
@@ -286,7 +297,10 @@ function isTrusted({ head, walked, probed }: Item, { bytesMax }: Examining): boo
   return head.inode === stat.inode && head.mtimeNs === stat.mtimeNs && Math.abs(sinceMs) <= PUBLISHED_MS_MAX;
 }
 
-/** Stores `probed` in the item, and sets the verdict as far as the head table entry decides it. */
+/**
+ * Stores the result of reading the live entry in the item, and compares type, size and digest with the head. Returns
+ * "open" if they match but the attributes remain to be compared, which needs the head's full record.
+ */
 function judge(item: Item, probed: ProbeResult, settledNs: bigint, isExact: boolean): Item["verdict"] {
   const { head } = item;
   item.probed = probed;

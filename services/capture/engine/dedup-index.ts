@@ -43,9 +43,9 @@ export class DedupIndex implements Disposable {
     this.timesMs.push(timeMs);
     for (const dedupKey of isLarge ? [{ sha256 }, { inode }, { sizeBytes }] : [{ sha256 }]) {
       const [shard, key] = this.slotOf(dedupKey);
-      // Among heads with the same key, keep the newest, so that each copy of a file becomes a delta against the
-      // previous copy. If all copies referenced the oldest, each would have to store the bytes in full when the oldest
-      // expires.
+      // Among heads with the same key, keep the newest, so that repeated copies of a file form a chain of deltas. When
+      // the oldest copy expires, only its successor must then take over the bytes. If all copies referenced the oldest,
+      // each of them would have to.
       if (!(this.timesMs[shard.get(key) ?? -1]! > timeMs)) shard.set(key, number);
     }
     if (this.open.push(`${revision} ${operation} ${path}`) < GROUP_HEADS) return;

@@ -19,7 +19,8 @@ import { settle } from "./settling.js";
 const CHEAP_TABLES_BYTES = 1024 * 1024;
 const TABLES_SHARE = 1 / 16;
 /**
- * With this many bytes to deduplicate, the journals are compacted first: only a packed revision can be a delta base.
+ * Only a revision in a pack can be a delta base, and recent revisions are still in journals. Once a capture has this
+ * many bytes that may be duplicates, it is worthwhile to compact the journals, so that those revisions can be used too.
  */
 const PACKING_BYTES = 8 * 1024 * 1024;
 

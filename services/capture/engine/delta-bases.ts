@@ -32,8 +32,8 @@ export class DeltaBases implements AsyncDisposable {
   private readonly packed: PackedDeltaBases;
   private readonly spools = new Set<AsyncDisposable>();
   /**
-   * Whether to call `cool`, which waits for the other replicas. Cleared after a failure, since a hung replica would
-   * otherwise delay every large file.
+   * Whether to keep trying to turn hot paths into cold ones (see `cool`), which waits for all other replicas. Cleared
+   * after the first failure, since a hung replica would otherwise delay every large file.
    */
   private mayCool = true;
 

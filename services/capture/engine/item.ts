@@ -63,9 +63,9 @@ export const isProven = (head: HeadEntry | undefined, stat: Stat | undefined): b
   (stat.type !== "file" || head.sizeBytes === stat.sizeBytes);
 
 /**
- * Whether a head that passes `isProven` may still need a revision, to record a file's hard links or a directory's
- * mtime. Captures without the format feature `exact-trees` made no revision for such changes. They only updated the
- * times in the head tables, which is why the entry looks unchanged.
+ * Whether an entry that passes `isProven` may still need a revision, because the history lacks a file's hard links or a
+ * directory's current mtime. Before the format feature `exact-trees`, a capture made no revision for such a change. But
+ * it did copy the new timestamps into the head tables, so `isProven` cannot see the change.
  */
 const mayLackDetails = (head: HeadEntry, { type, links, mtimeNs }: Stat): boolean =>
   type === "directory"

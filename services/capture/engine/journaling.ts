@@ -35,8 +35,8 @@ const PARALLEL = 16;
  */
 const LOCK_WAIT_MS = 3_000;
 /**
- * The longest single wait for a lease that a running call holds. Such a lease will be released eventually, so the wait
- * is repeated with a doubled timeout up to this value, for 13 minutes in all.
+ * The upper limit of one wait for a lease. If the lease is held by a running API call rather than by a client's lock,
+ * it will be released eventually. The wait is then repeated with a doubled timeout up to this limit, 13 minutes in all.
  */
 const LOCK_WAIT_MS_MAX = 384_000;
 /** Free space is checked again after copying this much, or half of what was free if that is less. */
@@ -55,20 +55,23 @@ interface Copy extends Pick<ObjectBody, "sums"> {
 }
 
 /**
- * Captures large files, and paths that have a baton (an ownership record), by an ordinary write operation: it takes the
- * leases and batons, appends a journal record, and commits.
+ * Captures large files, and paths that have a baton, by an ordinary write operation: it takes the leases and batons,
+ * appends a journal record, and commits.
  *
  * Files are read before the leases are taken, so that writers do not wait for a large copy. Once the batons are held,
  * each path is checked: its head (newest revision) must be unchanged, and the file must have been read after that head
  * reached the live tree (`followsHead`). Paths that fail the check are read again, up to ROUNDS_MAX times.
  *
- * A captured file belongs to another program, so crash recovery never writes to a path whose head is a capture.
- * Recovery then cannot redo the path's earlier changes either. So the file system is synced before the record is
- * journaled.
+ * After a power cut, recovery normally redoes the service's unsynced writes from the journal. It skips a path whose
+ * head is a capture, so as not to overwrite another program's data. Earlier writes to that path must therefore be
+ * durable already, which is why the file system is synced before the record is journaled.
  */
 export class Journaling {
   private readonly copies = new Map<Item, Copy>();
-  /** By item: the epoch of its baton, if no operation held that baton just before the file was read. */
+  /**
+   * For each item whose baton was idle just before its file was read, the baton's epoch at that time. If the capture
+   * later takes the baton at the very next epoch, no other operation has owned the path in between.
+   */
   private readonly restingEpochs = new Map<Item, number>();
 
   constructor(
@@ -88,8 +91,9 @@ export class Journaling {
       const firstHeads = new Map(some.map((item) => [item, item.head?.operation]));
       let open = some;
       for (let round = 0; round < ROUNDS_MAX && open.length > 0; round++) open = await this.attempt(open);
-      // These items have failed every round. If the head has changed, the service has written the path, and has backed
-      // up the replaced file itself. Otherwise report the file as not captured.
+      // These items have failed every attempt. If the head has changed, the service has written the path, and each
+      // write backs up the file that it replaces, so nothing is left to capture. Otherwise report the file as not
+      // captured.
       for (const item of open)
         if (item.head?.operation !== firstHeads.get(item)) item.verdict = "same";
         else leaveOut(item, "changing", "was replaced, or its lock was lost, each time before it was stored");
@@ -148,7 +152,8 @@ export class Journaling {
     const allowsFuzzyRead = this.comparison.isExact(examining);
     const isLarge = verdict === "differs" && probed?.is === "entry" && probed.stat.type === "file" && !probed.bytes;
     if (!isLarge && !(allowsFuzzyRead && verdict === "left out" && probed?.is === "changing")) return;
-    // If this replica dies here, the cleanup of dead replicas removes the file.
+    // The temporary file is named after this incarnation, in `fenced/`. So if the replica dies, its recovery finds and
+    // removes the file.
     const name = volume.control(inHistory(volume, `fenced/${incarnation.nextOperation()}.capture`));
     await using file = await volume.create(name);
     this.copies.set(item, { name });
@@ -261,12 +266,13 @@ export class Journaling {
     if (probed?.is === "missing" && (await new OldNames(volume).has(path))) return true;
     const now = await readConsistently(volume, path, { reads: () => false, settledNs: 0n, refreshes: true });
     if (probed?.is !== "entry" || now.is !== "entry") return probed?.is === now.is;
-    // In two cases it is enough that the inode is the same, so another program may keep writing the file. If there is
-    // no head, the check only has to rule out that the file was purged since the read. If the file that was read has
-    // the head's inode, the read cannot predate the head.
+    // Normally the file must be unchanged since the read. A file that is written constantly, such as a log, would never
+    // pass. So the same inode is enough in two cases. First, the path has no head: the only risk is then that the file
+    // was deleted and purged since the read. Second, the file that was read has the head's inode, so it is not an older
+    // file.
     //
-    // The second case excludes minor (metadata only) changes. The read may have seen an extra hard link that was only
-    // the service's temporary staging name, and the full check detects that the link is gone.
+    // A minor (metadata only) change does not qualify for the second case. The "change" may be just a temporary hard
+    // link that the service made while writing the file, and only the full check notices that this link is gone.
     const mayChange = !head || (head.inode === probed.stat.inode && !item.isMinor);
     return mayChange ? now.stat.inode === probed.stat.inode : isUnchanged(probed.stat, now.stat);
   }

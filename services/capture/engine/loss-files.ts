@@ -14,7 +14,10 @@ import { succeeded, type Volume } from "../../volume/volume.js";
 
 const DIRECTORY = "captures/losses";
 const OWN_NAME = /^(?:tree\.[0-9a-f]{64}|(?:alarm|draft)\.[0-9A-Z]{26})$/;
-/** The name of the file that lists the differences which a rebuild from the mirror has caused. They are not losses. */
+/**
+ * The name of a file that is written when a volume is rebuilt from its mirror. It lists the entries that the rebuild
+ * has left different from their heads, so that the next capture does not count them as losses.
+ */
 export const REBUILT = "rebuilt";
 const CRC_BYTES = 4;
 const PAIR_BYTES = 16;
@@ -28,7 +31,8 @@ export function differenceKeyOf(
   { path, operation }: HeadEntry,
   live: { readonly type: string; readonly sizeBytes: number; readonly mtimeNs: bigint } | undefined,
 ): number {
-  // Use whole seconds, because some file systems round the mtime that a rebuild sets.
+  // Use whole seconds. A rebuild computes this key from the mtime that it sets, and a capture from the mtime that it
+  // reads back, which some file systems have rounded.
   const state = live?.type === "file" ? `${live.sizeBytes} ${live.mtimeNs / 1_000_000_000n}` : Boolean(live);
   return fingerprintOf(`${operation} ${state} ${path}`);
 }

@@ -27,9 +27,12 @@ export interface CaptureRequest extends CaptureScope {
   readonly traceId?: string | undefined;
   /** The capture's id, a ULID made when it started. A retry of the same capture passes the same id. */
   readonly id?: string | undefined;
-  /** Set by the engine: `id` in hex. The records store it in their trace id field. */
+  /**
+   * `id` in hex, set by `WholeState` and not by callers. Every record of the capture stores it as its trace id, which
+   * identifies the records that belong to one capture.
+   */
   readonly mark?: string | undefined;
-  /** Set by the engine. Called for each committed record. */
+  /** Called for each committed operation record. Set by `WholeState` and not by callers. */
   readonly onRecord?: ((record: OperationRecord) => void) | undefined;
   /**
    * A lock that the caller holds. Some paths need a lease to be captured: large files, and paths that the service has
@@ -41,7 +44,9 @@ export interface CaptureRequest extends CaptureScope {
    * `found.items`.
    */
   readonly found?: WalkResult | undefined;
-  /** The `hasContents` of the same `CaptureEstimate`. */
+  /**
+   * False if `Captures.estimate` has found no new or changed file with any bytes. See `CaptureEstimate.hasContents`.
+   */
   readonly hasContents?: boolean | undefined;
   /** Lets the caller skip an entry by setting `item.verdict`. It is called both before and after the entry is read. */
   readonly filter?: ((item: Item) => void) | undefined;
@@ -97,8 +102,8 @@ export interface CaptureEstimate {
   /** The number of entries that may need a revision. */
   readonly entries: number;
   /**
-   * Whether any of those entries is a non-empty file. If none is, no content can have been renamed, so the capture need
-   * not index deleted files for deduplication.
+   * Whether any of those entries is a non-empty file. A renamed file appears as a deletion plus a new file, so a
+   * capture normally indexes deleted files to deduplicate the new ones. If this is false, it can skip that work.
    */
   readonly hasContents: boolean;
   /** An upper bound of the space that those entries need. Compression, holes and deduplication reduce the real need. */

@@ -15,7 +15,10 @@ import { type Item, needsNoProbe, typeOfHead } from "./item.js";
 import type { CaptureScope } from "./outcome.js";
 import { type Passed, Walk, type Walked } from "./walk.js";
 
-/** The limits of a "trip": the batch of paths for one round trip to the scanner. */
+/**
+ * The limits of a "trip", a batch of paths that is sent to the file scanner in one round trip: the number of paths, the
+ * number of paths that must be read, and the bytes to read.
+ */
 const ITEMS_MAX = 4096;
 const OPEN_MAX = 256;
 const BYTES_MAX = 4 * 1024 * 1024;

@@ -26,9 +26,9 @@ const BATCH_BYTES_MAX = 16 * 1024 * 1024;
  */
 const BATCH_MS_MAX = 5_000;
 /**
- * A batch is committed once its delta-encoded files total this size. Their full size counts, because the pack has to
- * absorb the bytes of the delta bases when those expire. A single file may be larger, as long as the literal bytes of
- * its delta stay within this limit.
+ * Limits two sizes. The first is the literal bytes of one file's delta. The second is the total size of a batch's
+ * delta-encoded files, at which the batch is committed. Those files count at their full size, because the bytes of a
+ * delta's base are copied into the batch's pack when that base expires.
  */
 const OWN_BYTES_MAX = 512 * 1024 * 1024;
 const COUNTS = { new: "added", changed: "changed", deleted: "deleted", unchanged: "unchanged" } as const;
@@ -66,7 +66,8 @@ export class CaptureRun {
     const { dependencies, comparison, request } = this;
     const { archive, reserve } = dependencies;
     const isLimited = !archive.allows("exactTrees");
-    // Limit the pack size, because on a full volume retention must rewrite a pack within the reserved disk space (I20).
+    // Each batch becomes one pack. To free space on a full volume, pruning must rewrite a pack using only the disk
+    // space set aside for emergencies (`reserve`). So a pack must be small enough to fit there (I20).
     const packBytesMax = packBytesOf(reserve) / 2;
     const examining = { bytesMax: Math.min(PROBE_BYTES_MAX, packBytesMax), signal: request.signal };
     const ownBytesMax = Math.min(OWN_BYTES_MAX, packBytesMax);

@@ -5,7 +5,10 @@ import { historyOf, sharesSpace } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { PATH_BYTES } from "./batch.js";
 
-/** The fraction of the volume that a capture leaves free for other writers, capped by the two limits below. */
+/**
+ * The fraction of the volume's bytes and inodes that a capture leaves free for other writers. It never leaves more than
+ * LEFT_BYTES_MAX bytes or LEFT_INODES inodes.
+ */
 const LEFT_SHARE = 1 / 16;
 const LEFT_BYTES_MAX = 1024 ** 3;
 const LEFT_INODES = 256;

@@ -35,7 +35,8 @@ export class DeltaSpool implements AsyncDisposable {
     const all = Buffer.concat(this.held.splice(0));
     await assertSpace(volume, all.length, this.path);
     if (!this.file) {
-      // If this replica dies here, the cleanup of dead replicas removes the file.
+      // The temporary file is named after this incarnation, in `fenced/`. So if the replica dies, its recovery finds
+      // and removes the file.
       const name = volume.control(inHistory(volume, `fenced/${incarnation.nextOperation()}.capture`));
       this.file = { name, handle: await volume.create(name) };
     }

@@ -29,7 +29,10 @@ export interface Walked {
   /** Undefined for a mount point, and if `stat` has failed. */
   readonly stat: Stat | undefined;
   readonly parent: Walked | undefined;
-  /** Set by the comparison: whether the path's newest revision records this same directory (by inode). */
+  /**
+   * Whether the history already has this directory, with the same inode, at this path. If not, the directory may have
+   * been renamed here. Set in pairing.ts, after the walk has yielded the entry.
+   */
   isKnown?: boolean;
 }
 
@@ -137,8 +140,8 @@ export class Walk {
   }
 
   /**
-   * Returns the marker for a directory that cannot be listed. The marker has no `leftOut` if the problem is reported
-   * elsewhere. For example, the caller reports a directory whose `stat` has failed.
+   * Returns the `Passed` entry for a directory that cannot be listed. Its `leftOut`, the problem shown to the user, is
+   * omitted where it would be a duplicate. For example, the caller already reports a directory whose `stat` has failed.
    */
   private blocked({ key, entry }: Pending, obstacle: ScanObstacle): Passed {
     const isReported =

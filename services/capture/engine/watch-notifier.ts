@@ -44,8 +44,9 @@ export class WatchNotifier {
   }
 
   /**
-   * Turns orphaned markers into a gap event. `dead` names a dead replica process (incarnation) whose recovery is about
-   * to finish. Its markers count as orphaned already.
+   * Sends a gap event if there are orphaned markers, and removes them. A marker is orphaned if its commit has failed or
+   * its incarnation has ended. The recovery of a dead incarnation passes that incarnation as `dead`, because it is not
+   * recorded as ended yet.
    */
   async catchUp(dead?: string): Promise<void> {
     const { index, incarnation, volume } = this.dependencies;

@@ -29,8 +29,8 @@ export class WholeState {
     this.erasures = dependencies.archive.manifests.known.manifest.erasures;
     this.request = {
       ...asked,
-      // The mark groups the records of this capture, so that they can be undone together. It is derived from the
-      // capture id, because the caller's trace id may span several captures.
+      // `mark` is an id that every record of this capture stores, so that the records can be found and undone together.
+      // The caller's trace id would not do, because one trace may span several captures.
       mark: ulidToUUID(asked.id ?? ulid())
         .replaceAll("-", "")
         .toLowerCase(),
@@ -56,8 +56,9 @@ export class WholeState {
     const state = { ...times, operation: logged?.operation, counts: { added, changed, deleted } };
     await archive.manifests.update((now) => {
       const { captures = [] } = now;
-      // A concurrent purge may have erased the history of paths that this capture found unchanged. The purge lists them
-      // as uncaptured in the previous state, so carry that list over.
+      // If `erasures` has changed, a purge ran during this capture, and may have erased revisions of files that the
+      // capture had found unchanged. The new state must not claim to have those files. The purge has added them to the
+      // `uncaptured` list of the previous state, so copy that list.
       const purged = now.erasures === this.erasures ? undefined : newestState(captures, path)?.uncaptured;
       whole.left = purged?.length ? { ...own, uncaptured: mergeUncaptured(own.uncaptured, purged) } : own;
       return { ...now, captures: withState(captures, { path, exclude }, { ...whole.left, ...state }, !recorded) };

@@ -116,14 +116,15 @@ export class Candidates {
   }
 
   /**
-   * Whether a content that is newer than the restored revision was also written after the restore point.
+   * Whether a content was written after the restore point, and so may be dropped. The caller has already checked that
+   * it is newer than the revision to restore.
    *
-   * For a time, this needs a timestamp check: a time between two captures restores the state of the first capture, so
-   * newer content may still predate that time.
+   * If the point is a time, that check is not enough. With captures at 1:00 and 3:00, a restore to 2:00 uses the state
+   * of 1:00. A content written at 1:30 is newer than that state, yet predates the point. So timestamps are compared.
    *
-   * For a snapshot that covers the path, all newer content qualifies. A timestamp check would be wrong for the "good
-   * state" snapshot of an alarm, which is dated after the damage. Such a snapshot covers all paths that had a revision,
-   * even without a complete capture.
+   * If the point is a snapshot that has captured the path, every newer content qualifies. Timestamps would mislead for
+   * an alarm's "good state" snapshot, which shows the tree before the damage but was taken after it. If such a snapshot
+   * has no capture, it still applies to each path that had a revision.
    */
   private isAfterPoint(path: FilePath, writtenMs: number, hadRevision: boolean): boolean {
     const { snapshot, timeMs } = this.point;

@@ -15,8 +15,8 @@ import { fits } from "./refusal.js";
  */
 const SPARE_BYTES = 1024 * 1024;
 /**
- * The most rounds of the search in `DropChoice.fewest`. Each round finds one content that must be dropped, and the next
- * round checks whether that makes others unnecessary.
+ * The most binary searches that `DropChoice.fewest` makes. Each finds one content that must be dropped. The next search
+ * takes that drop as given, and may find that fewer of the other contents suffice.
  */
 const ROUNDS_MAX = 4;
 
@@ -41,10 +41,13 @@ const DAMAGED: Chosen = ({ signs }) => signs > 0;
 /**
  * Chooses the contents that `--make-room` drops. Changes nothing.
  *
- * The candidates are sorted by evidence of damage and then by size, and a binary search finds the shortest prefix with
- * which the plan fits. If damaged files suffice, no other file is dropped. Each step is joined with its candidates
- * once, so a probe of the search is a sequential pass over two lists. The plan stores the choice, so neither an applied
- * dry run nor a runner that takes over drops anything else.
+ * The candidates are sorted by evidence of damage and then by size. A binary search finds how many of the first
+ * candidates must be dropped for the restore to fit into the free space. If damaged files suffice, no other file is
+ * dropped.
+ *
+ * The lists may be on disk. So `of` attaches the candidates to their steps in advance, and each try of the search only
+ * reads `steps` and `older` sequentially. The choice is stored in the plan. A job that applies a dry run, or resumes on
+ * another replica, therefore drops nothing else.
  */
 export class DropChoice {
   private readonly steps: SpillList<Replaced & { readonly cost: Cost }>;
@@ -103,8 +106,9 @@ export class DropChoice {
   }
 
   /**
-   * The forecast with the `chosen` drops. Dropped files are replaced atomically if that fits; otherwise large ones are
-   * deleted first.
+   * Forecasts the space that the restore needs with the `chosen` drops. Normally a file is replaced atomically, so the
+   * old and the new file exist side by side for a moment. If that does not fit, large dropped files are deleted
+   * beforehand.
    */
   async forecast(chosen: Chosen, spareOf?: SpareOf): Promise<Forecast> {
     const { disks, spill } = this;
@@ -130,7 +134,9 @@ export class DropChoice {
         if (await suffices(middle)) count = middle;
         else low = middle + 1;
       }
-      // The last candidate of the prefix is needed. If it is large, the next round may spare some before it.
+      // The restore fits with `count` candidates but not with one fewer, so the last one is needed. If it is large,
+      // some earlier ones may be unnecessary. So always include it from now on, and search again among the earlier
+      // ones.
       if (count > 0) needed.push(--count);
     }
     return first(count);
@@ -145,8 +151,8 @@ export class DropChoice {
       const discards = live !== undefined && chosen(live);
       const { path, change, seen } = whole.step;
       const cost = { ...whole, erased, ...(discards && { kept: 0, step: { ...whole.step, discards } }) };
-      // Also delete first if the replacement is a hard link. Discarding a file takes a large transaction, which cannot
-      // create hard links.
+      // Also delete first if the replacement is a hard link. Only the code for large transactions can replace a file
+      // without saving it, and that code cannot create hard links. So this case takes two steps.
       const goesFirst = cost.written > stagedBytesMax || (discards && change?.hardLink?.of);
       if ((erased === 0 && !discards) || !goesFirst || cost.kept > 0 || !isFileState(seen)) {
         yield cost;

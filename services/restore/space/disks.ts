@@ -13,15 +13,15 @@ export class TargetDisk {
     readonly hasHistory: boolean,
     private readonly isNetwork: boolean,
     /**
-     * The service reserves disk space to be able to compact on a full volume. This returns by how much that reserve
-     * will grow if the restore writes a pack of `packBytes`.
+     * The service sets disk space aside, so that it can rewrite a pack even on a full volume. That reserve grows with
+     * the largest pack. This returns the growth if the restore writes a pack of `packBytes`.
      */
     readonly reserveGrowth: (packBytes: number) => number,
   ) {}
 
   /**
-   * The disks that report their capacity. The planner's temporary `spilledBytes` count as free: they are gone before
-   * the first step.
+   * Returns the disks that report their capacity. `spilledBytes` is the size of the planner's temporary files. It
+   * counts as free space, because those files are deleted before the restore writes anything.
    */
   static async all(
     { volume, reserve }: Pick<RestoreDependencies, "volume" | "reserve">,
@@ -39,8 +39,9 @@ export class TargetDisk {
   }
 
   /**
-   * The space that a step needs while it runs. Outside a transaction, the history also holds a full copy of the
-   * restored file until compaction.
+   * The space that a step needs while it runs: the restored file, and the backup of the replaced one. Some steps
+   * (`isCopied`) also put a full copy of the restored file into the history, because their source has no revision or
+   * because they may run outside a transaction.
    */
   during({ step: { change, seen }, written, kept }: Cost): number {
     const isCopied = change?.stamp || change?.hardLink?.of || (this.isNetwork && seen === "");

@@ -44,8 +44,9 @@ export class Fitting {
   ) {}
 
   /**
-   * Drops are the contents that `--make-room` discards. If the job applies a dry run, `listed` has that dry run's
-   * drops, and the job discards either exactly those or nothing.
+   * Forecasts the space for `steps`, refining the estimate only while the plan does not fit. With `--make-room` it then
+   * chooses "drops", the contents to discard. If the job applies a dry run, `listed` has that dry run's drops, and the
+   * job discards either exactly those or nothing.
    */
   async run(steps: Items<Step>, stepless: Items<FilePath>, listed?: Items<Drop>): Promise<Fitted> {
     const { dependencies, job, spill, stop } = this;

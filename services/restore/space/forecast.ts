@@ -17,7 +17,8 @@ const MIB = 1024 * 1024;
  */
 const BATCH_SHARE = 1 / 64;
 /**
- * The working space for one batch that the forecast includes. With less, nearly every file would need its own commit.
+ * The forecast adds up to this much to the needed space, so that several files fit into one batch. Without it, nearly
+ * every file would need its own commit.
  */
 const BATCH_BYTES_MIN = 8 * MIB;
 /** A fixed allowance for the manifest, the work directory of a transaction, and the file system's metadata. */

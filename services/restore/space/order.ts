@@ -12,8 +12,9 @@ import type { Cost } from "./cost.js";
 /** The number of ranks, and so of runs in each phase. */
 export const RANKS = 3;
 /**
- * The number of the run that deletes files early to free space (`Cost.isAhead`). Only run 0 precedes it, which has the
- * plan's leading steps that neither create nor remove anything.
+ * The number of a special run that precedes all phases. It deletes the files that `--make-room` discards early to free
+ * space (`Cost.isAhead`). Only run 0 comes before it, with the plan's leading steps that neither create nor remove
+ * anything.
  */
 export const AHEAD_RUN = 1;
 
@@ -53,7 +54,10 @@ function runCounter(): (cost: Cost) => number {
 
 const sharedInodeOf = ({ linked, freed }: Cost) => (linked && freed > 0 ? String(linked.inode) : undefined);
 
-/** Assigns each step its run, in plan order. Among the hard links of a file, only the last to run frees its blocks. */
+/**
+ * Yields each step's cost with its run number, in plan order. A file with several hard links is freed only when its
+ * last link is removed. So `freed` is set to 0 for every link but the one whose step executes last.
+ */
 export async function* ranked(spill: Spill, costs: Items<Cost>): AsyncGenerator<Ranked> {
   using lastNames = spill.map<string, { readonly run: number; readonly at: number; readonly names: number }>();
   const findLastNames = async () => {

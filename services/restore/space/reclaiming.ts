@@ -48,7 +48,8 @@ export class Reclaiming {
   }
 
   async expect(drops: Items<Drop>): Promise<void> {
-    // A dry run needs no maps: it logs drops in plan order, so the logged count shows where to resume.
+    // A dry run does not need `live` and `stored`. It logs all drops in plan order (`noteAll`), so after a crash the
+    // number of logged drops shows where to resume.
     if (this.recorder.job.request.dryRun) return;
     using sorted = await this.spill.listOf(drops, (one, other) => byText(one.path, other.path));
     for await (const drop of sorted) await this.pendingOf(drop).set(keyOf(drop), drop);
@@ -89,7 +90,9 @@ export class Reclaiming {
   }
 
   /**
-   * Splits steps outside transactions into batches that fit. Each such step stores its file twice until a compaction.
+   * Splits steps that run outside transactions into batches that fit the free space, and frees space before each batch.
+   * Such a step counts double, because it writes its file both to the live tree and to the history, until the next
+   * compaction.
    */
   async *batchesOf(wave: readonly IndexedStep[]): AsyncGenerator<readonly IndexedStep[]> {
     if (wave[0]?.[1].roomBytes === undefined) return yield wave;

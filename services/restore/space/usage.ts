@@ -30,8 +30,8 @@ export class PeakUsage {
   /** The sum of what each step needs while it runs. */
   total = 0;
   /**
-   * The net use of the early deletions (`AHEAD_RUN`). They and the steps before them need no space, so they add no
-   * peak.
+   * The net use of the deletions that run before all phases to free space (`AHEAD_RUN`). They need no space while they
+   * run, so only their sum matters: it shifts the level at which the other steps start.
    */
   private aheadSum = 0;
   private earlier = EMPTY;
@@ -57,7 +57,8 @@ export class PeakUsage {
     }
     const during = this.meter.during(cost);
     this.total += during;
-    // A step that needs no space, such as a deletion that saves nothing, works on a full volume (I20) and adds no peak.
+    // A step that needs no space, such as a deletion of a file that is already backed up, works even on a full volume
+    // (I20). So it does not count towards the peak.
     this.runs[run % RANKS] = joined(this.runs[run % RANKS]!, { sum, peak: during > 0 ? during : EMPTY.peak });
   }
 }

@@ -151,8 +151,9 @@ export class ExportPlan {
   }
 
   /**
-   * Marks a live file that the service may not read as unknown. This must happen before the archive's size is
-   * announced.
+   * Tests whether the service may read a live file that is to be exported, and marks its state as unknown if not.
+   * Finding out while writing the archive would be too late to omit the file, since the client is told the archive's
+   * size first.
    */
   private async ifReadable(found: PastPath): Promise<PastPath> {
     const { path, held } = found;
@@ -199,7 +200,9 @@ export class ExportPlan {
 }
 
 function foundOf({ live, revision }: PastPath, source: SourceRevision): Found {
-  // A hard link cannot be sized yet: only the first link in the archive carries the content.
+  // Compute the entry's size in the archive now if its record is at hand, which saves reading the record again. That is
+  // not possible for a hard link: only the first link in the archive carries the content, and the order is not known
+  // yet.
   const isSized = revision?.content && revision.revision === source.revision && !source.hardLinkId;
   const archivedBytes = isSized ? archivedBytesOf(storedEntry(revision)) : undefined;
   return { operation: source.operation ?? live?.operation, archivedBytes };

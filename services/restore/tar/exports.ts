@@ -81,9 +81,9 @@ export class Exports {
       for (const each of window) sizeBytes += each.archivedBytes;
       await all.pushAll(window);
     }
-    // Check that a live file still takes the size that was measured, since the archive's total is already announced. An
-    // attribute change can alter the header's size, and the ctime check misses it if it falls within the same clock
-    // tick.
+    // The client is told the archive's size in advance, so fail if a live file no longer takes the measured size.
+    // `liveFile` detects most changes by the ctime. But it misses an attribute change within the same clock tick, and
+    // attributes affect the size of the tar header.
     const ready = (found: WrittenEntry, { planned, archivedBytes }: Member): Promise<WrittenEntry> => {
       const entry = renamed(found);
       if (planned.from === "live" && archivedBytesOf(entry) !== archivedBytes)

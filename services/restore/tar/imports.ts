@@ -72,7 +72,8 @@ export class Imports implements Archives {
     for (const id of (await volume.list(volume.control(DIRECTORY))) ?? [])
       if (isOperationId(id) && !(await isMember(volume, partsOf(id).incarnation))) left.add(`${DIRECTORY}/${id}`);
     if (left.size === 0) return;
-    // List all jobs, not only the active ones: the marker file of an active job may be lost.
+    // Keep the spools of unfinished jobs. Check the status of every job: the cheaper list of active jobs relies on
+    // marker files, and a lost marker would make this delete a spool that is still needed.
     for await (const { job, status } of restores.list("", false, () => true))
       if (!hasEnded(status)) left.delete(job.request.archive?.name ?? "");
     for (const name of left) await this.discard(name);

@@ -32,8 +32,8 @@ interface Taken {
 export class Reception {
   readonly warnings = new Warnings();
   /**
-   * An imported path that version 0.3.0 would not accept, if there is one. The volume's format must then allow such
-   * names.
+   * One of the imported paths that version 0.3.0 cannot handle, if there are any. If it is set, the caller must enable
+   * the storage format feature for such names before the import starts.
    */
   newName: FilePath | undefined;
   /** The accepted entries by path. If a path occurs several times, as after `tar --append`, the last entry wins. */

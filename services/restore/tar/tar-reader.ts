@@ -26,8 +26,8 @@ import { isSparse, readSparseMap, withHoles } from "./sparse.js";
 /** The limit for all extended headers of one entry, and separately for the global headers of an archive. */
 const EXTENDED_BYTES_MAX = 1024 * 1024;
 /**
- * The uid or gid -1, as an unsigned number. chown(2) reads it as "no change", so with tar the file belongs to whoever
- * unpacks it.
+ * The uid or gid -1, as an unsigned number. It means "no particular owner", since chown(2) ignores it. It is the
+ * largest id that this reader accepts, and is read as 0.
  */
 const NO_ID = 2 ** 32 - 1;
 /** Tar's default record size, in multiples of which it writes. */
@@ -241,7 +241,8 @@ function entryOf(header: Header, records: PaxRecords, reader: ByteReader): Omit<
   // long file name that was truncated for the header may end in a slash, too. So decide by the full path.
   const isTruncatedName = header.typeKey === "5" && header.block?.[TYPE_AT] !== DIRECTORY_FLAG && !path.endsWith("/");
   const type = isTruncatedName ? "file" : kind === "file" && path.endsWith("/") ? "directory" : kind;
-  // Tar reads no content for directories, links and devices, whatever size they have. `D` has a list of names.
+  // As in GNU tar, no data follows the header of a directory, link or device, whatever its size field says. Data does
+  // follow a file, and any type outside 0 to 7. For example, type `D` is followed by the names in the directory.
   const hasContent = type === "file" || !/^[0-7]$/.test(header.typeKey);
   const [, digest] = DIGEST_COMMENT.exec(text("comment") ?? "") ?? [];
   const xattrs = [...records].flatMap(([key, value]) =>
@@ -272,8 +273,9 @@ function entryOf(header: Header, records: PaxRecords, reader: ByteReader): Omit<
 }
 
 /**
- * Converts a name to text, escaping invalid UTF-8. That is too slow for a very long name, so there invalid bytes become
- * NUL, which path validation rejects.
+ * Converts a name to text with `spelled`, which escapes bytes that are not UTF-8. That would be too slow for a name
+ * above SPELLED_BYTES_MAX. In such a name, invalid bytes are replaced by NUL instead, so that validation rejects the
+ * path later.
  */
 const spelledUpToLimit = (path: Uint8Array): string =>
   path.length > SPELLED_BYTES_MAX ? Buffer.from(path).toString().replaceAll("\ufffd", "\0") : spelled(path);

@@ -47,8 +47,10 @@ export function archivedBytesOf(entry: WrittenEntry): number {
  * Writes an archive in the pax format, as a stream of chunks.
  *
  * If the stream breaks off, the receiver must notice. But GNU tar accepts an archive that stops between two entries. So
- * every chunk but the last ends inside a content or an extended header, where all tar programs report truncation. This
- * also withholds the last byte of a content until its digest has been verified (I9).
+ * every chunk but the last ends inside a content or an extended header, where all tar programs report truncation.
+ *
+ * As a result, the end of a content is sent only after `entry.read` has finished, which is when it checks the digest.
+ * So a corrupt file never arrives complete (I9).
  */
 export async function* writeTar(batches: AsyncIterable<readonly WrittenEntry[]>): AsyncGenerator<Uint8Array> {
   const held: Uint8Array[] = [];
