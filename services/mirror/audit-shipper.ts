@@ -52,8 +52,8 @@ export class AuditShipper {
   }
 
   /**
-   * Uploads the unsent tails of all chains. They go together because a seal refers to entries of other chains, and
-   * verification fails if those entries are missing.
+   * Uploads the unsent tails of all chains, even those that contain only seals. A seal refers to entries of other
+   * chains, so verifying the mirror's audit trail would fail if only some chains were uploaded.
    */
   async ship(signal: AbortSignal): Promise<void> {
     this.shipped ??= await this.listShipped(signal);
@@ -80,8 +80,9 @@ export class AuditShipper {
   }
 
   /**
-   * Returns how many bytes of each segment the mirror has. Another program's object may be named like a piece, so the
-   * last piece of a segment is read back before more are added after it.
+   * Returns how many bytes of each segment the mirror has, according to the names of the pieces. Another program could
+   * have stored an object under such a name. So before a segment is continued, its last piece is downloaded and
+   * verified.
    */
   private async listShipped(signal: AbortSignal): Promise<Map<string, number>> {
     const { volume, store, reader } = this.dependencies;

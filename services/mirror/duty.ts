@@ -14,7 +14,8 @@ const ShipperNote = z.object({
   /** When the replica in `shipper` became the shipper. */
   takenMs: z.number(),
   /**
-   * When a replica first used this mirror, or last found it emptied. Without `wholeMs`, the lag is measured from here.
+   * When a replica first used this mirror, or last found it emptied. Until the first complete upload sets `wholeMs`,
+   * the mirror's lag behind the volume is measured from this time.
    */
   sinceMs: z.number(),
   /** All changes that were acknowledged before this time are in the mirror. */
@@ -31,7 +32,10 @@ const ShipperNote = z.object({
 });
 export type ShipperNote = z.infer<typeof ShipperNote>;
 
-/** Reads and writes the status file, which also names the elected replica (scheduler/duty.ts). */
+/**
+ * Reads and writes the status file. The election of the shipper (scheduler/duty.ts) uses the file's field `shipper` to
+ * record the winner.
+ */
 export class NoteFile {
   private readonly files: ExpendableFiles;
   private readonly name: string;

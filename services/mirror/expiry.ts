@@ -25,15 +25,14 @@ export const NOTHING_EXPIRED: ExpiryCounts = { states: 0, files: 0, sizeBytes: 0
  * Garbage-collects the mirror: old states (mirrored manifests), the files that only they need, and old audit segments.
  *
  * Invariant: every remaining state keeps all its files. States are removed first, and if the store refuses that, no
- * file is removed.
+ * file is removed. A file's name begins with the manifest generation G in which it was written, and the file can only
+ * be added to the manifest in generation G + 1. So if the oldest kept state is newer than G and does not list the file,
+ * no later state lists it either, and the file can be removed. Each step may therefore be interrupted, and may run
+ * concurrently with an upload.
  *
- * A file's name begins with the manifest generation G in which it was written, and the file can only be added to the
- * manifest in generation G + 1. So if the oldest kept state is newer than G and does not list the file, no later state
- * lists it either. Each step may therefore be interrupted, and may run concurrently with an upload.
- *
- * The invariant has two exceptions, both for states between the oldest and the newest. Such a state may lose an old
- * pack that a repair had added again. And if the state was already incomplete when it was uploaded, a manual prune may
- * remove more of its files.
+ * Only the oldest and the newest kept state are read, so a state between them can lose files in two cases. First, a
+ * repair may have added an old pack to that state, against the rule above. Second, the state may have been incomplete
+ * when it was uploaded; a manual prune may then remove more of its files.
  */
 export class Expiry {
   constructor(private readonly dependencies: MirrorDependencies) {}
@@ -49,8 +48,9 @@ export class Expiry {
   /**
    * Removes old states and their files. The state that was current at `sinceMs` is kept, and so are all later states.
    *
-   * Given `present`, the volume's current manifest, it also removes files that failed uploads have left and that the
-   * volume has since replaced. The caller must ensure that no replica is still shipping an older manifest.
+   * If `present`, the volume's current manifest, is given, the leftovers of failed uploads are removed too, unless
+   * `present` lists them. The caller must then ensure that no replica is still uploading an older manifest, whose files
+   * would look like such leftovers.
    */
   async removeStates(sinceMs: number, signal: AbortSignal, present?: Manifest): Promise<ExpiryCounts> {
     const { reader, store, sealer } = this.dependencies;

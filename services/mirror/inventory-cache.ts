@@ -4,7 +4,7 @@ import { holds, type Inventory, isOutOfReach } from "./reader.js";
 import { filesOf, type MirrorFile, type MirrorState } from "./state.js";
 import { MirrorFileDeniedError, MirrorStoreError, type StoredFile } from "./stores/store.js";
 
-/** How many mirror files each periodic upload round checks with `stat`. Later rounds check the remaining files. */
+/** The most mirror files that one periodic upload round checks with `stat`. The rounds rotate through all files. */
 const CHECKED_MAX = 64;
 const CHECKS_PARALLEL = 8;
 
@@ -30,7 +30,10 @@ export class InventoryCache {
   private inventory: Inventory = new Map();
   /** For each key: the tag that the file had when it was known to be intact. `forget` does not clear this map. */
   private readonly tags = new Map<string, string>();
-  /** By key: the value of `checks` when the file was last checked with `stat`. */
+  /**
+   * For each file key: the number of the round in which the file was last checked with `stat`. `checks` counts the
+   * rounds.
+   */
   private asked = new Map<string, number>();
   private checks = 0;
 
@@ -58,7 +61,10 @@ export class InventoryCache {
     return filesOf(state).flatMap(({ key }) => (this.inventory.get(key)?.isArchived ? key : []));
   }
 
-  /** Lists the whole mirror. The files of the state `newest` are trusted if they were stored no later than it. */
+  /**
+   * Lists the whole mirror. A file of the state `newest` is trusted without a download if it was stored no later than
+   * that state. Files are uploaded before their state, so a later time suggests an overwrite.
+   */
   async list(newest: MirrorState | undefined, signal: AbortSignal): Promise<void> {
     const { reader, store } = this.dependencies;
     const inventory = await reader.inventory(signal);

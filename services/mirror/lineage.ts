@@ -107,7 +107,8 @@ export class MirrorLineage {
     try {
       await this.newest(before, signal, name.key);
     } catch (error) {
-      // A failed delete is safe: the volume that does not own the newest state is refused at its next upload.
+      // Ignore a failed delete. Both volumes' states then stay, but only one is the newest. The other volume has no
+      // intent record for that state, and so is refused at its next upload.
       if (error instanceof MirrorRefusedError)
         await this.dependencies.store.remove(name.key, signal).catch(() => undefined);
       throw error;
@@ -116,8 +117,8 @@ export class MirrorLineage {
   }
 
   /**
-   * Whether a later manifest than this state's has an intent record. If so, another replica may be pruning the mirror,
-   * and may remove files that this state needs.
+   * Whether a later manifest than this state's has an intent record. A prune (the removal of all older states) writes
+   * such a record before it deletes files. So if there is one, files that this state needs may be gone.
    */
   async isOvertaken({ epoch }: StateName): Promise<boolean> {
     const { archive, locationId } = this.dependencies;
@@ -125,19 +126,24 @@ export class MirrorLineage {
       ({ location, manifestName }) => location === locationId && numberOf(manifestName) > epoch,
     );
     if (later.length === 0) return false;
-    // Ignore records ahead of the current manifest: they are left over if `history/` was restored from a backup.
+    // Ignore intent records whose epoch is above that of the current manifest. No running replica can have written
+    // them; they are left over from before `history/` was restored from a backup.
     const present = numberOf((await archive.manifests.current()).name);
     return later.some(({ manifestName }) => numberOf(manifestName) <= present);
   }
 
-  /** Call this before uploading a manifest, and before a prune removes files that only earlier manifests list. */
+  /**
+   * Durably writes the intent record for a manifest. Call this before uploading that manifest. A prune calls it too, so
+   * that uploads of earlier manifests stop (see `isOvertaken`).
+   */
   async recordIntent(manifestName: string): Promise<void> {
     await writeIntent(this.dependencies.volume, this.dependencies.locationId, manifestName);
   }
 
   /**
-   * After an upload, deletes the intent records from `before` up to, but excluding, the new state. Older records stay.
-   * The upload may have gone to an empty mount point, and an older record is needed once the real mirror is mounted.
+   * After an upload, deletes the intent records from the mirror's previous state (`before`) up to, but excluding, the
+   * new state. Older records stay, because the recent uploads may have gone into the bare mount point of an unmounted
+   * mirror. Once the real mirror is mounted again, its newest state is an older one, and must still have its record.
    */
   private async arrived({ epoch }: StateName, before: StateName): Promise<void> {
     const { volume, locationId } = this.dependencies;
@@ -160,10 +166,12 @@ export class MirrorLineage {
   }
 
   /**
-   * Whether the mirror was rolled back to the state `name`. That is assumed if all intent records for this mirror are
-   * later than the state, both by epoch and by time. The two comparisons rule out diverged volumes. If this volume is
-   * an old copy, it still has a record with an earlier epoch. If another copy has uploaded the state since, the state
-   * is younger than this volume's records.
+   * Whether the mirror was rolled back to `name`, an earlier state of this volume. That is assumed if all intent
+   * records for this mirror are later than the state, both by epoch and by time.
+   *
+   * The comparisons rule out a state from a diverged copy of the volume. If this volume is an old backup, it still has
+   * a record with an epoch below the state's. If a copy has uploaded the state after this volume's last upload, the
+   * state's time is later than the records.
    */
   private async wasPassed(name: StateName): Promise<boolean> {
     const { volume, locationId } = this.dependencies;

@@ -26,8 +26,8 @@ const RETRY_MS = 1_000;
 /** After failures for this many times `mirrorMs`, a replica that can reach the mirror may take over. */
 const HANDOVER_FACTOR = 3;
 /**
- * The upload attempts of a prune. On a full mirror each attempt frees space: the state may fit only at the second
- * attempt, and the audit trail only at the third.
+ * The most upload attempts of `prune`. On a full mirror, `prune` deletes old data after each failed attempt. The new
+ * state may then fit at the second attempt, and the audit trail at the third, once the previous state is deleted too.
  */
 const PRUNE_ATTEMPTS_MAX = 3;
 
@@ -189,8 +189,8 @@ export class Mirror {
         // The mirror may be full, so remove old states before retrying. First check that the mirror is this volume's.
         await this.shipper.lineage.newest(undefined, signal);
         const { name, manifest } = await archive.manifests.durable();
-        // No round may upload an earlier manifest, whose files are about to be removed. Wait for this replica's rounds.
-        // Those of other replicas stop when they see the intent record (lineage.ts) written next.
+        // The removal below deletes files of earlier manifests, so no round may still be uploading one. Wait for this
+        // replica's rounds to end. Then `recordIntent` writes a file that makes such rounds of other replicas stop.
         await abandoning(this.rounds, signal);
         const isOffered = await this.shipper.lineage.recordIntent(name).then(
           () => true,
@@ -242,7 +242,7 @@ export class Mirror {
 
   private async follow(): Promise<void> {
     const found = this.term ? undefined : await this.notes.read();
-    // This replica may have become the shipper during the read.
+    // Check `term` again: if this replica became the shipper during the read, its own status is newer than the file's.
     if (found && !this.term) this.note = found;
   }
 
@@ -304,7 +304,7 @@ export class Mirror {
     this.shipping = currentTask();
     this.dueMs.round = performance.now() + limits.mirrorMs / 2;
     const isExpiryDue = !this.expiring && Math.abs(Date.now() - this.note.expiryMs) >= this.expiryEveryMs;
-    // Drop the caches, to notice leftovers of a failed put, lost audit pieces, and packs repaired on the volume.
+    // `forget` drops the cached listing of the mirror, which a failed upload or another program may have made stale.
     const hasFailed = this.failures > 0 && !this.isProblemLasting;
     if (this.busy.callers > 0 || isExpiryDue || hasFailed) shipper.forget();
     try {
@@ -342,7 +342,8 @@ export class Mirror {
   private async publish(changes: Partial<ShipperNote>): Promise<void> {
     const { pendingBytes, newest } = this.shipper;
     this.note = { ...this.note, ...changes, pendingBytes, ...(newest && { stateMs: newest.name.timeMs }) };
-    // Do not overwrite the status file of a replica that has taken over, unless a caller is waiting here.
+    // Do not overwrite the status file of a replica that has taken over. The exception is a caller in `wait`, for whom
+    // this replica keeps the shipper's role.
     if (
       this.term &&
       (this.busy.callers > 0 || !(await isLivingRival(this.dependencies, (await this.notes.read())?.shipper)))

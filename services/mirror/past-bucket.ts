@@ -25,7 +25,7 @@ export interface LateState {
  */
 export class PastBucket implements MirrorSource {
   readonly url: string;
-  /** By key: how many versions were skipped as unusable. */
+  /** For each key: the index of the version that `get` reads. `passOver` advances it when a version proves unusable. */
   private readonly passed = new Map<string, number>();
 
   private constructor(
@@ -54,8 +54,8 @@ export class PastBucket implements MirrorSource {
     const isCopy = arrivals.every(({ storedMs }) => storedMs > timeMs);
     const untilMs = isCopy ? Number.POSITIVE_INFINITY : timeMs;
     const lastMs = arrivals.reduce((last, { storedMs }) => (storedMs > timeMs ? last : Math.max(last, storedMs)), 0);
-    // Hide keys that were deleted before `lastMs`, the last upload of a state up to the target time. Such keys expired
-    // normally, or belong to an earlier volume.
+    // Hide keys that were deleted before `lastMs`, the last upload of a state up to the target time. The mirror was
+    // still working then, so such a deletion was no attack: the key had expired, or belonged to an earlier volume.
     const isKept = (history: StoredVersion[]) => !history.findLast(({ storedMs }) => storedMs < lastMs)?.isDeletion;
     const files: Histories = new Map();
     const add = (versions: StoredVersion[]): void => {
@@ -113,9 +113,9 @@ async function historiesIn(store: MirrorStore, directory: string): Promise<Histo
 }
 
 /**
- * Selects the visible pieces (uploaded byte ranges) of the audit trail's files. Pieces from after `untilMs` are
- * included, because they show what was lost and who did it. But such a piece may only extend a file. If it overlaps
- * bytes that were uploaded by `untilMs`, it could be a forgery, and is dropped.
+ * Selects the visible pieces (uploaded byte ranges) of the audit trail's files. Pieces uploaded after `untilMs` are
+ * included, because they record the calls that the rebuild loses, and their callers. But such a piece may only extend a
+ * file. If it overlaps bytes that were uploaded by `untilMs`, it could be a forgery, and is dropped.
  */
 function trailOf(histories: readonly StoredVersion[][], untilMs: number): StoredVersion[][] {
   const pieces = histories.flatMap((history) => {

@@ -63,7 +63,10 @@ interface FetchOptions {
  * they list, and the audit trail. Each method may throw MirrorStoreError.
  */
 export class MirrorReader {
-  /** The keys of foreign objects that are named like states. `names` leaves them out. */
+  /**
+   * The keys of objects that another program has stored under names that look like states. `MirrorLineage` adds them,
+   * and `names` leaves them out.
+   */
   readonly foreign = new Set<string>();
 
   constructor(
@@ -203,7 +206,9 @@ export class MirrorReader {
     }
   }
 
-  /** The whole content of a state or of a piece of the audit trail. */
+  /**
+   * Downloads, decodes and verifies a file in the format of sealed.ts, such as a state or a piece of the audit trail.
+   */
   unseal(key: string, signal?: AbortSignal): Promise<Buffer> {
     return this.fromAnyVersion(key, async () => {
       const parts: Uint8Array[] = [];

@@ -52,7 +52,8 @@ export class RepairFetcher {
   async fetch(file: MirrorFile, operation: OperationId, signal?: AbortSignal): Promise<boolean> {
     const { volume } = this.packs;
     try {
-      // If this replica dies here, the cleanup of dead replicas removes the temporary file.
+      // Download to a temporary file in `fenced/`, named after this replica's operation. If the replica dies during the
+      // download, the cleanup of dead replicas finds the file there and removes it.
       await orFromReserve(() =>
         this.reader.fetch(file, volume, inHistory(volume, `fenced/${operation}.fetched`), { signal }),
       );

@@ -45,7 +45,8 @@ export class MirrorRepair {
     for (const pack of packs) {
       if (!this.steps.readsContents && (await this.hasRecords(pack))) continue;
       const [first, ...others] = await this.fetching.brokenOf(pack);
-      // A pack's object files can be listed only once the pack itself is intact.
+      // If the pack itself was broken, `brokenOf` could not list the object files that it references (`looseBytes`). So
+      // call `brokenOf` again after the pack is fetched.
       const isBack = first && (await this.fetch(first)) && !first.isObject && pack.looseBytes;
       for (const file of isBack ? await this.fetching.brokenOf(pack) : others)
         if (file.isObject) await this.fetch(file);
@@ -88,7 +89,10 @@ export class MirrorRepair {
     });
   }
 
-  /** Verifies the mirror's copy first, so that the report never announces a fetch that cannot succeed. */
+  /**
+   * Fetches one file as a step of the repair. Returns false if the mirror has no intact copy. The copy is verified
+   * before the step is printed, so that even a dry run announces only fetches that can succeed.
+   */
   private async fetch(file: MirrorFile): Promise<boolean> {
     try {
       for await (const _chunk of this.reader.read(file));
@@ -108,7 +112,8 @@ export class MirrorRepair {
       for (const block of file.blocks) if (block.kind !== BlockKind.contents) await file.check(block);
       return true;
     } catch (error) {
-      // Other errors, such as a missing encryption key, are not solved by a fetch. A later phase reports them.
+      // Returning true skips the fetch. Do so for errors other than damage, such as a missing encryption key, which a
+      // fetch cannot solve. A later phase of the repair reports them.
       return !isPackDamage(error) && !isUnreadable(error);
     }
   }

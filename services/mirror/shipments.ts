@@ -17,7 +17,11 @@ export type Shipment = Pick<MirrorState, "manifestName" | "manifest" | "schedule
 export class Shipments {
   constructor(private readonly parts: MirroredParts) {}
 
-  /** The current manifest, if all journal records are packed. It writes nothing, so an idle volume stays idle. */
+  /**
+   * Returns the current manifest as a shipment if it already has all changes, meaning that no journal has unpacked
+   * records. Otherwise returns undefined, and the caller must use `take`. Unlike `take`, this writes nothing to the
+   * volume.
+   */
   async present(): Promise<Shipment | undefined> {
     const { volume, archive, journals } = this.parts;
     const timeMs = await this.nowMs();
@@ -25,7 +29,8 @@ export class Shipments {
     if (!allows(current.manifest, "headTables") || !current.manifest.heads) return undefined;
     for (const incarnation of (await namesIn(volume, "journal")).filter(isIncarnationId))
       for await (const _record of journals.scan(incarnation, archive.markOf(incarnation))) return undefined;
-    // The scan skips records that were packed meanwhile, so check that no compaction has committed.
+    // A compaction during the scan could have made the journals look empty, although `current` lacks their records. So
+    // use `current` only if the manifest generation is unchanged.
     const isSame = (await archive.manifests.current()).manifest.generation === current.manifest.generation;
     return isSame ? await this.shipmentOf(current, timeMs) : undefined;
   }
@@ -39,8 +44,8 @@ export class Shipments {
     await history.snapshotting.cuts.take({
       compact: () => history.pack(signal),
       use: (manifest) => {
-        // Remember the manifest at the cut. If it is not the current one, the compare-and-swap that follows this
-        // callback fails, so a stale manifest is never shipped.
+        // Remember the manifest at the cut. `known` is a cached value, but it is safe to use: this callback runs inside
+        // a compare-and-swap of the manifest, which succeeds only if the cached manifest is still current.
         taken = history.manifests.known;
         return manifest;
       },
@@ -70,9 +75,9 @@ export class Shipments {
   }
 
   /**
-   * The timestamp for a shipment. The mirror keeps the previous shipment for a fixed period from this time, so a slow
-   * local clock would expire it too soon. The result is therefore no earlier than this replica's last heartbeat, which
-   * is dated by the file system's clock.
+   * The timestamp for a shipment: the later of the local time and this replica's last heartbeat, which the file
+   * system's clock has dated. This guards against a local clock that is behind. The mirror keeps the previous shipment
+   * for a fixed period from this timestamp, so too early a timestamp would make that shipment expire too soon.
    */
   private async nowMs(): Promise<number> {
     const { volume, incarnation } = this.parts;

@@ -32,7 +32,8 @@ import {
  */
 const ATTEMPTS_MAX = 10;
 /**
- * The bounds of the space reserved in the mirror. The minimum covers a manifest, its head tables and new audit entries.
+ * The bounds of the free space that `keepSpare` reserves in the mirror. The minimum is enough for a manifest, its head
+ * tables and new audit entries.
  */
 const SPARE_BYTES_MIN = 1024 * 1024;
 const SPARE_BYTES_MAX = 64 * SPARE_BYTES_MIN;
@@ -241,7 +242,8 @@ export class Shipper {
     );
     const name = nameState({ ...shipment, timeMs, isPartial: lost.length > 0 });
     const format = await openFormat(volume);
-    // Omit the feature for a history on a second file system, because a rebuild chooses that layout itself.
+    // Omit HISTORY_ROOT, which says that this volume keeps its history on a second file system. For a rebuilt volume,
+    // the options of the rebuild decide that.
     format.features = format.features.filter((each) => each !== HISTORY_ROOT);
     const state: MirrorState = { ...shipment, ...name, format, objects, lost };
     await this.lineage.recordIntent(name.manifestName);
@@ -252,8 +254,9 @@ export class Shipper {
     await this.lineage.confirm(name, this.newest, signal);
     await this.holdings.arrived(name.key, signal);
     this.newest = { name, state };
-    // Check again for a concurrent prune, which may have removed files of this state. A prune that announces itself
-    // (`recordIntent`) after this check is harmless, because it will see this state and keep its files.
+    // Check again whether another replica has begun a prune (a removal of old mirror data), which may have deleted
+    // files of this state. A prune that begins after this check is harmless, because it will see this state and keep
+    // its files.
     return !(await this.lineage.isOvertaken(name));
   }
 

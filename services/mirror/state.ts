@@ -40,11 +40,14 @@ export interface MirrorState extends StateName {
   readonly format: Format;
   readonly manifest: Manifest;
   readonly objects: readonly LooseObject[];
-  /** The files of the schedules of captures. `place` is a name below `.safefile/`. */
+  /**
+   * The files that define the capture schedules (periodic scans of a tree). `place` is a file name relative to
+   * `.safefile/`.
+   */
   readonly schedules: readonly { readonly place: string; readonly text: string }[];
   /**
-   * The files that list suspect snapshots: those taken during an alarm about mass damage, which has since been closed.
-   * Version 0.4.0 ignores this field.
+   * The files that list suspect snapshots, which may contain damaged data. Such a snapshot was taken while an alarm
+   * about mass deletion or damage was open, and the lists outlive the alarm. Version 0.4.0 ignores this field.
    */
   readonly suspects?: MirrorState["schedules"] | undefined;
   /** The keys of files that were damaged on the volume before they reached the mirror. */
@@ -90,7 +93,10 @@ export const fileOfObject = ({ pack, name, sizeBytes, sha256 }: LooseObject): Mi
   place: objectNameOf(name),
 });
 
-/** The name of the pack or head table that a key belongs to. The key of an object begins with that of its pack. */
+/**
+ * Returns the name of the pack or head table in a key. For an object's key, `objects/<pack>-<object>`, it returns the
+ * pack.
+ */
 export const ownerOfKey = (key: string): string => key.split(/[/-]/)[1] ?? "";
 
 export const filesOf = ({ manifest, objects }: Pick<MirrorState, "manifest" | "objects">): MirrorFile[] => [
@@ -106,7 +112,8 @@ export function stateDigestOf(state: Pick<MirrorState, "manifest" | "schedules" 
   const { manifest, schedules, suspects = [] } = state;
   const { packs, heads = [], policies, pins, snapshots = [] } = manifest;
   const files = [...packs, ...heads].map(({ name }) => name);
-  // Ignore `lastMs`: even a capture that finds no change advances it, and that should not cause an upload.
+  // Leave `lastMs`, the time of a tree's latest scan, out of the digest. Even a scan that finds no change advances it,
+  // and each new digest causes an upload.
   const captures = manifest.captures
     ?.map((tree) => ({ ...tree, states: tree.states.map((state) => ({ ...state, lastMs: 0 })) }))
     .sort((left, right) => left.states[0]!.endMs - right.states[0]!.endMs);

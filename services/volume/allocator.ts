@@ -5,10 +5,11 @@ const MIB = 1024 * 1024;
 const M_TRIM_THRESHOLD = -1;
 const M_MMAP_THRESHOLD = -3;
 /**
- * The mmap threshold of malloc (mallopt(3)). An allocation of at least this size gets its own mapping, which returns to
- * the system when it is freed. By default, glibc raises the threshold up to 32 MiB, and keeps twice that much free
- * memory in each arena. The values here are still above the size of pack blocks and zstd tables, because mapping those
- * again for each use costs 10 % more.
+ * The mmap threshold of malloc (mallopt(3)), normally and when memory is tight. An allocation of at least this size
+ * gets its own mapping, which returns to the system when it is freed.
+ *
+ * Without a fixed threshold, glibc raises it up to 32 MiB, and keeps twice that much free memory in each arena. A lower
+ * threshold than these would make malloc map pack blocks and zstd tables again for each use, which is 10 % slower.
  */
 const MAPPED_BYTES = { usual: 8 * MIB, tight: 4 * MIB };
 

@@ -23,8 +23,8 @@ const BY_NAME = ["open", "chmod", "utimes", "rename", "link", "unlink", "mkdir",
  * Revalidates the name and attribute caches of a network file system's client. Where the server invalidates those
  * caches itself, as with CephFS, the calls cost little and change nothing.
  *
- * - An NFS client trusts what it knows of a directory for up to a minute, and of a missing name as long.
- * - GlusterFS shows a file that another host has replaced or removed for a second. New names and listings are right.
+ * - An NFS client caches a directory's entries, and the absence of a name, for up to a minute.
+ * - GlusterFS still shows a file for a second after another host replaces or removes it. Listings are never stale.
  */
 export class Caches {
   /** Whether names are cached as long as their directory seems unchanged, as NFS does. */
@@ -118,8 +118,8 @@ async function askFor(directory: string): Promise<void> {
 }
 
 /**
- * Refreshes the attributes that GlusterFS caches for a second. The reply to an fsync carries the current ones, and a
- * read-only descriptor has nothing to flush.
+ * Refreshes the attributes that GlusterFS caches for a second. It uses an fsync, because the server's reply carries the
+ * current attributes. The fsync is cheap, since the file is opened read-only.
  */
 async function askForAttributes(path: string): Promise<void> {
   const fd = await pool.open(path, OPEN_PLAIN).catch(() => undefined);

@@ -6,7 +6,7 @@ import type { Direction, FileOwner, Inspected, Stat, StatAndBytes, Surveyed } fr
 /** The content and the attributes that `FileCalls.fill` writes to an empty file. */
 export interface FileFill {
   readonly bytes: Uint8Array;
-  /** Set as far as this process has the right to. */
+  /** The owner to set. If this process may not change the owner or the group, that part is skipped without an error. */
   readonly owner: FileOwner | undefined;
   readonly mode: number;
   readonly mtimeNs: bigint;
@@ -44,15 +44,15 @@ export interface FileCalls {
   write(fd: number, bytes: Uint8Array, position: number): Promise<number>;
   /** Writes a file's dirty pages back, and waits for them. */
   writeBack(fd: number): Promise<void>;
-  /** In one call: write, the start of a write-back, fchown, fchmod, futimens and inspect. */
+  /** Writes the content, starts its write-back, and sets the owner, mode and mtime. Returns the result of `inspect`. */
   fill(fd: number, filling: FileFill): Promise<Inspected>;
   /** Opens the directory `path`, stats `name` in it, and closes the directory. Undefined if the open failed. */
   statBeneath(root: number, path: string, name: string): Promise<{ readonly stat: Stat | undefined } | undefined>;
   /** As `statBeneath`, but the directory stays open. */
   findBeneath(root: number, path: string, name: string): Promise<StatInDirectory | undefined>;
   /**
-   * Stats many paths, and lists many store directories (`Volume.survey`). Empty where this is no faster than the single
-   * calls.
+   * Stats `paths`, and lists the directories `lists` in `.safefile` (see `Volume.survey`). An implementation that
+   * cannot batch these calls returns an empty array.
    */
   survey(
     root: number,
@@ -60,20 +60,21 @@ export interface FileCalls {
     paths: readonly FilePath[],
     lists: readonly string[],
   ): Promise<(Surveyed | undefined)[]>;
-  /** Lists many store directories (`Volume.listAll`). Empty where this is no faster than the single calls. */
+  /** Lists many directories in `.safefile`. An implementation that cannot batch these calls returns an empty array. */
   listAll(control: number, names: readonly string[]): Promise<(string[] | undefined)[]>;
   /**
-   * Stats a file and reads its first bytes. Undefined when a call failed, or where this is no faster than the single
+   * Stats a file and reads its first bytes. Undefined after a failure, or if the implementation cannot batch these
    * calls.
    */
   statAndRead(root: number, path: string, bytesMax: number): Promise<StatAndBytes | undefined>;
   /**
-   * As `statBeneath`; for a plain file also its digest, and whether it has extended attributes. Undefined also where
-   * the caller has to make the single calls.
+   * Like `statBeneath`, but for a plain file it also returns the digest, and whether the file has extended attributes.
+   * Undefined means that the caller must fall back to the single calls.
    */
   examineBeneath(root: number, path: string, name: string, sizeBytes: number): Promise<ExaminedEntry | undefined>;
   /**
-   * The owner and ACLs of a directory. Undefined when a call failed, or where this is no faster than the single calls.
+   * Reads the owner and ACLs of a directory. Undefined after a failure, or if the implementation cannot batch these
+   * calls.
    */
   rightsBeneath(root: number, path: string): Promise<DirectoryRights | undefined>;
   /** True if the permission check `Volume.dryRun` would pass. False proves nothing: the caller must run that check. */
@@ -91,7 +92,7 @@ export interface FileCalls {
   fchown(fd: number, uid: number, gid: number): Promise<void>;
   /** Sets the access time and the modification time. */
   futimens(fd: number, timeNs: bigint): Promise<void>;
-  /** In seconds. */
+  /** Sets the access time and the modification time, both in seconds since the Unix epoch. */
   utimes(path: string, accessed: number, modified: number): Promise<void>;
   rename(source: string, target: string): Promise<void>;
   link(source: string, target: string): Promise<void>;

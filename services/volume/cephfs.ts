@@ -34,8 +34,9 @@ export const cephCalls: FileCalls = {
     await writeContent(fd, bytes);
     const inspected = await pool.inspect(fd, bytes.length);
     const writtenMs = Number(inspected.stat.mtimeNs / 1_000_000n);
-    // Keep the mtime that the write has set only if it is not before the requested one. The request may be ahead of
-    // this host's clock if the previous change came from another replica, and a path's mtime must never go back.
+    // Keep the mtime that the write has set only if it lies between the requested mtime and now. The caller requests a
+    // time after the file's previous mtime, which may come from a replica whose clock is ahead. Keeping an earlier time
+    // could make the path's mtime go backwards.
     if (writtenMs >= Number(mtimeNs / 1_000_000n) && writtenMs <= Date.now())
       return await setModeAndOwner(fd, filling, inspected);
     await pool.futimens(fd, mtimeNs);

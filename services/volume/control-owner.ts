@@ -27,7 +27,7 @@ export async function asControlOwner(directory: string): Promise<[string, ...str
   const setpriv = SETPRIV.find(existsSync);
   if (!owner || owner.uid === 0 || !setpriv) return undefined;
   const user = [`--reuid=${owner.uid}`, `--regid=${owner.gid}`];
-  // Without the secure bit, access(2) ignores the capabilities.
+  // Set the securebit `no_setuid_fixup`. Without it, access(2) ignores the capabilities of a user other than root.
   const powers = ["--securebits=+no_setuid_fixup", `--inh-caps=${POWERS}`, `--ambient-caps=${POWERS}`];
   // Try each variant, and use the first that works. `--init-groups` fails for a user without a name. Both variants fail
   // in a container that withholds one of the capabilities.
@@ -38,9 +38,9 @@ export async function asControlOwner(directory: string): Promise<[string, ...str
 }
 
 /**
- * Recursively chowns `.safefile` and the history root. The new owner is the user other than root who owns one of the
- * two, or else the owner of `directory`. Returns the new uid. Does nothing and returns undefined if the new owner would
- * be root, or if this process is not root.
+ * Recursively chowns `.safefile` and `historyRoot` (the history on a second file system), and returns the new uid. If
+ * either already belongs to a user other than root, that user becomes the owner. Otherwise the owner of `directory`
+ * does. Does nothing and returns undefined if the new owner would be root, or if this process is not root.
  */
 export async function giveControlAway(directory: string, historyRoot?: string): Promise<number | undefined> {
   const roots = [path.resolve(directory, CONTROL), ...(historyRoot ? [await realpath(historyRoot)] : [])];

@@ -10,7 +10,10 @@ export function deniedAt(path: string, error: unknown): unknown {
   return error;
 }
 
-/** `deniedAt`, for `Promise.catch`. `path` is undefined for files below `.safefile/`. */
+/**
+ * Returns a handler for `Promise.catch` that applies `deniedAt` and rethrows. For a file below `.safefile/`, pass
+ * undefined: the error is then rethrown unchanged.
+ */
 export const naming =
   (path: string | undefined) =>
   (error: unknown): never => {

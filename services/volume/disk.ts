@@ -31,7 +31,10 @@ export interface Disk<File extends DiskFile = DiskFile, Live extends DiskLive = 
   create(name: Name, mode: number): Soon<File>;
   createWith(name: Name, content: string, sync: boolean): Soon<void>;
   readSmall(name: Name): Soon<string | undefined>;
-  /** Not available on the worker thread. Only retries need it, and a job never retries. */
+  /**
+   * Opens an existing file for writing. It is used only to complete a file that an interrupted attempt has left empty.
+   * The implementation on the worker thread omits it.
+   */
   openWrite?(name: Name): Promise<Handle>;
   rename(source: Name, target: Name): Soon<void>;
   link(source: Name, target: Name): Soon<void>;

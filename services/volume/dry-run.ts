@@ -73,7 +73,8 @@ export async function oncePerVerdictKey(
 ): Promise<void> {
   const key = `${verdictKeyOf(direction, await extendedStatOf(root, path))} ${parentOf(path)}`;
   const known = verdicts.get(key);
-  // Do not reuse a cached failure: the error must name this path, and may have come from a stale cache entry.
+  // Reuse only a success. After a cached failure, run the check again: the error must name this path, and its cause may
+  // have been temporary.
   if (known) return await known.catch(judge);
   verdicts.set(key, judge());
   await verdicts.get(key);

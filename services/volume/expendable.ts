@@ -7,9 +7,10 @@ import { succeeded, unless, type Volume } from "./volume.js";
 const call = <T>(make: () => Promise<T>): Promise<T> => untilFresh(() => stallDetector.watch(make()));
 
 /**
- * A directory below `.safefile/` for best-effort files, which are never fsynced. This class writes through node:fs,
- * because a failed close of the volume's own `Handle` stops the replica. A full network volume reports ENOSPC at the
- * close, and these files are not worth a stop.
+ * A directory below `.safefile/` for files that may be lost without harm, and are never fsynced.
+ *
+ * This class writes through node:fs rather than `Volume`. A full network volume reports ENOSPC when a file is closed.
+ * `Volume` treats a failed close as lost data and stops the replica, which would be excessive for these files.
  */
 export class ExpendableFiles {
   private readonly at: string;

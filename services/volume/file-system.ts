@@ -3,13 +3,13 @@ import { statfs } from "./pool.js";
 import type { Volume } from "./volume.js";
 
 export interface FileSystem {
-  /** As the kernel names it, such as "ext4" or "nfs4"; empty when it does not tell. */
+  /** The kernel's name for the type, such as "ext4" or "nfs4". Empty if the mount is not listed in mountinfo. */
   readonly type: string;
   readonly isReadOnly: boolean;
   readonly sizeBytes: number;
   /** The free space that is available to an unprivileged process. */
   readonly freeBytes: number;
-  /** The file system of the history root, if the volume has one. */
+  /** The second file system, if the volume keeps its history apart from the live files (setting `historyRoot`). */
   readonly history?: FileSystem;
 }
 

@@ -23,8 +23,9 @@ const listAll = async (volume: Volume, { at }: Name): Promise<string[]> =>
   (await unless(["ENOTDIR", "ESTALE"], volume.list({ at }))) ?? [];
 
 /**
- * Removes a directory by `remove`. If only foreign entries are left in it, they move to `found/` first: the commit
- * protocol would mistake a leftover directory for an unfinished operation.
+ * Removes `directory` by calling `remove`. If that fails because only foreign entries are left, it moves them to
+ * `found/` and tries again. The directory must not stay, since the commit protocol would take it for an unfinished
+ * operation.
  */
 export async function pastForeign(volume: Volume, directory: Name, remove: () => Promise<void>): Promise<void> {
   try {

@@ -10,9 +10,11 @@ import { unless } from "./volume.js";
  * attributes, and the kernel picks them up at the next statx.
  */
 export async function askForSize(fd: number, path: string): Promise<void> {
-  // A volume that refuses fsync has no writer, so the cached size is right.
+  // Ignore EROFS and EINVAL. A volume that refuses fsync cannot be written by any replica, so the cached size is
+  // current.
   await unless(["EROFS", "EINVAL"], fsync(fd)).catch(async (error: unknown) => {
-    // Revalidate the name, or the next open may find the same deleted file.
+    // The fsync may have failed because another host has deleted the file. Revalidate the cached name before throwing,
+    // or a retry may open the same deleted file.
     await askForFile(path);
     throw staleIfDropped(error);
   });
@@ -36,7 +38,8 @@ export const withCurrentSize = (calls: FileCalls, path: string): FileCalls => ({
     const { sizeBytes } = await calls.fstat(fd);
     if (sizeBytes <= position) return 0;
     const more = await calls.read(fd, into, position);
-    // The client also caches the whole content of a small file, and that cache cannot be bypassed.
+    // The file is longer, but the read returns nothing: the GlusterFS client has cached the old content of a small
+    // file. That cache cannot be bypassed, so throw ESTALE rather than report a false end of file.
     if (more === 0) throw Object.assign(new Error(`this host still has only a part of ${path}`), { code: "ESTALE" });
     return more;
   },

@@ -39,13 +39,16 @@ export class PosixHandle implements Handle {
     public fd: number,
     private readonly onDurabilityError: OnDurabilityError,
     /**
-     * Whether all writes are durable, so that a failed close loses nothing. It starts as true only for a read-only
-     * descriptor. The close of a writable descriptor may report a failed write of an earlier handle.
+     * Whether all writes are durable, so that a failed close loses nothing. For a writable descriptor it starts as
+     * false even before any write, because its close may report a failed write-back from an earlier handle of the file.
      */
     private isFlushed: boolean,
   ) {}
 
-  /** Marks the file dirty when the write completes, since an fsync that began earlier may not cover it. */
+  /**
+   * Awaits a write, and then clears `isFlushed`. Clearing it earlier would be wrong: an fsync that starts during the
+   * write sets the flag, but may not cover these bytes.
+   */
   private async writing<T>(call: Promise<T>): Promise<T> {
     try {
       return await call;
@@ -65,7 +68,7 @@ export class PosixHandle implements Handle {
     const sizeBytes = buffers.reduce((sum, each) => sum + each.length, 0);
     const { bytesWritten } = await this.writing(writev(this.fd, buffers, position));
     if (bytesWritten === sizeBytes) return;
-    // A short write: go on one buffer after the other, from where the kernel stopped.
+    // After a short write, join the buffers and write the remaining bytes.
     await this.write(Buffer.concat(buffers).subarray(bytesWritten), position + bytesWritten);
   }
 
@@ -83,10 +86,10 @@ export class PosixHandle implements Handle {
     const attributes = wanted.isGroupBound ? await this.setGroup(wanted) : wanted;
     const { owner } = attributes;
     const mode = await this.setEarly(attributes);
-    // These calls are independent, so they share a round trip. Wait for all of them even after an error: the caller may
-    // then close the descriptor, and its number may be reused.
+    // Run these independent calls concurrently. `allOf` waits for all of them even if one fails. Otherwise the caller
+    // could close the descriptor, and a pending call could hit another file that reuses its number.
     await allOf([
-      // Only root may change the owner. Otherwise the file stays the service's own, as with any editor.
+      // Only root may change the owner. Without that right, the file keeps the service's user as its owner.
       owner && setOwner(this.fd, owner),
       this.calls.fchmod(this.fd, mode),
       this.calls.futimens(this.fd, attributes.mtimeNs),
@@ -94,7 +97,10 @@ export class PosixHandle implements Handle {
     await this.setLate(attributes, mode);
   }
 
-  /** Sets the group. Returns `wanted`, with narrower group rights if that was not permitted. */
+  /**
+   * Sets the file's group, and returns the attributes to apply. If the group cannot be set, the group permissions in
+   * the result are reduced, because they would otherwise apply to the wrong group.
+   */
   private async setGroup(wanted: Attributes): Promise<Attributes> {
     if (!wanted.owner) return wanted;
     const { gid } = wanted.owner;
@@ -102,7 +108,10 @@ export class PosixHandle implements Handle {
     return (await this.stat()).owner.gid === gid ? wanted : withoutGroup(wanted);
   }
 
-  /** Sets the extended attributes that precede chown and chmod. Returns the mode, narrowed if the ACL was refused. */
+  /**
+   * Sets the extended attributes that must precede chown and chmod, and returns the mode to apply. If the ACL was
+   * refused, that mode is reduced, so that nobody gains access that the ACL would have denied.
+   */
   private async setEarly(attributes: Attributes): Promise<number> {
     const mode = attributes.mode & 0o777;
     if (!hasExtendedAttributes(attributes)) return mode;
@@ -135,8 +144,8 @@ export class PosixHandle implements Handle {
   async copyFrom(source: Name): Promise<void> {
     const from = await pastLease(() => this.calls.open(source.at, constants.O_RDONLY | OPEN_PLAIN));
     try {
-      // Address the target by its descriptor. Another writer may have unlinked this staged file to fence the operation,
-      // and a copy by path would create the file again.
+      // Address the target by its descriptor. Another writer cancels (fences) an operation by unlinking its staged
+      // file. A copy by path would create the file again, and so undo the cancellation.
       const target = `/proc/self/fd/${this.fd}`;
       await this.writing(copyFile(`/proc/self/fd/${from}`, target, constants.COPYFILE_FICLONE));
       // copyFile has copied the source's mode. Make the file writable, which setting extended attributes requires.
@@ -181,7 +190,10 @@ export class PosixHandle implements Handle {
     }
   }
 
-  /** Records that the descriptor was closed, perhaps with `error`. Its number may already have been reused. */
+  /**
+   * Records that the descriptor was closed, and forgets its number, which the kernel may reuse. If the close failed
+   * with `error` while writes were unflushed, that is reported as possible data loss.
+   */
   closed(error?: unknown): void {
     this.fd = CLOSED;
     if (error !== undefined && !this.isFlushed) durabilityFailure(this.onDurabilityError, error);

@@ -54,7 +54,8 @@ export async function openHistoryRoot(
     const problem = PROBLEMS[codeOf(cause) ?? ""];
     throw problem ? new HistoryRootError(`The history root ${historyRoot} ${problem}.`, { cause }) : cause;
   });
-  // The setting "local" describes only the tree. The history may still be on a network volume, so detect its kind.
+  // Pass on only a `volumeKind` of "network". A setting of "local" describes just the tree, and the history may still
+  // be on a network file system, so its kind is detected.
   return await PosixVolume.on(opened, volumeKind === "network" ? "network" : "auto", onDurabilityError);
 }
 

@@ -4,7 +4,7 @@
  */
 import type { Handle, Volume } from "./volume.js";
 
-/** Rethrows `error`, marked for `namingFailedRoot`. */
+/** Sets `isOfHistoryRoot` on `error`, and rethrows it. The code that words the error message reads that flag. */
 function ofHistoryRoot(error: unknown): never {
   throw error instanceof Error ? Object.assign(error, { isOfHistoryRoot: true }) : error;
 }

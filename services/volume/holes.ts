@@ -10,7 +10,9 @@ import { codeOf, type Handle, succeeded, unless } from "./volume.js";
 const BLOCK_BYTES = 4096;
 const ZEROS = Buffer.alloc(BLOCK_BYTES);
 const PIECE_BYTES = 1024 * 1024;
-/** From this size on, it is worthwhile to overlap the copy with its write-back. */
+/**
+ * The size from which a file without holes is copied by `copyInKernel`, which overlaps the copy with its write-back.
+ */
 const LARGE_BYTES = 32 * 1024 * 1024;
 const RANGE_BYTES = 16 * 1024 * 1024;
 /** The errnos of a reflink or an in-kernel copy that the file system does not support. */
@@ -60,8 +62,8 @@ export function* dataIn(bytes: Uint8Array, position: number): Generator<readonly
 }
 
 /**
- * Copies a file with its holes. Node's copyFile has the kernel write them out as zeros (sendfile(2),
- * copy_file_range(2)), unless the two files can share their blocks.
+ * Copies a file, and preserves its holes. Node's copyFile is not enough: unless it can make a reflink, it uses
+ * sendfile(2) or copy_file_range(2), which write the holes out as zeros.
  */
 export async function copyWithHoles(source: string, target: string | Buffer, flags: number): Promise<void> {
   const { size, blocks, mode } = await stat(source);
@@ -71,10 +73,12 @@ export async function copyWithHoles(source: string, target: string | Buffer, fla
   try {
     return await copyFile(source, target, exclusive | constants.COPYFILE_FICLONE_FORCE);
   } catch (error) {
-    // For a dense file, fall back after any reflink error, as Node does. A real problem fails the fallback, too.
+    // Fall back to the copy below if reflinks are unsupported. For a file without holes, fall back after any error, as
+    // Node does. That hides nothing, because a real problem also makes the fallback fail.
     if (!isDense && !NOT_SHARED.includes(codeOf(error) ?? "")) throw error;
   }
-  // The failed reflink may have left the target with the source's mode, which may be read-only.
+  // The failed reflink may have left the target with the source's mode, which may be read-only. Make the target
+  // writable, so that it can be opened below.
   if (!exclusive) await succeeded(chmod(target, 0o600), ["ENOENT"]);
   const made = constants.O_WRONLY | constants.O_CREAT | (exclusive ? constants.O_EXCL : constants.O_TRUNC);
   const from = await open(source, constants.O_RDONLY);
@@ -82,7 +86,7 @@ export async function copyWithHoles(source: string, target: string | Buffer, fla
     const to = await open(target, made, mode);
     try {
       const copy = async () => await copyPieces(from, to, isDense ? await copyInKernel(from, to, size) : 0, size);
-      // A network file system may report a failed write-back at the close, and only once.
+      // Do not ignore an error of this close: a network file system may report a failed write only then.
       await copy().finally(() => close(to));
     } catch (error) {
       if (exclusive) await unlink(target).catch(() => undefined);

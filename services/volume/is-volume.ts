@@ -8,7 +8,8 @@ import { unless } from "./volume.js";
  * if `directory` does not exist.
  */
 export async function hasControl(directory: string): Promise<boolean> {
-  // Opening the directory makes an NFS client drop its stale negative entries.
+  // An NFS client may have cached that `.safefile` does not exist. Opening the directory revalidates that cache before
+  // the stat.
   await (await unless(["EACCES"], opendir(directory)))?.close();
   return (await unless(["ENOENT"], stat(path.join(directory, CONTROL)))) !== undefined;
 }

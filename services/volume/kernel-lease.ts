@@ -8,7 +8,10 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { type RetryLimits, retry } from "../model/waiting.js";
 import { codeOf } from "./volume.js";
 
-/** The owner of a signal. An RPC creates its signal lazily, so the property is read as late as possible. */
+/**
+ * An object with an abort signal, such as an RPC. It is passed instead of the signal because an RPC creates its signal
+ * on first access, and most RPCs never wait for a lease.
+ */
 type Waiter = { readonly signal: AbortSignal };
 
 const scopes = new AsyncLocalStorage<{ waiter: Waiter | undefined } | undefined>();
@@ -22,7 +25,8 @@ export async function cancellingLeaseWaits<T>(waiter: Waiter, work: () => Promis
   try {
     return await scopes.run(scope, work);
   } finally {
-    // Timers that `work` has started inherit the scope, and must not inherit the cancellation.
+    // Background tasks that `work` has started keep this scope through AsyncLocalStorage. Clear the waiter, so that its
+    // signal cannot cancel those tasks later.
     scope.waiter = undefined;
   }
 }

@@ -36,7 +36,10 @@ export type CallName = keyof FileCalls;
 // failed system call.
 Error.stackTraceLimit = 0;
 
-/** A call as it is sent. A read has the number of bytes in the place of the buffer. */
+/**
+ * A call in a message: its name, then its arguments. For `read`, the number of bytes is sent instead of the target
+ * buffer.
+ */
 export type SentCall = readonly [name: CallName | "loadJobs" | "job", ...values: unknown[]];
 
 /** What the kernel answered: a value, or the code and the message of an error. */

@@ -3,8 +3,9 @@ export type VolumeKind = "local" | "network";
 
 /**
  * File systems that only one host can mount, with their numbers in statfs(2): from the kernel's linux/magic.h, and for
- * ZFS, bcachefs, JFS, UBIFS and ntfs3 from their own sources. Every other type counts as a network volume: two replicas
- * that mistake a shared volume for a local one would declare each other dead.
+ * ZFS, bcachefs, JFS, UBIFS and ntfs3 from their own sources. Every other type counts as a network volume: that is the
+ * safe default. A local volume is assumed to have a single host, so replicas on two hosts would take each other for
+ * dead.
  */
 const LOCAL_TYPES: ReadonlyMap<number, string> = new Map([
   [0xef53, "ext4"], // ext2 and ext3 have the same
@@ -19,7 +20,7 @@ const LOCAL_TYPES: ReadonlyMap<number, string> = new Map([
   [0x24051905, "ubifs"],
   [0x7366746e, "ntfs3"],
   [0xf15f, "ecryptfs"],
-  // Common in containers. The upper layer of overlayfs cannot be a network file system.
+  // overlayfs is common in containers. It counts as local because its writable layer cannot be a network file system.
   [0x794c7630, "overlayfs"],
   [0x01021994, "tmpfs"],
   [0x858458f6, "ramfs"],

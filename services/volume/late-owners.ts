@@ -6,7 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pool } from "./pool.js";
 import { codeOf } from "./volume.js";
 
-/** An entry that root has owned for longer than this really is root's. This is three times the cache's lifetime. */
+/**
+ * How long after an entry's ctime the owner root may be a stale cache value. This is three times the cache's lifetime.
+ */
 const YOUNG_MS_MAX = 3_000;
 const PAUSE_MS = 50;
 

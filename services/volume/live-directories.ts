@@ -66,7 +66,7 @@ export class LiveDirectories {
     return await succeeded(this.calls.lstat(`/proc/self/fd/${this.control}/${name}`), ["ENOENT"]);
   }
 
-  /** Sets `isSnapshots` of the entries of `directory`. */
+  /** Sets `isSnapshots` on those `entries` of `directory` that are the file system's own snapshot directories. */
   async markSnapshots(directory: string, entries: readonly LiveEntry[]): Promise<void> {
     for (const entry of entries.filter(({ name, type }) => type === "directory" && hasSnapshotsName(name)))
       try {
@@ -120,7 +120,8 @@ export class LiveDirectories {
     const parent = parentOf(path) as FilePath;
     const directory = parent === "" ? undefined : await this.calls.openBeneath(this.root, parent);
     if (directory !== undefined) return { live: new HeldName(path, this.calls, directory), made };
-    // Start at the first missing parent, to avoid walking from the root at several calls per component.
+    // Create the missing directories, starting at the first missing one. The loop below is the fallback: it starts at
+    // the root, which costs several calls for each existing component.
     const missing = await this.firstMissing(parent);
     if (missing) await unless(["ENOENT"], this.make(parent, missing.split("/").length, made, isGuarded));
     for (let attempt = 1; ; attempt++) {
@@ -135,7 +136,8 @@ export class LiveDirectories {
   }
 
   /**
-   * The uppermost name of `path` that is missing. Undefined if something else is in the way, or if that cannot be told.
+   * The shortest prefix of `path` that does not exist. Undefined if no prefix is known to be missing, for example
+   * because a file is in the way.
    */
   private async firstMissing(path: FilePath): Promise<FilePath | undefined> {
     for (const at of [path, ...ancestorsOf(path)]) {

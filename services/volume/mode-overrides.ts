@@ -113,8 +113,8 @@ export class ModeOverrides {
   async repeat(refusal: unknown, needed: readonly Needed[], call: () => Promise<void>): Promise<void> {
     const closed: Needed[] = [];
     for (const each of needed) {
-      // Check `canOverrideMode` first: it is true both with and without another replica's override. Writability may
-      // come from such an override, and end at any moment.
+      // Test `canOverrideMode` before writability. A directory may be writable only through another replica's override,
+      // which can end at any moment. `canOverrideMode` is true in that case too, so the retry loop covers it.
       if (await canOverrideMode(each.fd, each.places.length === 1)) closed.push(each);
       else if (!(await succeeded(assertWritable(pathOf(each.fd)), ["EACCES"]))) throw refusal;
     }
@@ -230,8 +230,8 @@ export class ModeOverrides {
     this.seenMs = new Map(names.flatMap((name) => (own.has(name) ? [] : [[name, this.seenMs.get(name) ?? nowMs]])));
     await eachOf(this.seenMs, PARALLEL, async ([name, sinceMs]) => {
       const note = parse(await volume.readSmall(this.nameOf(name)).catch(ignoreNotPlain));
-      // Without marker bits, an override looks like a user's `chmod u+w`. Apply such a note once and remove it, so that
-      // it cannot undo a later chmod by a user.
+      // Decide whether to remove the note after restoring its mode. Remove a note without marker bits at once: its
+      // override looks like a user's `chmod u+w`, so applying the note again later could undo such a chmod.
       const isOver = nowMs - sinceMs > ABANDONED_MS || (note && !(note.lifted & MARKS));
       await (isOver ? this.end(name, note) : note && this.lowerAll(note, false));
     });

@@ -54,9 +54,9 @@ const fdatasync = promisify(fs.fdatasync);
 
 const OPENAT2 = 437;
 export const O_PATH = 0o10000000;
-/** Does not follow a symlink, and does not wait for a writer at a FIFO. */
+/** Flags for open(2) with which it neither follows a symlink nor blocks on a FIFO. */
 export const OPEN_PLAIN = constants.O_NOFOLLOW | constants.O_NONBLOCK;
-/** Creates a file that must not exist. */
+/** Flags for open(2) that create a new file, and fail if the name exists. */
 export const CREATE = constants.O_CREAT | constants.O_EXCL | constants.O_RDWR | constants.O_NOFOLLOW;
 const O_CLOEXEC = 0o2000000;
 const RESOLVE_NO_XDEV = 1n;
@@ -132,7 +132,7 @@ export async function writeBack(fd: number): Promise<void> {
   else await stallDetector.watch(fdatasync(fd));
 }
 
-/** Makes `call` on koffi's pool. `answerOf` gets its result while errno is still that of the call. */
+/** Runs `call` on koffi's thread pool. `answerOf` converts the result, and may still read the call's errno. */
 function inPool<T>(call: typeof syscall, values: unknown[], answerOf: (result: number) => T | Promise<T>): Promise<T> {
   const done = new Promise<T>((resolve, reject) => {
     call.async(...values, (error: Error | null, result: number | bigint) => {
@@ -211,9 +211,9 @@ export function statxAtServer(fd: number): Promise<DataView | undefined> {
 const NO_XATTR = "user.safefile.none";
 
 /**
- * Makes a FUSE client revalidate `path`, by reading an attribute that only the server can answer for. If the server has
- * removed the cached file, the kernel looks the name up again. GlusterFS would otherwise show a replaced file for a
- * second. Returns false if the name stays stale, which happens while this process has the old file open.
+ * Makes a FUSE client revalidate `path`, which GlusterFS would otherwise cache for a second. It reads NO_XATTR to force
+ * a request to the server. If the cached file is gone there, the kernel looks the name up again. Returns false if the
+ * name stays stale, which happens while this process has the old file open.
  */
 export function askForFile(path: string): Promise<boolean> {
   return inPool(lgetxattr, [cString(path), NO_XATTR, null, 0], () => koffi.errno() !== osConstants.errno.ESTALE);
@@ -346,7 +346,7 @@ function namesIn(list: Buffer): string[] {
     .map(String);
 }
 
-/** Makes `call` with a small buffer first: hardly any answer is larger. */
+/** Lists or reads attributes by `call`. It tries a small buffer first, and one of `bytesMax` after ERANGE. */
 async function xattr(
   call: typeof lgetxattr,
   values: readonly (string | Buffer)[],

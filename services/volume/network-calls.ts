@@ -4,7 +4,7 @@ import { askForFile, askServer } from "./native.js";
 import { fill, pool } from "./pool.js";
 import { untilFresh } from "./stale-names.js";
 
-/** A descriptor that the service holds open, and the name below it. */
+/** Splits a path of the form `/proc/self/fd/N/rest` into the open base directory and the rest. */
 const BELOW_DESCRIPTOR = /^(\/proc\/self\/fd\/\d+)\/(.+)$/;
 
 /**
@@ -25,7 +25,8 @@ export const retryOnEstale =
 /** Revalidates each component, since any may be stale. False if the open base directory itself is stale. */
 async function refresh([open, ...parts]: readonly string[]): Promise<boolean> {
   for (const part of parts) await askForFile(part);
-  // Check the base directory in both ways: on NFS, `askForFile` does not notice that a directory was removed.
+  // `askForFile` detects a removed base directory on FUSE, but not on NFS. So also call `askServer`, which does a
+  // statx.
   return open === undefined || ((await askForFile(`${open}.`)) && (await askServer(`${open}.`)));
 }
 
@@ -40,7 +41,8 @@ function wayTo(path: string): string[] {
 /** The calls for a network volume. They use Node's thread pool, so that many can wait for the server at once. */
 export const networkFileCalls: FileCalls = {
   ...pool,
-  // This `fill` starts no write-back, because each staged file is fsynced on a network volume.
+  // Unlike `pool.fill`, this writes a file without starting its write-back. That would be redundant, because every
+  // staged file on a network volume is fsynced.
   fill,
   open: retryOnEstale(pool.open),
   lstat: retryOnEstale(pool.lstat),

@@ -1,14 +1,17 @@
-/** Converts between escaped paths ("spellings", model/spelling.ts) and the raw bytes that the kernel uses. */
+/**
+ * A file name on disk need not be valid UTF-8. The service holds such a name as a string with escapes, called a
+ * *spelling* (model/spelling.ts). This file converts between spellings and the raw bytes that the kernel uses.
+ */
 import fs from "node:fs";
 import { promisify } from "node:util";
 import { bytesOfSpelling, hasEscapes, spelled } from "../model/spelling.js";
 
 const readDirectory = promisify(fs.readdir);
 
-/** A path for node:fs. */
+/** Converts an escaped path to an argument for node:fs. */
 export const onDisk = (at: string): string | Buffer => (hasEscapes(at) ? bytesOfSpelling(at) : at);
 
-/** A path for a call by koffi. */
+/** Converts an escaped path to a C string, for a libc call through the FFI library koffi. */
 export const cString = (at: string): string | Buffer => (hasEscapes(at) ? bytesOfSpelling(`${at}\0`) : at);
 
 /** Wraps a function of node:fs so that its first argument can be an escaped path. */

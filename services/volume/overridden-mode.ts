@@ -12,7 +12,7 @@ const LIFTED = MARKS | OWNER_WRITES;
 /** The mode that a user's `chmod -R 7777` leaves. It includes the marker bits, but does not count as an override. */
 const ALL = 0o7777;
 
-/** `mode` includes the file type, as in stat(2). */
+/** Whether `mode` is the temporary mode of a directory. It must include the file type bits, as in stat(2). */
 export const isOverridden = (mode: number): boolean =>
   (mode & (constants.S_IFMT | LIFTED)) === (constants.S_IFDIR | LIFTED) && (mode & ALL) !== ALL;
 

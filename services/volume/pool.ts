@@ -31,8 +31,8 @@ const makeDirectory = promisify(fs.mkdir);
 const INSPECTED_BYTES = 256 * 1024;
 
 /**
- * Runs each call on Node's thread pool. Several optional compound calls would gain nothing here. They return no result,
- * so that the caller makes the individual calls.
+ * Runs each call on Node's thread pool. Some methods, such as `survey`, exist only to batch several system calls, which
+ * the pool cannot do. They return an empty result here, which makes the caller use the individual calls.
  */
 export const pool: FileCalls = {
   open: tracked(atPath(promisify(fs.open))),
@@ -92,7 +92,10 @@ export const pool: FileCalls = {
   readdir: tracked(spelledNames),
 };
 
-/** `FileCalls.readPiece` for a local volume, whose reads need not bypass a cache. */
+/**
+ * Opens a plain file, reads one range and closes the file. Undefined means that the caller must make these calls
+ * itself. Only for a local volume, because it reads through the page cache.
+ */
 export async function readInPool(path: string, sizeBytes: number, position: number): Promise<Uint8Array | undefined> {
   const fd = await pool.open(path, OPEN_PLAIN).catch(() => undefined);
   if (fd === undefined) return undefined;
@@ -137,7 +140,9 @@ export async function setModeAndOwner(fd: number, { owner, mode }: FileFill, ins
   return { ...inspected, stat: await pool.fstat(fd) };
 }
 
-/** Returns the number of bytes written. Throws if that is zero, because to go on writing would never end. */
+/**
+ * Returns `bytesWritten`, or throws EIO if it is zero. A write loop that makes no progress would otherwise never end.
+ */
 export function some(bytesWritten: number): number {
   if (bytesWritten === 0) throw Object.assign(new Error("the file system wrote nothing"), { code: "EIO" });
   return bytesWritten;

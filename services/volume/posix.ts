@@ -66,7 +66,9 @@ export class PosixVolume implements Volume {
     private readonly calls: FileCalls,
     private readonly root: number,
     private readonly controlDirectory: number,
-    /** `.safefile`, open for reading, because syncfs takes no descriptor that was opened with O_PATH. */
+    /**
+     * A second descriptor of `.safefile`, opened for reading. syncfs(2) rejects `controlDirectory`, which uses O_PATH.
+     */
     private readonly synced: number,
     readonly kind: VolumeKind,
     /** Why the volume was classified as local or network, for the log. */
@@ -322,7 +324,7 @@ export class PosixVolume implements Volume {
     try {
       await fsync(fd);
     } catch (cause) {
-      // If another host has removed the directory, the failed fsync has lost nothing.
+      // A failed fsync means data loss, unless another host has removed the directory. That case throws ESTALE.
       const error = this.caches ? staleIfDropped(cause) : undefined;
       throw isStale(error) ? error : durabilityFailure(this.onDurabilityError, cause);
     } finally {
@@ -336,7 +338,7 @@ export class PosixVolume implements Volume {
     const from = await openPlainFd(this.calls, source, constants.O_RDONLY).catch(namingLive(source));
     const flags = constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE;
     await copyFile(`/proc/self/fd/${from}`, onDisk(target.at), flags).finally(() => release(this.calls, from));
-    // This process owns the copy. The copy has its source's mode, which may lack the owner's read permission.
+    // The fsync needs the copy open. The copy has its source's mode, so if that denies reading, chmod it first.
     const opened = await unless(["EACCES"], targetRoot.openRead(target));
     if (!opened) await this.calls.chmod(target.at, 0o600);
     await using copy = opened ?? (await targetRoot.openRead(target));
@@ -389,7 +391,7 @@ export class PosixVolume implements Volume {
   }
 
   async close(): Promise<void> {
-    // Remove the recovery notes of mode-overrides.ts. A failure is harmless: another replica removes them later.
+    // Remove the crash-recovery files of temporary directory modes. After a failure, another replica removes them.
     await this.modeOverrides.endOwn().catch(() => undefined);
     await release(this.calls, this.synced);
     await release(this.calls, this.controlDirectory);

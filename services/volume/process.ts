@@ -13,7 +13,7 @@ export interface ProcessIdentity {
 }
 
 interface Process {
-  /** One letter of proc_pid_stat(5). */
+  /** The process state, as the letter in /proc/<pid>/stat, such as "R" (running) or "Z" (zombie). */
   readonly state: string;
   readonly startTicks: string;
 }

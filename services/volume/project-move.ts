@@ -35,8 +35,8 @@ export function maySetProjects(): boolean {
 }
 
 /**
- * Throws EDQUOT unless the project of an open directory has enough quota left. For such a directory, statfs shows the
- * quota.
+ * Throws EDQUOT unless the project of an open directory has `sizeBytes` of quota left. In a directory with a project
+ * quota, statfs reports the remaining quota as the free space.
  */
 export async function assertQuota(directory: number, { sizeBytes, quotas }: RestoredEntry): Promise<void> {
   const at = `/proc/self/fd/${directory}/.`;
@@ -57,8 +57,8 @@ export async function moveToProject(staged: string, directory: number): Promise<
 }
 
 /**
- * Sets the project recursively, children first. After a crash, the top entry therefore still has its old project. Its
- * rename fails with EXDEV again, and that restarts this work.
+ * Sets the project recursively, children first. That order makes it crash-safe: until all children are done, the top
+ * entry has its old project. So its rename fails with EXDEV again, and the caller repeats the assignment.
  */
 async function assign(at: string, id: number, handsOn: boolean): Promise<void> {
   const { type, mode, specialBits = 0 } = await networkFileCalls.lstat(at);
@@ -77,9 +77,11 @@ async function assign(at: string, id: number, handsOn: boolean): Promise<void> {
 }
 
 /**
- * Gives a staged symlink the project `id`. A symlink cannot be opened for the ioctl. So this creates a copy in a
- * scratch directory of that project, and swaps the two links. If another writer has removed `staged` to fence the
- * operation, RENAME_EXCHANGE fails and does not recreate the name (I3).
+ * Gives a staged symlink the project `id`. The ioctl for that needs an open file, and a symlink cannot be opened. So
+ * this creates a copy in a scratch directory, whose project the copy inherits, and swaps the two links.
+ *
+ * Another writer may have removed `staged` to cancel the operation. A plain rename would bring that name back, whereas
+ * RENAME_EXCHANGE fails (I3).
  */
 async function remakeLink(staged: string, stat: Stat, id: number): Promise<void> {
   const target = await readLink(staged);

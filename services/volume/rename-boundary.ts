@@ -89,7 +89,10 @@ export async function crossesCephQuota(control: number, directory: number, depth
   return (await Promise.all([`/proc/self/fd/${control}/.`, ...above].map(hasCephQuota))).includes(true);
 }
 
-/** The attribute reads "max_bytes=N max_files=N", and is missing where both are 0. */
+/**
+ * Whether a directory has a CephFS quota. The attribute `ceph.quota` reads "max_bytes=N max_files=N", where 0 means no
+ * limit.
+ */
 async function hasCephQuota(at: string): Promise<boolean> {
   try {
     return /=[1-9]/.test(String(await readXattr(at, "ceph.quota")));

@@ -21,7 +21,9 @@ export async function renameOnce(volume: Names, source: Name, target: Name): Pro
   }
 }
 
-/** Gives a file another name. On a network volume it throws EEXIST only if another file has that name. */
+/**
+ * Creates a hard link. On a network volume, EEXIST counts as success if `target` is already the same inode as `source`.
+ */
 export async function linkOnce(volume: Names, source: Name, target: Name): Promise<void> {
   try {
     await volume.link(source, target);

@@ -15,8 +15,9 @@ import type { Handle, Name, Volume } from "./volume.js";
 const RELEASES_MAX = 4;
 const COPIED_BYTES = 1024 * 1024;
 /**
- * Matches the files that may grow by having a larger spare renamed over them. Staged files are excluded. Another
- * replica fences an operation by removing its staged file, and the rename would bring that name back (I3).
+ * Matches the files that `move` may replace by a larger spare when they run out of space. The staged files of an
+ * operation are excluded. Another replica cancels an operation by removing its staged file, and renaming a spare to
+ * that name would undo the cancellation (I3).
  */
 const MOVABLE = /\/(history|journal|audit)\/|\/checkpoint\.\d+$/;
 
@@ -57,7 +58,8 @@ export class ReserveCalls {
         release = releases < RELEASES_MAX ? await this.spares.toRelease(target, wantedBytes) : undefined;
         if (!release) throw error;
       }
-      // Issue both calls in one batch, which leaves other programs almost no time to take the freed space.
+      // Start the retry without awaiting the deletion of the spares. The two then run back to back, which leaves other
+      // programs almost no time to take the freed space.
       const [released, called] = await Promise.allSettled([release(), call()]);
       if (called.status === "fulfilled") return called.value;
       if (!isFull(called.reason)) throw called.reason;
@@ -89,8 +91,8 @@ export class ReserveCalls {
   }
 
   /**
-   * Wraps a new file so that it moves into a larger spare if a write finds the volume full. It never moves after an
-   * fsync, because readers may then have it open.
+   * Wraps a new file so that, if a write finds the volume full, the content is copied into a larger spare that replaces
+   * the file. This stops after the first fsync, because readers may then have the old inode open.
    */
   private growing(name: Name, first: Handle): Handle {
     let handle = first;
@@ -115,7 +117,7 @@ export class ReserveCalls {
         await handle.sync();
       },
       [Symbol.asyncDispose]: async () => {
-        // Packs are long-lived, so free the preallocated blocks beyond the end of the file.
+        // A file made from a spare may have unused blocks beyond its end. Free them for a pack, which stays for long.
         if (isPack(name)) await trim(handle).then(this.onFree, () => undefined);
         await handle[Symbol.asyncDispose]();
       },

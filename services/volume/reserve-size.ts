@@ -7,17 +7,20 @@ const GIB = 1024 * MIB;
 /** The size of a small reserve file: enough for a manifest, a checkpoint or a baton (a path's ownership record). */
 const SMALL_BYTES = 16 * KIB;
 /**
- * The size of a medium reserve file, meant for a journal segment. It also exceeds the 64 free blocks that XFS requires
- * before it lets a directory grow.
+ * The size of a medium reserve file, meant for a journal segment. Deleting such a file also frees more than the 64
+ * blocks that XFS requires before it lets a directory grow.
  */
 export const MEDIUM_BYTES = 320 * KIB;
 const STEP_BYTES_MAX = 2.25 * GIB;
-/** A volume that is filling up keeps this much for a compaction step, even if its history needs less so far. */
+/** The usual minimum size of the large reserve file, which takes the output of one compaction step. */
 const STEP_BYTES_USUAL = 8 * MIB;
-/** A volume is far from full if it has more than this free, and space for more than four compaction steps. */
+/**
+ * The free bytes and inodes above which a volume needs no large reserve file. `largeBytesOf` also requires free space
+ * for four compaction steps.
+ */
 const AMPLE = { freeBytes: GIB, inodesFree: 20_000 };
 
-/** A file of the reserve, or with 0 bytes a directory. */
+/** One planned entry of the reserve: a preallocated file, or an empty directory if `sizeBytes` is 0. */
 export interface Slot {
   readonly name: string;
   readonly sizeBytes: number;

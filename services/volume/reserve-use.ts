@@ -1,6 +1,7 @@
 /**
- * Marks the work that may use the preallocated reserve of a full volume (I20): work that frees space, and its
- * prerequisites. The mark is kept in AsyncLocalStorage, so the layers in between need not pass it on.
+ * The *reserve* is disk space that is preallocated, so that a full volume can still be emptied (I20). Only work that
+ * helps to free space, such as a delete or a compaction, may use it. `fromReserve` marks such work. The mark is kept in
+ * AsyncLocalStorage, so that it reaches the file calls without being passed as an argument.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { meaningOf, VolumeFullError } from "../errors/index.js";

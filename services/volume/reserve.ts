@@ -21,8 +21,8 @@ interface Part {
 
 /**
  * Preallocated space that lets a full volume be emptied (I20), since deletes and compaction must write before they free
- * anything. It consists of *spares* (spares.ts); a separate history root has its own. Only work that is marked as
- * freeing space (reserve-use.ts) may use it. The reserve is in one of three states:
+ * anything. It consists of *spares*: preallocated files and directories in each root (spares.ts). Only work that is
+ * marked as freeing space (reserve-use.ts) may use it. The reserve is in one of three states:
  *
  *     complete   every change may begin
  *     in use     marked work has drawn on it. Other changes are refused, or they would take the released space
@@ -39,7 +39,7 @@ export class Reserve {
   readonly neededBytes = new Emitter<[], number>();
   private readonly parts: Part[] = [];
   private readonly callsByRoot = new Set<object>();
-  /** Whether a spare may be missing. */
+  /** Whether the reserve may be incomplete, because spares were used or could not be allocated. */
   isShort = false;
   private readonly filling = new SingleFlight();
 
@@ -167,8 +167,8 @@ export class Reserve {
 
   private readonly refill = async (reserveUse: object): Promise<void> => {
     this.callsByRoot.delete(reserveUse);
-    // A running refill may have missed the spares just used, so start another. Errors are ignored here, because the
-    // periodic refill reports them.
+    // A refill that is already running may have counted the spares before this work used them. So wait for it, and then
+    // start another. Errors are ignored here, because the periodic refill reports them.
     await this.filling.underWay?.catch(() => undefined);
     await this.fill().catch(() => undefined);
   };

@@ -37,15 +37,17 @@ export const toRights = ({ uid, gid, mode }: fs.Stats, { extended, defaultAcl }:
 export async function readRights(path: string): Promise<DirectoryRights> {
   // The trailing slash makes all calls follow a /proc/self/fd link. Unlike "/.", it needs no search permission.
   const at = `${path}/`;
-  // Skip unreadable `user.` attributes: a directory that is writable but not readable must still accept files.
+  // If the `user.` attributes cannot be read, read the rights without them. Reading them needs read permission, and a
+  // write into a directory that lacks it must not fail here.
   const reading = unless(["EACCES", "ERANGE"], xattrsAt(at)).then((found) => found ?? xattrsAt(at, false));
   const [stats, found] = await allOf([stallDetector.watch(statOf(at)), reading]);
   return toRights(stats, found);
 }
 
 /**
- * Sets the mode and rights of a staged directory, which no other program knows. Returns the rights actually set. If the
- * group cannot be set, the setgid bit is dropped, or new entries would inherit the wrong group.
+ * Sets the mode and rights of a directory that is still staged in `.safefile`, where no other program uses it. Returns
+ * the rights actually set. If the group cannot be set, the setgid bit is dropped, or new entries would inherit the
+ * wrong group.
  */
 export async function setRights(path: string, mode: number, rights: DirectoryRights): Promise<DirectoryRights> {
   // Keep the directory private, and readable by the service, until all rights are set.
@@ -77,11 +79,11 @@ export async function giveRights(held: number, mode: number, rights: DirectoryRi
     throw Object.assign(new Error("EPERM: a new mode would cost the directory its setgid bit"), { code: "EPERM" });
   const now = await readRights(path);
   const isModeKept = (trueMode(found.mode) & 0o777) === mode;
-  // chmod(2) rewrites an NFSv4 ACL, so the ACL is normally set again afterwards. Skip that if only the mode is to
-  // change, because the old ACL would bring the old mode back.
+  // `late` has the attributes to set after the chmod, such as an NFSv4 ACL, which chmod(2) rewrites. Leave it empty if
+  // only the mode is to change: setting the old ACL again would bring the old mode back.
   const late = isModeKept || !sameDirectoryRights(now, rights) ? lateWritesOf(rights) : [];
-  // Use a single chmod if that is enough, so that a crash leaves no intermediate state. This matters most when a writer
-  // reapplies the current rights only to test its permission.
+  // Use a single chmod if all other rights already match. The steps below are not atomic, so a crash could leave a mix.
+  // That must not happen to a caller that reapplies the current rights just to test its permission.
   if (hasDirectoryRights(now, rights) && late.length === 0) return await pool.chmod(path, mode | special);
   const bits = trueMode(found.mode) & 0o7777;
   // Give the owner full access for now. Without root, that is needed to open the directory and set its attributes.

@@ -19,7 +19,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 export interface Root {
   readonly root: number;
   readonly control: number;
-  /** `.safefile`, open for reading. */
+  /** A descriptor of `.safefile` that is open for reading, as syncfs(2) requires. `root` and `control` use O_PATH. */
   readonly synced: number;
   /** The type of the file system, as statfs gives it. */
   readonly type: number;

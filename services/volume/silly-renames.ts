@@ -1,7 +1,7 @@
 /**
  * The NFS client of Linux replaces a file that is in use on its mount by two renames: first the file goes to
  * `.nfs<inode><count>` (a "silly rename"), then the new one takes its name (nfs_rename in fs/nfs/dir.c). Between them,
- * other hosts find no file. The second rename fails if another writer has removed its source to fence the operation.
+ * other hosts find no file. The second rename fails if another writer has removed its source to cancel the operation.
  * The path is then left without a file, which breaks atomic replacement (I2).
  */
 import { dirname } from "node:path";
@@ -64,8 +64,8 @@ function revocable(gates: NameGates, path: string, real: Handle): Handle {
 
 /** Replaces a live file that another local program may have open. After a failure, it undoes the silly rename. */
 async function replace(volume: Volume, source: Name, target: LiveName): Promise<void> {
-  // Note the inode number, to find the `.nfs…` name later. The client builds that name from its cached number, which
-  // `peek` returns without asking the server.
+  // Note the target's inode number, which `putBack` needs to find the `.nfs<inode>…` name. The NFS client builds that
+  // name from its cached inode number. `peek` normally returns the same cached number.
   const known = await volume.peek(target.path).catch(() => undefined);
   try {
     await volume.rename(source, target);

@@ -30,7 +30,7 @@ const OPEN = constants.O_CREAT | constants.O_RDWR | constants.O_NOFOLLOW;
  * would be needless here: preallocated files hold no data.
  */
 export class PosixSpace implements Space {
-  /** `directory` is open for reading. */
+  /** `directory` is a descriptor of a directory on the file system, opened for reading. */
   constructor(private readonly directory: number) {}
 
   async capacity(): Promise<Capacity> {
@@ -53,7 +53,10 @@ export class PosixSpace implements Space {
     };
   }
 
-  /** Reads struct if_dqblk (quotactl_fd(2), Linux 5.14). Nothing where quotas are off or cannot be read. */
+  /**
+   * Reads the quota of a user (`type` 0) or group (1) with quotactl_fd(2), which fills a struct if_dqblk. Returns an
+   * empty array if quotas are off or cannot be read, as before Linux 5.14.
+   */
   private async quota(type: number, id = 0): Promise<Capacity[]> {
     const found = Buffer.alloc(QUOTA_BYTES);
     const asked = callInPool(quotactl, QUOTACTL_FD, this.directory, GET_QUOTA + type, id, found);

@@ -21,8 +21,8 @@ const GROWTH_BYTES_MIN = 256 * 1024;
 const RELEASED_MAX = 32;
 
 /**
- * Spares that are kept for compaction, and that deletes may not use. A delete leaves ownership records (batons) behind,
- * and only a compaction can free their space.
+ * The spares that are kept for compaction, and that deletes may not use. A delete itself writes records, whose space
+ * only a compaction frees. If deletes could use up the reserve, that compaction could never run.
  */
 const FOR_COMPACTION = /^(small\.\d|medium\.0|large\.0)(\.written)?$/;
 /**
@@ -107,7 +107,8 @@ export class Spares {
         this.held.delete(name);
         return true;
       } catch (error) {
-        // The directory of the target would have to grow, or the file system lacks this kind of rename.
+        // Give up, because no other spare would do better: either the target's directory has no space for another name,
+        // or the file system does not support this kind of rename.
         if (isFull(error) || UNSUPPORTED.includes(codeOf(error) ?? "")) return false;
         // ENOENT usually means that another replica has taken this spare, so try the next. It may also mean that the
         // target's directory is gone. The caller finds that out when it retries its original call.

@@ -8,8 +8,8 @@ import { tracked } from "./stall-detector.js";
 import { codeOf, type Handle, type Volume } from "./volume.js";
 
 /**
- * Only a file of at least this size is skipped for being sparse. A digest must cover the holes too, and SHA-256 takes
- * many minutes for this many bytes.
+ * The smallest size at which `isNearlyAllHoles` can be true. Scans may skip such a file, because its digest must cover
+ * the holes too, and hashing this many bytes takes many minutes.
  */
 const SPARSE_BYTES_MIN = 256 * 1024 ** 3;
 /**
@@ -18,8 +18,8 @@ const SPARSE_BYTES_MIN = 256 * 1024 ** 3;
  */
 const SPARSE_DATA_SHARE = 1e-4;
 /**
- * The reader looks for a hole (SEEK_DATA) only after a read that ends in this block of zeros. Dense files thus cost no
- * extra call.
+ * One block of zeros. `sparseReader` checks for a hole (SEEK_DATA) only after a read that ends with such a block, so
+ * ordinary files cost no extra call.
  */
 const ZEROS = Buffer.alloc(4096);
 
@@ -29,7 +29,8 @@ const fstat = tracked(promisify(fs.fstat));
 export async function isNearlyAllHoles(file: Handle, sizeBytes: number): Promise<boolean> {
   if (sizeBytes < SPARSE_BYTES_MIN || !(file instanceof PosixHandle)) return false;
   if (512 * (await fstat(file.fd)).blocks > SPARSE_DATA_SHARE * sizeBytes) return false;
-  // Confirm with SEEK_HOLE: a file that a file server has moved to another storage tier has no blocks either.
+  // Few allocated blocks do not prove holes: a file server may have moved the data to another storage tier. So confirm
+  // with SEEK_HOLE.
   return (await nextHole(file.fd, 0).catch(() => sizeBytes)) < sizeBytes;
 }
 

@@ -82,7 +82,7 @@ export function withoutStaleNames<Real extends Volume>(real: Real): Real {
     // Run with `wrapped` as `this`, so that `readPiece` opens its file through the wrappers above.
     readPiece: (...values) => untilFresh(() => real.readPiece.apply(wrapped, values)),
   };
-  // An NFS client keeps resolving a path to a removed directory until the parent is revalidated.
+  // Revalidate the path before each retry. Otherwise an NFS client would keep resolving it through a removed directory.
   const refresh = async (path: FilePath | Name): Promise<boolean> => {
     if (typeof path === "string") await real.refresh(path);
     return true;

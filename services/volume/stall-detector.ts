@@ -35,8 +35,8 @@ export class StallDetector {
   }
 
   /**
-   * Runs a cheap write and times it separately. On a frozen file system, reads complete and would mask a hung write.
-   * Only one probe may run at a time.
+   * Runs `call`, which should be a cheap write, and tracks its age separately. On a frozen file system reads still
+   * complete, and keep resetting `signMs`, so a hung write would go unnoticed. Only one probe may run at a time.
    */
   async probe<T>(call: () => Promise<T>): Promise<T> {
     this.probingSinceMs ??= performance.now();

@@ -1,4 +1,7 @@
-/** Copies parts of the store between `.safefile` and a history root, while no replica runs. */
+/**
+ * Copies the service's own files between `.safefile` and a *history root*, a separate directory for the volume's
+ * history. This is used to move the history while no replica runs.
+ */
 import { createHash } from "node:crypto";
 import { type BigIntStats, constants, createReadStream } from "node:fs";
 import * as fs from "node:fs/promises";
@@ -26,7 +29,8 @@ export async function bytesBelow({ at }: Name, seen = new Set<bigint>()): Promis
 /** Makes a history root private to this process's user, like `.safefile`. */
 export async function closeToOthers(root: Volume): Promise<void> {
   const { at } = root.control(".");
-  // EPERM is fine: a mount point may belong to root and be group-writable. The entries made in it are private.
+  // Ignore EPERM: the directory may be a mount point that root owns, and that this user writes through its group. The
+  // data is still protected, because the entries in it are created with private modes.
   await succeeded(fs.chown(at, process.geteuid!(), -1), ["EPERM"]);
   await succeeded(fs.chmod(at, 0o700), ["EPERM"]);
 }
@@ -87,7 +91,7 @@ async function copyFile(source: string, target: string, { size, mtime }: BigIntS
       await fs.chmod(target, 0o600);
       if ((await digestOf(target)) !== digest) throw new Error("a copy does not read back. Check both disks");
     }
-    // Preserve the mtime: the mirror uses it as the age of its status and intent files.
+    // Preserve the mtime, because mirror/lineage.ts dates its records of uploads by the mtimes of their files.
     await fs.utimes(target, mtime, mtime);
     await flush(target);
   } catch (error) {

@@ -2,8 +2,8 @@ import { lstatSync } from "node:fs";
 import path from "node:path";
 
 /**
- * Identifies a volume's `.safefile` by inode and birth time. A client can compare these with its own stat, even if it
- * may not read the directory.
+ * Identifies a volume's `.safefile` by inode and birth time. A client compares these with its own stat of a
+ * `.safefile`, to learn whether a local directory is this volume. That needs no permission to read `.safefile`.
  */
 export interface StoreMark {
   readonly inode: bigint;

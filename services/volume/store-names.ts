@@ -19,7 +19,8 @@ const TOP = [
   "incarnations|members|generations|starts|locks|incidents|audit|redis|clock|mirror|reports|notified|reserve|lifted",
   `${JOBS}|found|server|rebuild|verification|repairing|repaired|outdated`,
   `format(\\.${ID})?|witness\\.\\d+|rebuilt\\.${ID}`,
-  // These occur in a separate history root. That directory may be a mount point, hence `lost+found`.
+  // The names that occur only if the history has its own directory (the setting `historyRoot`). That directory may be a
+  // mount point, and so may contain `lost+found`.
   "volume|packed|lost\\+found|move\\.lock",
 ].join("|");
 

@@ -100,7 +100,8 @@ export function readScratchSync(fd: number, sizeBytes: number): Buffer {
 
 export function inspectSync(fd: number, sizeBytes: number): Inspected {
   const sha256 = hash("sha256", readScratchSync(fd, sizeBytes), "binary");
-  // Going through a string lets the digest use Node's buffer pool instead of an allocation of its own.
+  // Converting the digest from a string is cheaper than asking `hash` for a buffer: `Buffer.from` uses Node's shared
+  // pool, whereas `hash` would allocate.
   return { stat: statOfSync(fd), sha256: Buffer.from(sha256, "latin1") };
 }
 

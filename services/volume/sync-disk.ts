@@ -60,7 +60,7 @@ interface Parent {
   rights?: DirectoryRights | undefined;
   /** The direction for which `dryRun` last succeeded. */
   changeable?: Direction;
-  /** The name that `peek` found missing last. */
+  /** The path of the last `peek` in this directory, if that path did not exist. */
   missing?: FilePath | undefined;
 }
 
@@ -82,7 +82,10 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
     this.parent = undefined;
   }
 
-  /** Resolves a name below `.safefile/`. A name in a separate history root is already absolute, and stays unchanged. */
+  /**
+   * Resolves a name below `.safefile/`. If the history is stored outside `.safefile`, its files are passed as
+   * `/proc/self/fd/…` paths, which stay unchanged.
+   */
   control(name: string): Name {
     return { at: name.startsWith("/proc/") ? name : `/proc/self/fd/${this.controlDirectory}/${name}` };
   }
@@ -104,12 +107,16 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
     return this.parent;
   }
 
-  /** The result shares the cached descriptor, so it is valid only until a call for another directory. */
+  /**
+   * Resolves `path` through the cached parent descriptor. The result is valid only until a call for another directory.
+   */
   locate(path: FilePath): SyncLive {
     return new SyncLive(this.enter(parentOf(path)).directory, baseNameOf(path), false);
   }
 
-  /** The result has its own descriptor, so it may outlive the job. */
+  /**
+   * Resolves and stats `path`. Unlike `locate`, it opens a new parent descriptor, so the result may outlive the job.
+   */
   find(path: FilePath) {
     const live = new SyncLive(this.open(parentOf(path)), baseNameOf(path));
     try {
@@ -128,7 +135,8 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
 
   dryRun(path: FilePath, direction: Direction): void {
     const parent = this.enter(parentOf(path));
-    // For a missing entry the result depends only on the directory, which was already checked.
+    // Skip the check if another path in this directory has passed it, and `path` does not exist. Without an existing
+    // entry, the result depends only on the directory.
     if (parent.changeable === direction && parent.missing === path) return;
     if (!isChangeableSync({ path, direction, directory: parent.directory, control: this.controlDirectory }))
       throw new Error("the path cannot be changed");

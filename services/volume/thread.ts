@@ -78,14 +78,14 @@ class Message {
   readonly callers: Waiting[] = [];
   /** The buffers of the calls, which are transferred. */
   readonly bytes: ArrayBuffer[] = [];
-  /** The number of calls, where a job counts once per path. */
+  /** The estimated work of this message. A call counts as 1, and a job as the number of paths that it handles. */
   weight = 0;
 }
 
 /**
- * Makes the short calls of all volumes of this process, on one thread. A synchronous call costs a fifth of a round trip
- * through Node's pool, whose threads wake each other for every one. Here the calls of one turn of the event loop are
- * batched, and so are their results.
+ * Sends the quick calls of all volumes of this process to one worker thread, which makes them synchronously. That costs
+ * a fifth as much as Node's pool, where every call has to wake a thread. The calls of one turn of the event loop are
+ * sent in batches, and so are their results.
  */
 class CallThread {
   private worker: Worker | undefined;
@@ -194,7 +194,7 @@ const calls = new CallThread();
 
 export const slots = new Slots();
 
-/** The open directories of a volume whose short calls this thread makes. */
+/** What a job needs of a volume: the descriptors of its root directory and of `.safefile` (`control`). */
 export interface ThreadVolume {
   readonly root: number;
   readonly control: number;

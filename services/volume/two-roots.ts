@@ -33,7 +33,8 @@ export function joinRoots<Tree extends Volume>(roots: Roots & { readonly tree: T
   const onBoth = async (call: (root: Volume) => Promise<void>): Promise<void> =>
     void (await allOf([call(tree), call(history)]));
   const withinOne = (call: "rename" | "link") => async (source: Name, target: Name) => {
-    // Refuse even on a single file system, so that the service does not depend on how the two are mounted.
+    // Refuse a rename or link between the roots even if they share a file system. Code that relied on one would break
+    // as soon as the roots are on different disks.
     if (rootOf(source) !== rootOf(target))
       throw Object.assign(new Error(`EXDEV: ${call} from ${source.at} to ${target.at}`), { code: "EXDEV" });
     await rootOf(target)[call](source, target);

@@ -19,9 +19,11 @@ export const volumeUser = (): FileOwner => mapped ?? { uid: process.geteuid?.() 
 export async function learnUser(control: string, isPrivileged: boolean): Promise<void> {
   const uid = process.geteuid?.() ?? 0;
   const store = await stat(control);
-  // The mapped user is the owner of a newly created probe file. If no file can be created, guess the owner of
-  // `.safefile`: an unprivileged process that can use a private directory must own it. Never guess root, because a
-  // stale cache may wrongly show root as the owner (late-owners.ts).
+  // If `.safefile` belongs to this process's uid, there is no mapping. Otherwise create a file and see who owns it.
+  //
+  // If no file can be created, fall back to `guess`, the owner of `.safefile`. An unprivileged process can use a
+  // private directory only as its owner. Never guess root, which a stale cache may wrongly show as the owner
+  // (late-owners.ts).
   const guess = isPrivileged || store.uid === 0 || store.mode & 0o077 ? undefined : store;
   const seen = store.uid === uid ? store : await ownerOfNewFile(control).catch(() => guess);
   mapped = seen && seen.uid !== uid ? { uid: seen.uid, gid: seen.gid } : undefined;

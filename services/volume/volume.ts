@@ -24,8 +24,8 @@ export interface LiveName extends Name, AsyncDisposable {
 }
 
 /**
- * Returns a name whose changes fail in a read-only directory. The option `isGuarded` below has the same effect. By
- * default, the service makes such a directory writable for a moment, if it owns it (mode-overrides.ts).
+ * By default, the service makes a read-only directory that it owns writable for a change (mode-overrides.ts). This
+ * returns a copy of `live` for which the change fails instead. The option `isGuarded` below does the same.
  */
 export const guarded = (live: LiveName): Name & Pick<LiveName, "path"> => ({ ...live });
 
@@ -56,7 +56,7 @@ export type EntryType = "file" | "directory" | "symlink" | "other";
 
 /** What a directory holds at one name. */
 export interface LiveEntry {
-  /** In its escaped form (model/spelling.ts). */
+  /** The entry's name. Bytes that are not valid UTF-8 are escaped (model/spelling.ts). */
   readonly name: string;
   readonly type: EntryType;
   /** Set for a directory that shows the file system's own snapshots. The service refuses paths through it. */
@@ -85,7 +85,7 @@ export interface Attributes extends PartialMetadata {
   readonly isNow?: boolean | undefined;
   /** If set, a `user.` attribute or ACL that cannot be stored throws XattrRefusedError, and is not just skipped. */
   readonly demandsXattrs?: boolean | undefined;
-  /** If the group of `owner` cannot be set, narrow the group's rights (`withoutGroup`). */
+  /** If true and the group of `owner` cannot be set, group permissions are reduced, so no other group gains them. */
   readonly isGroupBound?: boolean | undefined;
 }
 
@@ -167,7 +167,7 @@ export interface Handle extends AsyncDisposable {
 
 /** What the file system, or a quota of this process, allows. Without a known limit, sizes and inodes are infinite. */
 export interface Capacity {
-  /** A rename needs metadata space that cannot be preallocated, as on btrfs. */
+  /** Whether a rename can fail on a full volume, because it needs metadata space that cannot be reserved (btrfs). */
   readonly renamesNeedSpace?: boolean;
   readonly sizeBytes: number;
   readonly freeBytes: number;
@@ -188,10 +188,10 @@ export interface Space {
   renameNew(source: Name, target: Name): Promise<void>;
 }
 
-/** The two parts of a volume whose history root lies outside `.safefile` (history-root.ts). */
+/** The two parts of a volume that stores its history in a separate directory, the *history root* (history-root.ts). */
 export interface Roots {
   readonly tree: Volume;
-  /** Its control names lie directly in the history root, and it has no live files. */
+  /** The history root as a volume. `control` resolves names directly in that directory. It has no live files. */
   readonly history: Volume;
   /** The path of the history root, for messages. */
   readonly historyPath: string;
@@ -203,7 +203,7 @@ export interface Volume {
   readonly kind: VolumeKind;
   /** Whether a file's old name can stay in this host's cache after another host has renamed it, as on GlusterFS. */
   readonly keepsOldNames?: boolean;
-  /** Whether new files get system attributes by themselves, as with SELinux and on NFS 4. */
+  /** Whether the system gives new files extended attributes automatically, such as SELinux labels or NFSv4 ACLs. */
   readonly assignsXattrs?: boolean;
   /** Changes with every start of this host's kernel. */
   readonly bootId: string;
@@ -247,7 +247,7 @@ export interface Volume {
 
   /** Creates a file that must not exist. `mode` defaults to 0600. Throws EEXIST. */
   create(name: Name, mode?: number): Promise<Handle>;
-  /** Opens a plain file for reading and writing. Only for names that no other program knows. */
+  /** Opens a plain file for reading and writing. Only for the service's own files, never for live files. */
   openWrite(name: Name): Promise<Handle>;
   /** Opens a plain file; a symlink, FIFO or device throws NotPlainError. */
   openRead(name: Name): Promise<Handle>;
@@ -269,12 +269,14 @@ export interface Volume {
    * far as this process has the right to. Throws EEXIST when something else has the name.
    */
   makeLink(name: Name, target: Uint8Array, attributes: NewLink): Promise<Stat>;
-  /** The target of a symbolic link; undefined when nothing is there, or something else. */
+  /** The target of a symbolic link. Undefined if the name is missing, or is not a symbolic link. */
   readLink(name: Name): Promise<Uint8Array | undefined>;
   /** Creates a directory. `mode` defaults to 0700. */
   makeDirectory(name: Name, mode?: number): Promise<void>;
   removeDirectory(name: Name): Promise<void>;
-  /** Undefined if nothing has that name. `isSibling` skips revalidating a parent that the last `stat` has covered. */
+  /**
+   * Undefined if the name is missing. Set `isSibling` right after a stat in the same directory, to save an NFS call.
+   */
   stat(name: Name, isSibling?: boolean): Promise<Stat | undefined>;
   /** On a network volume: the server's current attributes of a file that is open for reading, if available. */
   statOpen?(live: LiveName, file: Handle): Promise<Stat | undefined>;
@@ -305,7 +307,9 @@ export interface Volume {
    * Throws EPERM when it may not change the directory, and as `locate` does.
    */
   giveRights(directory: FilePath, mode: number, rights: DirectoryRights): Promise<void>;
-  /** Restores the directory modes that crashed replicas have left overridden. Call it periodically. */
+  /**
+   * Makes directories read-only again that a crashed replica had made writable (see `guarded`). Call it periodically.
+   */
   lowerModes?(): Promise<void>;
   /** Sets the modification time of a live directory. Throws as `locate` does. */
   dateDirectory(directory: FilePath, mtimeNs: bigint): Promise<void>;

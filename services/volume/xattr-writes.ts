@@ -12,7 +12,7 @@ import { statfs } from "./pool.js";
 import { type Attributes, codeOf, USER, XattrRefusedError } from "./volume.js";
 import { ACCESS_ACL_XATTR, DEFAULT_ACL_XATTR } from "./xattrs.js";
 
-/** A volume with fewer free blocks counts as full. */
+/** The number of free blocks up to which ENOSPC from setxattr means a full volume, and not an oversized attribute. */
 const BLOCKS_FREE_MIN = 16;
 const NOT_HELD = ["E2BIG", "ERANGE", "ENOTSUP", "EOPNOTSUPP"];
 /**
@@ -29,9 +29,9 @@ export type XattrWrite = readonly [name: string, value: Uint8Array];
 const isLate = (name: string): boolean => isPrivilege(name) || name.startsWith(NFS4_ACL);
 
 /**
- * The attributes to set before chown and chmod, in order. System attributes come first, because an inode has limited
- * space for attributes. The access ACL comes last, because it may remove the owner's write permission, which setting
- * `user.` attributes requires.
+ * The attributes to set before chown and chmod, in order. System attributes, such as security labels, come first, so
+ * that `user.` attributes cannot use up the inode's limited space for them. The access ACL comes last, because it may
+ * remove the owner's write permission, which setting `user.` attributes requires.
  */
 export function earlyWritesOf(wanted: PartialMetadata & { readonly defaultAcl?: Uint8Array }): XattrWrite[] {
   const { xattrs = NO_XATTRS, systemXattrs = NO_XATTRS, acl, defaultAcl } = wanted;
@@ -75,6 +75,9 @@ export async function writeXattrs(
   return refused;
 }
 
-/** Narrows `mode` if the access ACL is among the `refused` attributes, so that nobody gains a right. */
+/**
+ * Returns the mode to set. If the access ACL was `refused`, the mode is reduced, because on its own it could grant
+ * access that the ACL denies.
+ */
 export const modeAfter = (mode: number, acl: Uint8Array | undefined, refused: readonly string[]): number =>
   refused.includes(ACCESS_ACL_XATTR) ? modeUnder(mode, acl, undefined) : mode;

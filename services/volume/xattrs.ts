@@ -54,7 +54,7 @@ export function xattrsOfSync(holder: XattrHolder): FoundXattrs {
   return found.all();
 }
 
-/** Undefined after any failure. The caller falls back to `Volume`, which reports the error. */
+/** Like `xattrsOfSync`, but returns undefined after any failure. */
 export function tryXattrsOfSync(holder: XattrHolder): FoundXattrs | undefined {
   try {
     return xattrsOfSync(holder);

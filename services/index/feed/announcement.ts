@@ -3,7 +3,7 @@ import type { Appended } from "../../storage/journal/writer.js";
 
 /**
  * Tracks one operation for the index in Redis, and holds back the watermark (the sequence up to which this replica's
- * journal is indexed) until it is resolved. The stage `commit` creates it, and the last stage reports the outcome:
+ * journal is indexed) until it is resolved. The write pipeline creates it before the commit, and reports the outcome:
  *
  *     begun ──committed()──▶ committed ──finished()──▶ finished
  *       ├──────────────finished()──────────────────────▶ finished
@@ -38,7 +38,8 @@ export class Announcement {
   }
 
   finished(): void {
-    // Close the operation first, so that the batch with its records also advances the watermark past them.
+    // Close the operation before its records are queued. The watermark cannot pass an open operation, so this order
+    // lets one batch both deliver the records and advance the watermark past them.
     this.open.close();
     this.committed();
   }

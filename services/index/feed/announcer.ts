@@ -83,15 +83,16 @@ export class Announcer {
 
   /** Asks Redis whether it still has all batches. If not, returns from which sequence to index the journal again. */
   async forgotten(): Promise<number | undefined> {
-    // Send an empty batch as a probe. If no record is waiting, it also advances the watermark past aborted operations.
+    // Send an empty batch, whose reply shows whether Redis has lost earlier batches. If no record is waiting, the batch
+    // also advances the watermark. That accounts for aborted operations, which send no batch of their own.
     if (this.forgottenFrom === undefined)
       await this.sendNext([], this.waiting.length > 0 ? 0 : this.journal.end.sequence);
     return this.forgottenFrom;
   }
 
   /**
-   * Called when all that Redis had lost is indexed again. It restores the number of batches and the watermark there.
-   * `confirm` then says whether Redis has kept everything meanwhile.
+   * Call this after the records that Redis had lost are indexed again. It restores the batch count and the watermark in
+   * Redis. Normal sending resumes only if `confirm` then returns true, meaning that Redis has lost nothing further.
    */
   async remembered(confirm: () => Promise<boolean>): Promise<void> {
     const { incarnation, batches, watermark } = this;
@@ -104,7 +105,8 @@ export class Announcer {
       const earlyMs = this.sentMs + this.limits.indexGatherMs - performance.now();
       if (earlyMs > 0 && this.waiting.length < BATCH_MAX) await pause(earlyMs, undefined, false);
       const batch = this.waiting.slice(0, BATCH_MAX);
-      // If this batch has all waiting records, the watermark may advance to just before the oldest open operation.
+      // Choose the new watermark. If records remain after this batch, send 0, which leaves the watermark unchanged.
+      // Otherwise send `journal.end`, the position just before the oldest unfinished operation.
       const sequence = this.waiting.length > batch.length ? 0 : this.journal.end.sequence;
       try {
         await this.sendNext(batch, sequence);
@@ -120,7 +122,10 @@ export class Announcer {
     this.sending = undefined;
   }
 
-  /** Sends one batch at a time: two with the same number would hide that Redis lost one of them. */
+  /**
+   * Sends one batch at a time. Concurrent batches would get the same batch number, so the count in Redis would look
+   * right even if Redis lost one of them.
+   */
   private sendNext(batch: readonly OperationRecord[], sequence: number): Promise<void> {
     return this.sends.run(() => this.sendNow(batch, sequence));
   }

@@ -30,7 +30,10 @@ const CLAIM_MS = 5_000;
  */
 export class IndexBudget {
   private readonly id = randomUUID();
-  /** The manifest generation in which a trim found nothing more to evict. No trim runs until it changes. */
+  /**
+   * The manifest generation in which a trim found nothing more to evict. Only a new generation can pack more revisions,
+   * so no trim runs until then.
+   */
   private spent: number | undefined;
 
   constructor(
@@ -39,7 +42,10 @@ export class IndexBudget {
     /** Makes the manifest durable, and returns its generation. */
     private readonly durable: () => Promise<number>,
     private readonly limits: { readonly indexBytesMax: number },
-    /** Whether the volume has no revision of a path. If omitted, the entries of such paths are never evicted. */
+    /**
+     * Returns true if the volume has no history of `path`, so that the path's index entries are stale. If this function
+     * is omitted, stale entries are never evicted.
+     */
     private readonly isUnknown?: (path: FilePath) => Promise<boolean>,
   ) {}
 
@@ -148,8 +154,9 @@ export class IndexBudget {
     let startMs = performance.now();
     for await (const batch of batchesOf(this.packed.newest(), PAGE)) {
       if (sizeBytes >= this.targetBytes) break;
-      // First index the packed changes that their replicas never sent, which also notifies watchers. `reapply` notifies
-      // nobody, and a revision that is already indexed causes no later notification.
+      // `cover` indexes the packed changes that their replicas never sent to Redis, and notifies watchers of them. It
+      // must run first: watchers are notified only when a revision is first indexed, and `reapply` indexes without
+      // notifying.
       await coverage.cover();
       await this.index.reapply(batch);
       onBatch(batch);

@@ -104,8 +104,8 @@ export class IndexRebuild {
         if (await this.index.isReady()) return undefined;
         const claim = randomUUID();
         if (!(await this.index.claimRebuild(claim, CLAIM_MS))) return undefined;
-        // Check again, because another replica may have just finished a rebuild. A needless second rebuild would block
-        // changes once more.
+        // Check again, because another replica may have finished a rebuild just before the claim was taken. If so,
+        // release the claim by renewing it for 0 ms.
         if (await this.index.isReady()) {
           await this.index.renewRebuild(claim, 0);
           return undefined;
@@ -146,8 +146,8 @@ export class IndexRebuild {
     await this.readOn(found);
     const { isBounded } = this.index.coverage;
     if (await this.index.isReady()) for await (const _ of await this.packedRecords(isBounded));
-    // The old index must be cleared before the second read of the journals. Replicas announce what they commit after
-    // this, and everything that was committed before is in the journals.
+    // Clear the old index before the second read of the journals, so that no change is missed. A change that commits
+    // before the clearing is found by that read. A later change is sent to the new index by its own replica.
     if (!(await this.index.clear(claim))) return undefined;
     const { connection } = this.index;
     const ended = await this.checkpoints.ends(await this.journals.incarnations());
@@ -234,12 +234,14 @@ export class IndexRebuild {
   }
 
   /**
-   * Whether a compaction has packed `path` up to `operation` since the journals were read. A bounded index can skip
-   * those revisions. Reading them from the packs one by one would block changes many times longer.
+   * Whether the walk can stop at `operation`, because a compaction has meanwhile made it the newest packed operation of
+   * `path`. A bounded index does not need packed revisions, and reading them one by one would make the rebuild much
+   * longer.
    */
   private async leavesToPacks(path: FilePath, operation: OperationId, found: Found): Promise<boolean> {
     const { packed } = this.journals;
-    // Until the upgrade to format 3 has ended, a packed record may have a base that is still only in a journal.
+    // `cold.isOn` is false until the upgrade to format 3 has ended. Before that, a packed revision may follow one that
+    // is still only in a journal, so the walk must continue.
     if (!this.batons.cold.isOn || operation === NO_OPERATION || !packed.mayHave(operation)) return false;
     const head = await packed.headOf(path).catch(ignoreDamagedPack);
     if (head?.operation !== operation) return false;

@@ -38,7 +38,8 @@ export class Resender {
       records += await this.tails.indexRecords(this.journals.scanSince(this.own, from), from);
       records += await this.tails.indexAll();
     }
-    // If Redis has restarted meanwhile, it may have lost these records again. Then the next poll repeats this.
+    // Declare the repair complete only if Redis has not restarted meanwhile (`run` is unchanged). A restart may have
+    // lost the resent records too, so the next poll would have to resend them.
     await this.announcer.remembered(async () => (await this.index.run()) === run);
     return records;
   }

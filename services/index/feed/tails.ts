@@ -63,8 +63,9 @@ export class Tails {
   }
 
   /**
-   * Yields `tail` unchanged, and meanwhile indexes the request ids of its compacted ("packed") records. The walk by
-   * path would miss an operation whose revisions were removed, and a retry of that request would then run twice (I5).
+   * Yields `tail` unchanged, and meanwhile indexes the request ids of its compacted ("packed") records. `indexPath`
+   * finds operations only through their revisions, which retention may have removed. Without its request id in the
+   * index, a retry of such an operation would be executed again (I5).
    */
   private async *withRequests(tail: Tail): Tail {
     const requests: OperationRecord[] = [];
@@ -87,8 +88,8 @@ export class Tails {
       const last = await this.checkpoints.read(incarnation);
       const isNear = last && last.at.sequence <= watermark;
       if (isNear && last.isFinal) return;
-      // Start at the journal's checkpoint if possible. For a running replica it is only seconds old. Starting at the
-      // watermark means scanning a journal segment, which may be long.
+      // Start at the journal's checkpoint if it is not past the watermark. The checkpoint has a byte offset, and is
+      // usually recent. The watermark is only a sequence number, so finding it means scanning a whole journal segment.
       const tail = isNear ? this.journals.scan(incarnation, last) : this.journals.scanSince(incarnation, watermark);
       for (const path of await pathsOf(tail, watermark)) found.add(path);
     });
@@ -103,7 +104,8 @@ export class Tails {
     let count = 0;
     for (let reached = 0; ; ) {
       const indexed = await this.index.indexedRevision(path);
-      // Another replica has meanwhile indexed a newer revision. The gap is closed, and that replica continues, so stop.
+      // The index is now beyond the last revision that this loop sent (`reached`). So the missing revisions are filled
+      // in, and the path's current writer is indexing the newer ones itself.
       if (reached > 0 && indexed > reached) return count;
       const chain = await this.chainSince(path, Math.max(indexed, await this.index.coverage.floorOf(path)));
       if (chain.length === 0) return count;

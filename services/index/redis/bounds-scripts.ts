@@ -79,7 +79,8 @@ if tonumber(redis.call('ZSCORE', KEYS[1] .. 'ages', chunkOf(ARGV[3], ARGV[2]))) 
 ${RELEASE.text}`);
 
 /**
- * Records that all request ids packed in manifest generation ARGV[1] are indexed. Returns 0 while the index is missing.
+ * Stores ARGV[1] in `counts.covered`. That number is a manifest generation, and states that Redis has the request ids
+ * of all operations in that generation's packs. Returns 0 while the index is missing.
  */
 export const COVER = script(`${READY_CHECK}
 if not indexState() then return 0 end

@@ -97,7 +97,10 @@ export class Bounds {
     return (left as number | null) ?? undefined;
   }
 
-  /** The generation of the manifest whose request ids are all indexed. */
+  /**
+   * The manifest generation that the index covers: Redis has the request id of every operation in that generation's
+   * packs. Undefined if no generation is recorded.
+   */
   async covered(): Promise<number | undefined> {
     const covered = await this.connection.ask((redis, key) => redis.hget(key("counts"), "covered"));
     return covered === null ? undefined : Number(covered);
@@ -111,8 +114,9 @@ export class Bounds {
   }
 
   /**
-   * Advances the indexed heads to `changes`, past evicted revisions. `floors` has the newest revision of each path that
-   * `generation` has packed.
+   * Makes each of `changes` the head (newest indexed revision) of its path. Normally a head cannot skip revisions that
+   * Redis lacks, but here it may if they are in packs. `floors` has each path's newest packed revision in manifest
+   * `generation`.
    */
   async bridge(
     changes: readonly Announced[],

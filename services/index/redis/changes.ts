@@ -53,7 +53,7 @@ const sequenceOf = (id: string | undefined): number => Number.parseInt(id ?? "0"
 
 /** Reads the log of changes over one connection. */
 export class ChangesReader {
-  /** For a reader with its own connection: resolves when that has opened, or has failed to. */
+  /** Resolves when the first attempt to connect has succeeded or failed. Only the subclass `ChangesTail` sets it. */
   protected tried: Promise<unknown> | undefined;
 
   constructor(protected readonly line: IndexConnection) {}
@@ -80,7 +80,8 @@ export class ChangesReader {
     const pipeline = this.redis
       .pipeline()
       .call("XREAD", "COUNT", String(count), ...wait, "STREAMS", this.line.key("changes"), id);
-    // The generation is read after the changes: if it is still the same, they belong to it.
+    // `read` fetches the index generation after the log entries. If it still equals that of `from`, no rebuild has
+    // replaced the log in between, so the entries are from the expected log.
     const { answer, generation, run } = await this.read(pipeline as Pipeline);
     if (generation !== from.generation || run !== from.run) return undefined;
     const all = repliesOf(answer);
@@ -139,8 +140,8 @@ export class ChangesTail extends ChangesReader {
 }
 
 /**
- * The entries of the one log that was read. With RESP3 the answer is a map of logs, which arrives as a flat list; with
- * RESP2 it is a list of pairs.
+ * Extracts the entries from the reply to an XREAD of one stream. The reply is `[key, entries]` with the protocol RESP3,
+ * and `[[key, entries]]` with RESP2.
  */
 function repliesOf(answer: unknown): Reply[] {
   if (!Array.isArray(answer)) return [];

@@ -11,7 +11,10 @@ export class IndexConnection {
   readonly prefix: string;
   /** Incremented on each connect and detach. A changed value tells callers that Redis may have lost recent writes. */
   connections = 0;
-  /** Whether a failed index will soon be back, on this server or another. Calls then wait for it. */
+  /**
+   * Whether a failed index is expected back soon, on this server or another. `Placement` sets this flag. While it is
+   * true, `Index` retries failed reads.
+   */
   expectsRecovery = false;
   private gathering!: AutoPipeline;
   private errors!: RedisErrors;
@@ -51,7 +54,7 @@ export class IndexConnection {
     });
   }
 
-  /** A second connection, for commands that wait. The caller closes it. */
+  /** Opens a second connection, for blocking commands such as XREAD BLOCK. The caller must close it. */
   openAnother(commandTimeoutMs: number): Redis {
     const redis = this.open(commandTimeoutMs);
     new RedisErrors(redisServer(this.url), redis, this.onError);

@@ -47,7 +47,10 @@ interface CoveredIndex {
  */
 export class IndexCoverage {
   private readonly covering = new SingleFlight<number>();
-  /** Maps an outdated look-up to its retry, so that all paths of a transaction share one retry. */
+  /**
+   * Maps a look-up result whose covered generation was unusable to the look-up that replaces it. All paths of a
+   * transaction start with the same result, so `endAt` asks Redis again only once for all of them.
+   */
   private readonly repeated = new WeakMap<LookUpResult, Promise<LookUpResult>>();
 
   constructor(
@@ -103,7 +106,8 @@ export class IndexCoverage {
   /** The newest packed revision of each path, in a generation that Redis covers. */
   async floorsOf(paths: Iterable<FilePath>): Promise<{ generation: number; floors: Map<FilePath, number> }> {
     const floors = new Map<FilePath, number>();
-    // If a path's packed head cannot be read, use revision 0. That is safe, and only makes the backward walk longer.
+    // If damage hides a path's newest packed revision, use 0, as if nothing were packed. That is safe: callers then
+    // evict nothing of the path, and skip none of its records.
     await eachOf(new Set(paths), PARALLEL, async (path) => {
       floors.set(path, (await this.packed.headOf(path).catch(ignoreDamagedPack))?.revision ?? 0);
     });
@@ -115,7 +119,10 @@ export class IndexCoverage {
     throw new IndexUnavailableError();
   }
 
-  /** The revision of `path` up to which nothing has to be indexed; 0 for an index that keeps all revisions. */
+  /**
+   * The newest packed revision of `path`. A bounded index need not contain that revision or older ones. Returns 0 for
+   * an unbounded index, which must contain all revisions.
+   */
   async floorOf(path: FilePath): Promise<number> {
     if (!this.isBounded) return 0;
     await this.packed.refresh();
@@ -133,9 +140,10 @@ export class IndexCoverage {
   }
 
   /**
-   * Decides whether the backward search for `request` can stop at the given record; undefined if it must continue.
-   * Otherwise `earlier` is the operation that carried out the request, if any. `known` is the look-up with which the
-   * search began.
+   * Decides whether the backward search for `request` can stop at the given record, which it can if the record is
+   * packed. Returns undefined if the search must continue. Otherwise the result has Redis's answer for all packed
+   * records: `earlier` is the operation that already executed the request, if any. `known` is the look-up made before
+   * the search.
    */
   async endAt(
     { record, change }: Announced,
@@ -150,8 +158,9 @@ export class IndexCoverage {
     const { generation } = packed;
     let answer = known;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      // Reject a covered generation that is newer than the volume's. The volume was then rolled back by a power cut or
-      // a restore, so the number proves nothing.
+      // Trust the answer only if Redis covers the generation that was just read. Also reject a `covered` above the
+      // volume's current generation: the volume was then rolled back by a power cut or a restore, so the number refers
+      // to other packs.
       const { covered = -1, earlier } = answer;
       if (generation <= covered && covered <= packed.generation) return { earlier };
       const next = this.repeated.get(answer) ?? this.askAgain(request);

@@ -56,13 +56,13 @@ const NO_WATERMARK = { incarnation: "", expected: 0, batch: 0, sequence: 0 };
  * The index in Redis, and the only way to it. It holds hints, which `index/feed/rebuild.ts` can rebuild from the volume
  * (I8):
  *
- * - for each path a hash: `h` head, `p` path, and for each revision the operation that made it;
- * - all paths in a sorted set, request ids in a hash for each period, and how many there are of both;
+ * - for each path a hash: `h` (the newest revision indexed without a gap), `p` (the path), each revision's operation;
+ * - a sorted set of all paths, hashes of request ids grouped by expiry time, and the sizes of these keys;
  * - for each incarnation the watermark, up to which its journal is indexed;
  * - a bounded log of changes for watchers;
  * - `ready`, which names this build of the index and the life of the Redis process in which it was completed.
  *
- * On a volume of format 3 it is *bounded*: packed revisions may be missing, and whole paths that have no others.
+ * On a volume of format 3 it is *bounded*: it may evict revisions that compaction has stored in packs.
  *
  * Only what may be lost without harm has an expiry: Redis may evict such keys when it is full (`volatile-*`).
  *
@@ -117,16 +117,17 @@ export class Index {
   }
 
   /**
-   * Looks up a request (`ownedId`) and paths before a change, in one round trip. Throws INDEX_UNAVAILABLE while the
-   * index is missing or being rebuilt, unless it can wait for that.
+   * Looks up a request id and the newest indexed operation of each path, in one round trip. `request` combines the id
+   * with the caller's identity (see `ownedId`). Throws INDEX_UNAVAILABLE if the index is still missing when the retries
+   * end.
    */
   lookUp(request: string, paths: readonly FilePath[], retryLimits?: RetryLimits): Promise<LookUpResult> {
     return this.withRetries(() => this.lookUpOnce(request, paths), retryLimits);
   }
 
   /**
-   * Repeats a read of the index while the index is rebuilt, or moves to another server. That can outlast the retries
-   * of a client. The caller may keep its leases meanwhile, since a majority of the lock servers still renews them.
+   * Retries `read` while the index is rebuilt, or moves to another server. The replica waits here because a client's
+   * own retries could run out first. The caller may keep its leases meanwhile, since they do not depend on the index.
    */
   withRetries<T>(read: () => Promise<T>, retryLimits?: RetryLimits): Promise<T> {
     const mayPass = (error: unknown): boolean => {
@@ -142,9 +143,9 @@ export class Index {
       this.recent.learn(undefined);
       throw error;
     });
-    // Every answer must update `recent`, which lets later changes skip this look-up. This change searches the path's
-    // records only back to the head in this answer, and the next change under the same lease searches no further. So
-    // `recent` must account for the request ids of all older records, or a retry could run twice (I5).
+    // `recent` lets later changes skip this look-up if their request id (a UUIDv7) is newer than all indexed ids.
+    // `stamp` is the time of the newest indexed id, and must be passed on from every answer. With an outdated stamp,
+    // `recent` could take an indexed id for new, and a retry would be executed twice (I5).
     this.recent.learn(known?.stamp);
     if (known?.earlier && (await this.hasExpired(known.earlier))) return { ...known, earlier: undefined };
     if (known) return known;
@@ -259,8 +260,8 @@ export class Index {
   }
 
   /**
-   * Sets the watermark of an incarnation that has ended. Throws INDEX_UNAVAILABLE when `connection` is not the current
-   * one, since Redis may have lost what was indexed over it.
+   * Records that the journal of `incarnation` is indexed up to `sequence`. Pass the value that `connection` had before
+   * the indexing began. Throws INDEX_UNAVAILABLE after a reconnect, since Redis may then have lost those entries.
    */
   async account(incarnation: IncarnationId, sequence: number, connection: number): Promise<void> {
     if (this.line.connections !== connection) throw new IndexUnavailableError();
@@ -315,7 +316,7 @@ export class Index {
     return packed.length === 0 ? found : [...new Set([...found, ...packed])].sort(byBytes).slice(0, count);
   }
 
-  /** Takes out revisions that retention removes. */
+  /** Removes the given revisions of `path` from the index, when retention removes them from the history. */
   async forget(path: FilePath, revisions: readonly number[]): Promise<void> {
     await this.bounds.release(revisions.map((revision) => ({ path, first: revision, last: revision })));
   }
@@ -334,7 +335,9 @@ export class Index {
     return (await this.line.carryOut(CLAIM_REBUILD, claim, ms)) === 1;
   }
 
-  /** Renews the claim. Returns false when it was lost, and with it everything written so far. */
+  /**
+   * Extends the rebuild claim to `ms` from now. Returns false if the claim was lost; the rebuild must then start over.
+   */
   async renewRebuild(claim: string, ms: number): Promise<boolean> {
     return (await this.line.carryOut(RENEW_REBUILD, claim, ms)) === 1;
   }

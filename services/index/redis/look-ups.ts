@@ -6,7 +6,7 @@ import { unpackOperation } from "./entry.js";
 export interface LookUpResult {
   /** The committed operation with the same request id. */
   readonly earlier: OperationId | undefined;
-  /** For each path, the newest operation up to which everything is indexed. */
+  /** For each path, the newest operation that is indexed together with all earlier operations on that path. */
   readonly heads: ReadonlyMap<FilePath, OperationId>;
   /** The highest UUIDv7 timestamp of any request id in the index; undefined if unknown. */
   readonly stamp?: number | undefined;

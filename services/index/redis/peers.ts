@@ -10,7 +10,7 @@ const EPOCH = /^index\.[0-9]{10}\.[0-9a-f]{16}$/;
 /** A replica that has missed this many heartbeats is ignored. */
 const BEATS_MISSED_MAX = 3;
 
-/** What is known of the other replicas that run. */
+/** What this replica knows about its peers, the other running replicas of the volume. */
 export interface PeerSummary {
   readonly count: number;
   /**
@@ -77,8 +77,9 @@ export class Peers {
   }
 
   private async removeMarksOfEnded(): Promise<void> {
-    // List the marker files before the members. A replica becomes a member before it creates its marker, so a new
-    // replica's marker is never removed.
+    // List the `connected.*` files before the registered replicas (members). A replica registers before it creates its
+    // file. So a listed file whose replica is not in the later list belongs to an ended replica, never to a starting
+    // one.
     const marked = (await this.names()).map((name) => name.slice(CONNECTED.length)).filter(isIncarnationId);
     const members = await membersOf(this.volume);
     for (const id of marked) if (!members.includes(id)) await this.remove(CONNECTED + id);

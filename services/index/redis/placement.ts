@@ -154,7 +154,8 @@ export class Placement {
     const url = this.epoch ? indexUrls.find((each) => answers.get(each)) : indexUrls[0];
     if (url === undefined) return;
     if (this.epoch && !(await this.activate(url, this.hasUsedIndex || answers.get(url) !== ACTIVE))) return;
-    // Wait for the other replicas to follow: each invalidates the new index, which would restart a rebuild.
+    // Give the other replicas one check interval to switch too. Each replica invalidates the new index when it
+    // switches, so a rebuild that began now would only have to start over.
     if (this.hasUsedIndex) await pause(CHECK_MS);
     this.connection.attach(url);
     this.attached = this.epoch;
@@ -167,7 +168,8 @@ export class Placement {
     const { key } = this.connection;
     const redis = this.servers.clientOf(url);
     try {
-      // Deleting the claim `rebuilder` keeps a running rebuild from marking the index ready.
+      // Deleting `ready` marks the index as incomplete. Also delete `rebuilder`, the lock of a running rebuild, so that
+      // this rebuild cannot set `ready` again.
       if (invalidates) await redis.del(key("ready"), key("rebuilder"));
       await redis.hset(key("placement"), this.epoch, ACTIVE);
       return true;

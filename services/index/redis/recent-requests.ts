@@ -12,11 +12,14 @@ export const uuidTimeOf = (requestId: string): number | undefined =>
   UUID_7.test(requestId) ? Number.parseInt(requestId.slice(0, 8) + requestId.slice(9, 13), 16) : undefined;
 
 /**
- * Proves that a request id is new without a round trip to Redis (I5). The *stamp* of an id is its UUIDv7 timestamp. The
- * index keeps the highest stamp of all its ids, and this class keeps the ids that the replica has committed or found
- * unindexed. So an id is new if its stamp is above the index's highest, and this class does not have it.
+ * Proves that a request id is new, and so not a retry, without a round trip to Redis (I5).
  *
- * Stamps are only compared with each other, so a caller's wrong clock costs only a round trip.
+ * The *stamp* of an id is its UUIDv7 timestamp. Each answer of the Redis index includes the highest stamp of all
+ * indexed ids, so an id with a higher stamp was not in the index. This class also remembers the ids that may not be
+ * indexed yet: those that this replica has committed, or has seen in journal records. An id that passes both tests is
+ * new.
+ *
+ * Stamps are never compared with a clock. If a client's clock is wrong, the proof merely fails, and Redis is asked.
  */
 export class RecentRequests {
   private young = new Set<string>();
@@ -25,7 +28,10 @@ export class RecentRequests {
   private horizon = 0;
   private answeredMs = Number.NEGATIVE_INFINITY;
 
-  /** Takes the highest stamp from an answer of the index; undefined while the index cannot tell. */
+  /**
+   * Records the highest stamp that the index has just reported. Pass undefined if the look-up failed: `isNew` then
+   * returns false until the next answer.
+   */
   learn(stamp: number | undefined): void {
     this.horizon = Math.max(this.horizon, stamp ?? 0);
     this.answeredMs = stamp === undefined ? Number.NEGATIVE_INFINITY : performance.now();
@@ -39,8 +45,8 @@ export class RecentRequests {
   }
 
   /**
-   * Whether the id is certainly unused. The answer covers a path's history only up to this replica's last change of
-   * that path. The write pipeline (stage `backup`) searches any later changes for the id.
+   * Whether the look-up of this id in Redis can be skipped. Another replica may still have used the id on a path since
+   * this replica last changed that path. The write pipeline (stage `backup`) detects that case from the path's records.
    */
   isNew(requestId: string): boolean {
     const isAbove = (uuidTimeOf(requestId) ?? 0) > this.horizon;

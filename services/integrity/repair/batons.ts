@@ -73,8 +73,8 @@ export class BatonRepair {
   }
 
   /**
-   * Raises the intact, idle batons to `epoch`. Even a baton that looks intact may be an old copy, since a client lock
-   * raises the epoch without leaving a record.
+   * Raises the epoch of each intact, idle baton to `epoch`, so that no fencing token is issued twice. Such a baton may
+   * be an undetected old copy: a client's lock raises the epoch without writing a journal record to compare with.
    */
   async raise(epoch: number): Promise<void> {
     const { volume } = this;

@@ -19,7 +19,10 @@ export class RepairLosses {
   constructor(
     private readonly volume: Volume,
     private readonly survey: HistorySurvey,
-    /** The newest revisions that the head tables list, but no pack contains. */
+    /**
+     * By path: the newest revision according to the head tables (the index of newest revisions), if no pack contains
+     * it.
+     */
     private readonly tabled: ReadonlyMap<FilePath, PackedHead>,
     private readonly report: Report,
   ) {}

@@ -39,9 +39,9 @@ export async function lostClaims(
     const claim = older.find((each) => each.operation === operation);
     if (claim?.state === "committed") found.committed.push(claim);
     else if (!packs.some(({ name }) => isPackOf(operation, name))) continue;
-    // The entries of the work directory show how far the transaction came. Publication removes `clear`, so while
-    // `clear` exists, the commit is unproven. `put` and `aside` are removed last, so if only they exist, the
-    // transaction is committed and partly published.
+    // Infer the transaction's progress from its work directory. Publication starts after the commit, and removes the
+    // entry `clear` first and the entries `put` and `aside` last. So while `clear` exists, the commit is unproven. If
+    // `clear` is gone and one of the other two remains, the transaction is committed and partly published.
     else if (names.includes("clear")) found.undecided.push(operation);
     else if (names.includes("put") || names.includes("aside"))
       found.committed.push({ operation, trees: claim?.trees ?? [""], state: "committed", pages: pagesIn(names) });

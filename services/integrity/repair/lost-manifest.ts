@@ -43,8 +43,8 @@ export class ManifestRepair {
     /** The manifest after the repair; undefined if the volume has never had one. `run` sets its `epochFloor`. */
     readonly manifest: Manifest | undefined,
     /**
-     * Whether the last committed manifest is lost. The policies, pins and `epochFloor` that survive may then be
-     * outdated.
+     * Whether the last committed manifest is lost. Settings such as retention policies can then only come from an older
+     * manifest, and may be outdated.
      */
     readonly isLost: boolean,
     /** Large transactions of which it is not known whether they have committed. */
@@ -224,8 +224,9 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
     }),
     journals: marks,
     sharing,
-    // Drop outdated retention policies, because they could remove revisions that the lost policies kept (I19). Outdated
-    // pins and holds can stay, since they only retain more.
+    // If the last manifest is lost, drop the retention policies of the older one. They could remove revisions that the
+    // newer policies kept (I19). Outdated entries that only protect revisions from removal, such as pins, are harmless
+    // and stay.
     policies: isLost ? [] : older.policies,
   };
   return manifest;

@@ -26,7 +26,10 @@ export interface ManifestSurvey {
   readonly batons: readonly string[];
   /** The last committed manifest; undefined if it is lost or cannot be identified. */
   readonly current: SoundManifest | undefined;
-  /** The highest epoch and generation that any file shows. */
+  /**
+   * The highest manifest epoch and generation of which the volume has any trace. The epoch is the number at the start
+   * of a manifest's name, and grows with each update. The generation numbers the set of packs.
+   */
   readonly epoch: number;
   readonly generation: number;
 }

@@ -30,8 +30,9 @@ export function marksOf(
     const { entries = [] } = survey.journals.get(incarnation) ?? {};
     const before = older[incarnation];
     let sequence = Math.max(packedUpTo.get(incarnation) ?? 0, before?.at.sequence ?? 0);
-    // `sequence` comes from the operation receipts in the packs, and may be too low because retention removes receipts.
-    // So advance it past the records whose revisions the packs already cover.
+    // So far, `sequence` comes from the older manifest and from the packs' receipts (one summary per packed operation).
+    // It may be too low, because retention removes receipts. So advance it past the records whose revisions the packs
+    // cover.
     for (const entry of entries.filter(({ next }) => next.sequence > sequence)) {
       if (!isAborted(entry) && !isCovered(entry)) break;
       if (!isAborted(entry)) sequence = entry.next.sequence;
@@ -52,8 +53,8 @@ export function marksOf(
 /** Returns the journal position at which the record after `sequence` begins. */
 function positionOf(entries: readonly JournalEntry[], sequence: number, older: Mark | undefined): Mark {
   const [first] = entries;
-  // The segment with that record is gone. A segment is deleted only after it is packed, and each segment starts with a
-  // whole record. So resume at the start of the first remaining segment.
+  // If the record `sequence` is in no remaining segment (journal file), its segment was deleted after compaction.
+  // Resume at the start of the first remaining segment, which is valid because records never span segments.
   if (first && first.next.sequence > sequence && first.next.segment > (older?.segment ?? 1) && sequence > 0)
     return { sequence: first.next.sequence - 1, segment: first.next.segment, offset: 0 };
   if (older?.sequence === sequence) return older;

@@ -35,7 +35,10 @@ export interface PackChoice {
    * pack, and no revision may be in two packs (H2).
    */
   readonly conflicting: PackCopy[];
-  /** Damaged packs that the lost manifest may have listed, and that yield no additional revision. */
+  /**
+   * Damaged packs whose readable part adds no revision. The lost manifest may have listed them, so their unreadable
+   * part is reported as a possible loss.
+   */
   readonly unread: PackCopy[];
   /** Rejected packs whose only unique revisions belong to paths that were purged or forgotten on purpose. */
   readonly forgotten: PackCopy[];
@@ -101,7 +104,8 @@ export async function choosePacks(
   const isForgotten = current ? undefined : await forgottenIn(packs, journals);
   const names = new Set(await namesIn(packs.volume, PACKS_DIRECTORY));
   const isTentative = (name: string): boolean => names.has(markerOf(name));
-  // The pack of an unfinished capture may never have been committed. So it is tried last, and loses any conflict.
+  // A pack is tentative if it has a marker file, which a capture (a scan of live files into the history) leaves until
+  // the pack is committed. Such a pack may never have been committed, so it is tried last, and loses any conflict.
   for (const [name, copies] of [...byName].sort(([left], [right]) => +isTentative(left) - +isTentative(right))) {
     if ((isTentative(name) && current && !listed.has(name)) || (current && isUncommitted(current.manifest, name))) {
       choice.spare.push(...copies.filter(isInPlace));

@@ -33,7 +33,10 @@ export interface RepairDependencies {
   readonly packs: Packs;
   readonly manifests: Manifests;
   readonly recordBytesMax: number;
-  /** Call `buildHeads` and `repairLostBatons` only after the manifest has been repaired. */
+  /**
+   * `buildHeads` rebuilds the head tables (the index of each path's newest revision), and `repairLostBatons` recreates
+   * missing batons. Call them only after the manifest has been repaired.
+   */
   buildHeads(lost: readonly HeadEntry[]): Promise<void>;
   repairLostBatons(): Promise<unknown>;
 }
@@ -77,7 +80,8 @@ export async function repair(
   await repairMembers(volume, report);
   await manifestRepair.run(manifests, epochFloor, report);
   if (isCold && !report.dryRun) {
-    // Raise the floor even if no damage was found: a lost baton that only client locks had used leaves no trace.
+    // Raise `epochFloor` even if no damage was found. If a path was only locked and never written, no record mentions
+    // it, so the loss of its baton cannot be detected.
     await manifests.update((now) => ({ ...now, epochFloor }));
     await batonRepair.raise(epochFloor);
   }

@@ -30,7 +30,8 @@ export async function* checkJournal(scope: VerifyContext, incarnation: Incarnati
   for await (const { sequence, record } of scan.records())
     for (const held of record.changes.filter(scope.takes).flatMap(heldBy)) {
       if ("own" in held.content.body) scope.deltas.defer(held.content.body.of);
-      // Inline content needs no further check: the journal frame's checksum covers it.
+      // Only object files are checked below. Content inside the record was verified by the record's checksum during the
+      // scan.
       if (!("object" in held.content.body)) continue;
       const storeName = objectNameOf(held.content.body.object);
       const problem = await problemOf(scope, held, storeName);
@@ -118,7 +119,8 @@ async function findingOf({ volume }: VerifyContext, incarnation: IncarnationId, 
 /** Replaces an object by one rename. False if the copy has changed meanwhile, or if the volume is full. */
 async function replace(scope: VerifyContext, { content, storeName }: BadObject, copy: CopyReader): Promise<boolean> {
   const { volume } = scope;
-  // If this replica dies here, the cleanup of dead replicas removes the temporary file.
+  // Write to a temporary file in `fenced/`, named after this replica. If the replica dies before the rename, the
+  // cleanup of dead replicas finds the file there and removes it.
   const draft = volume.control(inHistory(volume, `fenced/${scope.incarnation.nextOperation()}.object`));
   const shard = volume.control(storeName.slice(0, storeName.lastIndexOf("/")));
   const fill = async (): Promise<void> => {

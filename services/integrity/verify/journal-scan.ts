@@ -29,7 +29,10 @@ export async function journalsOf(volume: Volume): Promise<IncarnationId[]> {
   return [...new Set(lists.flatMap((names) => names ?? []))].filter(isIncarnationId).sort();
 }
 
-/** `incarnation` and `writer` are optional, since an offline repair has no journal of its own. */
+/**
+ * What a scan needs. `incarnation` and `writer` describe the running replica's own journal, so an offline repair omits
+ * them.
+ */
 type ScanContext = Pick<VerifyScope, "volume" | "recordBytesMax" | "manifest" | "read"> &
   Partial<Pick<VerifyScope, "incarnation" | "writer">>;
 

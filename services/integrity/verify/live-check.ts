@@ -14,13 +14,15 @@ import { GONE_OR_STALE, isUnreadable, matches, readChunks, type VerifyScope } fr
 
 /** The number of bytes that each path counts against the verification's rate limit, to account for its system calls. */
 const PATH_BYTES = 32 * 1024;
-/** So many heads are looked up at once, and their records held. */
+/**
+ * The number of paths whose heads (newest revisions) are looked up in one batch. It limits the records held in memory.
+ */
 const BATCH_PATHS = 64;
 
 /**
- * Checks the live files of the paths whose batons (ownership records) are in the directory `shard`. Paths that the head
- * tables list are skipped, because a later step checks those. A baton names its path's last operation, so this also
- * detects the loss of that operation's journal record.
+ * Checks the live files of the paths whose batons (ownership records) are in the directory `shard`. In format 3, paths
+ * with revisions in packs are skipped, because `Verification` checks those in a later step. A baton names its path's
+ * last operation, so this also detects the loss of that operation's journal record.
  */
 export async function* checkBatons(
   scope: VerifyScope,
@@ -59,10 +61,14 @@ async function pathOf({ journals }: VerifyScope, { hash, last }: Baton): Promise
   return record?.changes.find(({ path }) => pathHash(path) === hash)?.path;
 }
 
-/** Looks the heads up in batches: one alone takes several trips to the volume, and one to Redis. */
+/**
+ * Compares the live file of each path with its newest revision. The revisions are looked up in batches, because a
+ * separate look-up for each path would cost several file system calls and a Redis call.
+ */
 export async function* checkLivePaths(scope: VerifyScope, paths: Iterable<FilePath>): AsyncGenerator<Finding> {
   for await (const batch of batchesOf(paths, BATCH_PATHS)) {
-    // After a failure, the lookup of each path reports the cause.
+    // If the batch fails, continue without its result. `checkLive` then looks up each path itself, and so reports the
+    // error for the path that it affects.
     const heads = await scope.revisions.headsOf(batch).catch(() => []);
     for (const [at, path] of batch.entries()) yield* checkLive(scope, path, heads[at]);
   }
@@ -75,12 +81,13 @@ async function* checkLive(scope: VerifyScope, path: FilePath, known?: Head): Asy
     const head = known ?? (await scope.revisions.head(path));
     if (!head) return;
     if (head.change.isLost) throw new MissingRecordError(head.record.operation);
-    // Skip a revision that a capture has recorded. Other programs are expected to change such a file, and
-    // `safefile status` reports those changes.
+    // Skip a revision that came from a capture, a scan of files that other programs write. Such a file is expected to
+    // change outside the service, and `safefile status` reports those changes.
     if (head.change.captured) return;
     await scope.volume.refresh(path);
     const difference = await differenceOf(scope, head.change);
-    // Ignore the difference if the service has written the file meanwhile. That write has verified the file itself.
+    // Ignore the difference if the path has a newer revision by now, because the file was then compared with an
+    // outdated one.
     if (!difference || (await scope.revisions.head(path))?.record.operation !== head.record.operation) return;
     const { revision } = head.change;
     const baton = await scope.batons.probe(path);

@@ -217,8 +217,8 @@ async function repair(
   if (!written) return undefined;
   const saved = new Set<RevisionContent>();
   for (const held of wanted) if (await hasBytes(scope, held)) saved.add(held);
-  // Also check how many contents the rewrite has lost. If the pack's block directory is damaged, `hit` may be
-  // incomplete, while the rewrite may have used a cached directory and found more damaged contents.
+  // `hit` may be incomplete if the pack's block directory is damaged. So also check the rewrite's own count of lost
+  // contents (`written.lost`): it must not exceed the earlier losses that remain unrecovered.
   const isWhole =
     hit.every((held) => saved.has(held)) && written.lost <= lost.filter((held) => !saved.has(held)).length;
   return { saved, isWhole };

@@ -26,9 +26,11 @@ export async function* checkSnapshots(scope: VerifyScope): AsyncGenerator<Findin
 }
 
 /**
- * Checks the gaps (ranges of removed revisions) of one path. A snapshot needs the path's last revision at or before the
- * snapshot's manifest generation. Generations never decrease along a path's revisions (H12). So if any snapshot falls
- * into a gap, the first snapshot at or after the gap's start does, and only that snapshot is tested.
+ * Checks the gaps (ranges of removed revisions) of one path. Each revision and each snapshot has a manifest generation,
+ * and a snapshot needs the path's last revision at or before its own generation.
+ *
+ * For each gap, only the oldest snapshot at or after the gap's first generation is tested. If that snapshot needs a
+ * revision after the gap, so do all later snapshots, because generations never decrease along a path's revisions (H12).
  */
 async function* checkGaps(scope: VerifyScope, { path, ranges, changes }: PackedPath): AsyncGenerator<Finding> {
   const { snapshots = [] } = scope.history.manifests.known.manifest;
@@ -43,7 +45,8 @@ async function* checkGaps(scope: VerifyScope, { path, ranges, changes }: PackedP
     // Fast path: the revision after the gap is no newer than the snapshot, so the snapshot needs none in the gap.
     if ((nextGenerations.get(last) ?? Number.POSITIVE_INFINITY) <= generation) continue;
     if (!named.has(generation)) {
-      // Yield to the event loop, which a search in cached blocks would never do.
+      // `spend(0)` lets other work run on the event loop. A search in cached blocks does no I/O, so a long series of
+      // searches would otherwise block the loop.
       await scope.throttle.spend(0);
       named.set(generation, await scope.journals.packed.revisionAt(path, generation).catch(ignoreDamage));
     }

@@ -167,8 +167,9 @@ export class Verification {
   }
 
   /**
-   * Checks the live files of the paths in the head tables. This must follow the scan of batons: a path whose baton is
-   * removed during that scan is in the head tables by then, and so is not missed.
+   * Checks the live files of the paths in the head tables, which list the newest packed revision of each path. This
+   * must follow the scan of batons. A baton is retired only after its path is in those tables, so a path that the scan
+   * misses is found here.
    */
   private async *checkPackedLive(): AsyncGenerator<Finding> {
     const { scope } = this;

@@ -1,6 +1,7 @@
 /**
- * An alarm opens when a capture finds mass deletion or damage. This file reports the alarms that are open after a
- * rebuild from the mirror, and keeps the rebuild itself from raising one.
+ * A capture is a scan that records the live files in the history. It opens an alarm if it finds mass deletion or
+ * damage. This file reports the alarms that are open after a rebuild from the mirror, and keeps the rebuild from
+ * causing one.
  */
 import { differenceKeyOf, LossFiles, REBUILT } from "../../capture/engine/loss-files.js";
 import type { Manifest } from "../../history/manifest/manifest.js";

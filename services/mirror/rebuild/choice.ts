@@ -73,8 +73,8 @@ export async function chooseState(reader: MirrorReader, wanted: Criteria, report
       passed ??= `${lack}. --allow-incomplete takes it without them`;
       continue;
     }
-    // Suggest the latest `--as-of` time that selects this state. The state's own timestamp would not work in a
-    // versioned bucket, where a state is visible only from the later time of its upload.
+    // `untilMs` is the `--as-of` time that the error below suggests: the last moment before the next newer state. This
+    // state's own timestamp would not select it in a versioned bucket, where a state counts only from its upload time.
     const untilMs = Math.max(name.endMs, (early[early.indexOf(name) - 1]?.endMs ?? 0) - 1);
     if (incomplete && incomplete.revisions > revisions)
       throw new RebuildRefusedError(

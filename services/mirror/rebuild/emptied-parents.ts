@@ -38,8 +38,8 @@ export class EmptiedParents {
 
   private async outlasts({ path, revision, timeMs }: Deletion): Promise<boolean> {
     const { archive } = this;
-    // If the tree was captured after the deletion, the directory is gone. Otherwise that capture would have recorded
-    // it.
+    // A capture (a scan of the live tree) gives each directory that it finds a revision. This directory has none, so if
+    // a capture ran after the deletion, the directory no longer existed.
     const { captures = [] } = archive.manifests.known.manifest;
     if (captures.some((tree) => isWithin(parentOf(path), tree.path) && tree.states.at(-1)!.lastMs > timeMs))
       return false;

@@ -44,7 +44,8 @@ export class RebuildFetcher {
   async state(state: MirrorState): Promise<string[]> {
     const { volume } = this.workDir;
     const files = filesOf(state);
-    // An earlier run has left a marker for each file that it downloaded damaged. Remove those files, to try them again.
+    // The directory DAMAGED has a marker for each pack that an earlier run kept despite damage (see `asItIs`). Remove
+    // those packs, so that they are downloaded and checked again.
     const marked = new Set(await volume.list(volume.control(DAMAGED)));
     await this.removeAllBut(new Set(files.flatMap(({ place }) => (marked.has(markOf(place)) ? [] : place))));
     const lacking: MirrorFile[] = [];
@@ -145,8 +146,9 @@ export class RebuildFetcher {
     } catch (error) {
       const isDamaged = error instanceof MirrorDamagedError;
       const isAway = error instanceof MirrorFileMissingError || error instanceof MirrorFileUnreadableError;
-      // The state was complete when it was chosen, so a missing pack means that it has expired since. Fail, so that the
-      // next run chooses another state.
+      // Tolerate a damaged file, an unavailable head table, and with `allowIncomplete` any unavailable file. Otherwise
+      // fail. The state was complete when it was chosen, so it has probably expired since, and the next run will choose
+      // another.
       if (!isDamaged && !(isAway && (this.allowIncomplete || isTable(file)))) throw error;
       const what = "why" in error ? error.why : `${file.key} is ${isDamaged ? "damaged" : "missing"}`;
       flaws.push({ file, what: `${what} in the mirror` });

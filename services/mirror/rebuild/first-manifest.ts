@@ -14,9 +14,9 @@ import { succeeded, type Volume } from "../../volume/volume.js";
 const FLOOR_MARGIN = 256 * EPOCH_MARGIN;
 
 /**
- * The initial manifest of a rebuilt volume: the mirrored manifest, without the coordination state of the old replicas.
- * That includes the claims, which reserve the trees of large transactions until their live files are written. The
- * rebuild writes all live files itself. `newestFloor` is the `epochFloor` of the mirror's newest manifest.
+ * Returns the initial manifest of a rebuilt volume: the mirrored manifest, without the coordination state of the old
+ * replicas. The claims of unfinished large transactions can be dropped too, because the rebuild writes the live files
+ * of those transactions itself. `newestFloor` is the `epochFloor` of the mirror's newest manifest.
  */
 export function firstManifest(shipped: Manifest, newestFloor: number): Manifest {
   const { offer, claims, instant, paused, carriedMoves, forgottenPacks, ...kept } = shipped;

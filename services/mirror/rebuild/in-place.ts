@@ -45,8 +45,9 @@ export async function assertReplaceable(volume: Volume, state: MirrorState, watc
   if (volume.roots && current && numberOf(current.name) >= state.epoch && (await hasIntent(volume, state)))
     throw new RebuildRefusedError("Its history root is no older than the mirror. Leave out --from.");
   if (!current || numberOf(current.name) < state.epoch) return;
-  // A high epoch does not prove the store up to date: an old copy that has been served since may have any epoch. Such a
-  // copy has no record of uploading this state or a later one (`hasIntent`), and may be replaced.
+  // The store's epoch is at least that of `state`, but the store may still be an old copy whose epoch grew while
+  // replicas served it. Such a copy has no record of uploading `state` or a later state (`hasIntent`), and may be
+  // replaced.
   if (current.name !== state.manifestName && !(await hasIntent(volume, state))) return;
   throw new RebuildRefusedError(
     "Its own history is no older than the mirror's. `safefile restore` brings lost files back from it, " +

@@ -96,8 +96,8 @@ async function lostChanges(volume: Volume, archive: Archive): Promise<string[]> 
 }
 
 /**
- * The time before which all acknowledged changes are packed. Right after the history was moved to its own root, that
- * time is not stored yet. The fallback is the start of the oldest replica with unpacked records.
+ * The time before which all acknowledged changes are in packs. Replicas store it periodically in the history root. If
+ * none has done so yet, use the start time of the oldest replica whose journal is not fully packed.
  */
 async function wholeUntilMs(volume: Volume, { journals }: Manifest): Promise<number> {
   const ids = [...Object.keys(journals), ...(await chainsOn(volume))].filter(isIncarnationId).sort();
@@ -118,7 +118,8 @@ export async function continueHistory(
     await markClosed(volume, new Set(words.filter(isIncarnationId)));
   }
   let kept = 0;
-  // An object that no pack covers may be the only copy of a lost change. Save it from garbage collection (I19).
+  // An object file whose operation is in no pack belongs to a lost journal record, and may be the only copy of that
+  // content. Move it to the quarantine `found/`, or garbage collection would delete it (I19).
   for (const shard of await list(volume, "objects"))
     for (const object of await list(volume, `objects/${shard}`)) {
       const operation = ownerOf(object)?.operation;
@@ -132,7 +133,8 @@ export async function continueHistory(
   for (const name of await list(volume, SCHEDULES))
     if (/\.\d+$/.test(name)) await removeTree(volume, `${SCHEDULES}/${name}`);
   const { keptForRepair, forgottenPacks } = manifest;
-  // Drop the captures after `timeMs`. Some of their revisions may have been only in the lost journals.
+  // `captures` lists the scans after which the history had a tree's complete state. Drop those after `timeMs`, because
+  // some of their revisions may have been only in the lost journals.
   const captures = capturedUntil(manifest.captures, timeMs);
   await installManifest(volume, { ...firstManifest(manifest, 0), keptForRepair, forgottenPacks, captures });
   // These marks tell the next replica to keep using the volume's Redis key space, and to rebuild the index there.

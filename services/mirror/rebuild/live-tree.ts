@@ -247,7 +247,10 @@ export class LiveTree {
     return read.filter(({ path }) => !failed.has(path));
   }
 
-  /** Like `Packs.read`, but with less overhead for each file. */
+  /**
+   * Reads the content of `file` into `bytes`, and verifies its digest. This is cheaper for small files than the
+   * streaming `Packs.read`.
+   */
   private async readInto(bytes: Buffer, file: PackedFile): Promise<void> {
     const { packs } = this.parts.archive;
     const pieces = await this.piecesOf(file);

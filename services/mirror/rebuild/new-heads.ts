@@ -7,9 +7,9 @@ import { type IncarnationId, operationId } from "../../model/operation.js";
 import { markClosed } from "./first-manifest.js";
 
 /**
- * Rebuilds the head tables (each path's newest revision) from the readable parts of tables and packs, as a repair does.
- * Readers can fall back from a damaged table to the packs only if all packs are readable. So if both a table and a pack
- * are damaged, paths can be listed only after this function has run.
+ * Rebuilds the head tables, which list each path's newest revision, from the readable parts of the old tables and
+ * packs. A rebuild needs this if both a table and a pack are damaged. Readers normally bypass a damaged table by
+ * scanning the packs, but that scan fails on a damaged pack, so the paths could not be listed.
  */
 export async function makeHeads(packs: Packs): Promise<void> {
   const { volume } = packs;

@@ -74,21 +74,24 @@ const RebuildCheckpoint = z.object({
   /** Set if an in-place rebuild has found live files in the directory. It then writes no live files. */
   keepsFiles: z.boolean().optional(),
 });
-/** How far a rebuild has come. It is first written when a state is fetched, before any live entry is made. */
+/**
+ * The saved progress of a rebuild, in the file NOTE. It is first written after the history is downloaded, and before
+ * any live file is created.
+ */
 export type RebuildCheckpoint = z.infer<typeof RebuildCheckpoint>;
 
 const USE_ANOTHER = "Rebuild into an empty directory, or move this one aside. --in-place brings a lost store back.";
 
 /**
- * The directory of a rebuild, which no replica serves and no other rebuild uses meanwhile.
+ * Gives a rebuild exclusive use of its target directory. The directory passes through these states:
  *
  *     empty        or missing
  *       ↓          `open` locks `rebuild/lock`, and writes a `format` with the feature `rebuilding`
- *     rebuilding   replicas, `recover` and `repair` refuse it. After a kill, `open` finds it so again
+ *     rebuilding   replicas, `recover` and `repair` refuse it. After a kill, `open` resumes here
  *       ↓          `finish` syncs the file system, and drops the feature
  *     a volume     with a new id, so that it uses neither the Redis index nor the mirror of the old one
  *
- * `openInPlace` begins with any directory, keeps the old id, and has the feature `rebuilding-in-place`.
+ * `openInPlace` also accepts a non-empty directory, keeps the old id, and sets the feature `rebuilding-in-place`.
  */
 export class RebuildDirectory implements AsyncDisposable {
   private drafts = 0;

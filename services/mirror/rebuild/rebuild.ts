@@ -53,7 +53,7 @@ export interface RebuiltVolume extends WrittenTree, RebuildSelection, Pick<Rebui
   /** The rebuilt volume has all changes that were acknowledged before this time. */
   readonly timeMs: number;
   readonly manifest: Manifest;
-  /** How many schedules of captures the state has. */
+  /** The number of restored capture schedules. Each makes the service scan a tree periodically for external changes. */
   readonly schedules: number;
   readonly inPlace: boolean;
   /** Whether the directory already had live files, which the rebuild has left untouched. */
@@ -279,7 +279,8 @@ class FromMirror extends Rebuild {
     const first = firstManifest(state.manifest, Math.max(newestFloor, epochFloor));
     await installManifest(volume, { ...first, generation: Math.max(generation, first.generation) }, end?.last.epoch);
     const losses = await fetching.state(state);
-    // With `--path`, restore no schedules: their captures would record the unwritten trees as deleted.
+    // With `--path`, restore no capture schedules. Only that one tree gets live files, so a scheduled scan of any other
+    // tree would record all its files as deleted.
     await fetching.replace("captures", this.tree === "" ? state.schedules : []);
     await fetching.replace("incidents", state.suspects ?? []);
     if (end) await continueVolume(volume, state, end);

@@ -1,7 +1,10 @@
 import { pause } from "../../model/waiting.js";
 import type { RebuildCheckpoint, RebuildDirectory } from "./rebuild-directory.js";
 
-/** The interval between a rebuild's checkpoints. A killed rebuild repeats this much work, plus its unfinished packs. */
+/**
+ * The interval between a rebuild's checkpoints. After a kill, the rebuild rewrites the live files of every pack that
+ * was not finished at the last checkpoint.
+ */
 const NOTE_MS = 10_000;
 
 /**

@@ -144,8 +144,8 @@ export class DirectoryStore implements MirrorStore {
   }
 
   /**
-   * Whether the mirror directory was never created, as opposed to being unmounted. That is assumed if the parent
-   * directory has other entries only. With a missing mount, the parent is empty or the mirror is a dangling link.
+   * Whether the mirror directory was never created, as opposed to being unmounted. True if its parent directory is not
+   * empty, but has no entry of that name. A missing mount would leave the parent empty, or leave a dangling symlink.
    */
   async isNotMadeYet(): Promise<boolean> {
     const call = this.calls("listed", undefined);
@@ -172,8 +172,9 @@ export class DirectoryStore implements MirrorStore {
   }
 
   /**
-   * Throws if the mirror resolves to a path inside the volume. The settings are validated only as text. Symlinks are
-   * resolved here, where a timeout guards against a hung file system.
+   * Throws if the mirror resolves to a path inside the volume. The validation of the settings compares only path
+   * strings, and so misses symlinks. They are resolved here, because only here does a timeout guard against a hung file
+   * system.
    */
   private async assertElsewhere(): Promise<void> {
     const real = this.volumeRoot && (await this.unlessMissing(realpath(this.root)));

@@ -250,8 +250,9 @@ export class S3Store implements MirrorStore {
   }
 
   /**
-   * Returns an error handler for one object. Bad credentials give the same status as an object with another owner or
-   * encryption key. If a listing still works, the credentials are good, and it throws MirrorFileDeniedError.
+   * Returns an error handler for a request on `key`. A DENIED status can mean bad credentials, or that only this object
+   * is inaccessible. The handler tries a listing to tell which. If the listing works, it throws MirrorFileDeniedError,
+   * and otherwise the original error.
    */
   private ofObject(key: string, signal: AbortSignal | undefined) {
     return async (error: unknown): Promise<never> => {
@@ -293,7 +294,10 @@ function fileOf(key: string, found: _Object & Pick<HeadObjectOutput, "ArchiveSta
   return { key, sizeBytes, tag: ETag?.replace(/^W\/|"/g, ""), storedMs: LastModified?.getTime(), isArchived };
 }
 
-/** Buffers each part, so that it can be retried. The last part is yielded only if `chunks` ends without an error. */
+/**
+ * Splits `chunks` into the parts of an upload, each buffered so that it can be retried. The last part is yielded only
+ * if `chunks` ends without an error, so a failed stream never completes an upload.
+ */
 async function* partsOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Part> {
   let pieces = [] as Uint8Array[];
   let sizeBytes = 0;

@@ -55,7 +55,8 @@ export interface MirrorStore extends MirrorSource {
   /** Removes what is left of unfinished puts that began before `beforeMs`. */
   removeDrafts(beforeMs: number, signal?: AbortSignal): Promise<void>;
   /**
-   * Reserves at least `sizeBytes` of free space; 0 releases the reserve. Only for stores whose disk others can fill.
+   * Reserves at least `sizeBytes` of disk space with a filler file; 0 releases the space. Only the directory backend
+   * implements this, because its disk can become full.
    */
   keepSpare?(sizeBytes: number, signal?: AbortSignal): Promise<void>;
   /** Whether the mirror's location has never been created, as opposed to being unmounted. */

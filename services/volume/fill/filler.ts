@@ -48,7 +48,8 @@ function send<Result>(threads: Threads, job: FillJob): Promise<Result> {
   const steps: readonly FillStep[] = job.to === "fill" || job.to === "stage" ? job.steps : [];
   const buffers = steps.flatMap((step) => (step.is === "file" ? step.bytes.map(({ buffer }) => buffer) : []));
   const result = threads.run<Result>(job, [...new Set(buffers)] as ArrayBuffer[]);
-  // Read-backs bypass the stall detector: a large file takes long, which must not be mistaken for a hung volume.
+  // `stallDetector` reports a hung volume when calls take too long. Exempt "read back" jobs, which hash a whole large
+  // file and so are slow even on a healthy volume.
   return job.to === "read back" ? result : stallDetector.watch(result);
 }
 
@@ -132,15 +133,16 @@ export class VolumeFiller {
   }
 
   /**
-   * Returns undefined where bulk calls do not apply. A network volume makes its per-file calls concurrently instead. A
-   * simulated or wrapped volume must see each call, and so must work that uses the space reserve.
+   * Returns the bulk interface of `volume`, or undefined if the caller must use per-file calls. Only a real, local
+   * volume has one. It is also withheld from work that may use the space reserve (disk space set aside for a full
+   * volume), because only the per-file calls release that space after ENOSPC.
    */
   static of(volume: Volume): VolumeFiller | undefined {
     const local = mayUseReserve() ? undefined : threadVolumes.get(volume);
     return local && new VolumeFiller(local);
   }
 
-  /** From now on `warn` learns when the jobs for `volume` keep failing. */
+  /** Registers `warn`, which is called when the bulk jobs for `volume` keep failing. */
   static watch(volume: Volume, warn: Warn): void {
     const local = threadVolumes.get(volume);
     if (local) fallbacks.set(local, new Fallbacks(warn));
@@ -182,7 +184,11 @@ export class VolumeFiller {
     return this.run({ to: "remove", ...this.directories, steps });
   }
 
-  /** Throws only DurabilityError: a fallback after a failed write-back would hide the data loss (I10). */
+  /**
+   * Runs a job on a worker thread. A failure normally yields undefined answers, so that the caller falls back to
+   * per-file calls. A failed write-back throws DurabilityError instead, because a fallback would hide the data loss
+   * (I10).
+   */
   private async run<Answer>(job: FillJob): Promise<(Answer | undefined)[]> {
     if (job.steps.length === 0) return [];
     // A worker cannot start if the process is out of descriptors or memory. Return no answers then, so that the caller

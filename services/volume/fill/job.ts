@@ -1,4 +1,8 @@
-/** The messages between the bulk writer (`Filler`) and its worker threads. */
+/**
+ * The messages between the bulk writer (filler.ts) and its worker threads. A *job* is a batch of *steps*, and each step
+ * handles one path. A "fill" job writes users' ("live") files directly, during the rebuild of a volume. A "stage" job
+ * writes files below `.safefile/`, which a transaction later renames to their live paths.
+ */
 
 import type { DirectoryRights } from "../../model/acl.js";
 import type { ChunkList } from "../../model/chunk-list.js";
@@ -65,7 +69,10 @@ export interface ReadBackStep {
 
 export interface FillProblem {
   readonly path: string;
-  /** "entry": nothing was made. "attribute": the entry is there, and lacks what `why` names. */
+  /**
+   * What is missing. "entry" means that the path was not created. "attribute" means that it was created, but the
+   * attribute named in `why` could not be set.
+   */
   readonly lacks: "entry" | "attribute";
   readonly why: string;
 }
@@ -101,7 +108,10 @@ export interface Removal {
   readonly was: "directory" | { readonly sizeBytes: number; readonly mtimeNs: bigint; readonly inode?: bigint };
 }
 
-/** "taken": the entry was renamed into `.safefile/`, but could not be removed there. */
+/**
+ * The result of a `Removal`. "gone" means that the entry no longer exists. "taken" means that it was renamed into
+ * `.safefile/`, but could not be deleted there.
+ */
 export type Removed = "gone" | "taken";
 
 /** The result of every kind of job except "fill". These jobs run while replicas serve the volume. */

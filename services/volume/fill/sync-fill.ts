@@ -53,7 +53,7 @@ export function carryOut(job: FillJob): unknown {
   return answersTo(job.steps, (step) => live.remove(step));
 }
 
-/** A failed step yields undefined. The caller repeats it through `Volume`, which reports the error properly. */
+/** Runs `take` for each step. A failed step yields undefined, so that the main thread repeats it through `Volume`. */
 function answersTo<Step, Answer>(steps: readonly Step[], take: (step: Step) => Answer | undefined): Answered<Answer> {
   const answered: Answered<Answer> = { answers: [] };
   for (const step of steps)
@@ -69,7 +69,7 @@ function answersTo<Step, Answer>(steps: readonly Step[], take: (step: Step) => A
 
 class SyncFill {
   private readonly filled: Filled = { problems: [], unowned: 0 };
-  /** The directory of the last step. */
+  /** The parent directory of the last step. It stays open, because the next step often has the same parent. */
   private held: { readonly path: string; readonly fd: number } | undefined;
 
   constructor(private readonly root: number) {}
@@ -188,8 +188,8 @@ class SyncFill {
 
   private directory(at: number, name: string): void {
     const isNew = unlessCode(["EEXIST"], () => call("mkdirat", at, name, 0o700)) !== undefined;
-    // The code below clears inherited ACLs and setgid bits. A new directory needs that only directly below the root,
-    // because this method has already cleared every other parent.
+    // The code below clears inherited ACLs and setgid bits. A new directory can inherit those only from the root: every
+    // other parent has already passed through this method.
     if (isNew && at !== this.root) return;
     const held = unlessCode(["ENOTDIR", "ELOOP"], () => call("openat", at, name, HOLD, 0));
     if (held === undefined) {
@@ -276,7 +276,7 @@ class SyncFill {
     return statOfSync(fd);
   }
 
-  /** Returns the names that were refused. */
+  /** Sets extended attributes, and returns the names of those that the file system has refused. */
   private setAll(holder: XattrHolder, path: string, writes: readonly XattrWrite[]): string[] {
     return writes.flatMap(([name, value]) => (this.set(holder, path, name, value) ? [] : name));
   }

@@ -20,7 +20,7 @@ const AT_REMOVEDIR = 0x200;
 const statx = Buffer.alloc(STATX_BYTES);
 const view = new DataView(statx.buffer, statx.byteOffset, STATX_BYTES);
 
-/** What is at `name` in an open directory; undefined for nothing. */
+/** Stats `name` in an open directory. Returns undefined if the name does not exist. */
 export function statIn(directory: number, name: string): Stat | undefined {
   const found = statxSync(directory, name, statx);
   if (found === "missing") return undefined;
@@ -33,7 +33,10 @@ export function statIn(directory: number, name: string): Stat | undefined {
  * directory is opened and checked about once.
  */
 export class SyncLiveTree implements Disposable {
-  /** The open parent directory. `verdicts` caches its `dryRun` results, keyed by `verdictKeyOf`. */
+  /**
+   * The open parent directory. `verdicts` caches the results of `isChangeable` for its entries. Entries that are alike
+   * in owner, mount and flags share one result (see `verdictKeyOf`).
+   */
   private held: { readonly path: string; readonly fd: number; readonly verdicts: Map<string, boolean> } | undefined;
   private hasProject: boolean | undefined;
 
@@ -80,7 +83,10 @@ export class SyncLiveTree implements Disposable {
     return [stat && packStat(stat), isChangeable, isConsistent ? packInspected(inspected)[1] : undefined];
   }
 
-  /** Must be called right after `statIn`, because it reads the shared statx buffer. */
+  /**
+   * Whether permissions, mounts and quotas allow a rename to or from `path`. Call it right after `statIn` for that
+   * path, because it reads further fields from the shared buffer `statx`.
+   */
   private isChangeable(path: FilePath, direction: Direction, stat: Stat | undefined): boolean {
     const { control } = this;
     const { fd: directory, verdicts } = this.parentOf(path);

@@ -6,9 +6,9 @@ import type { FillJob } from "./job.js";
 Error.stackTraceLimit = 0;
 
 /**
- * Runs one job. The module that needs koffi, the native FFI library, is imported here and not at the thread's start.
- * Terminating a thread while it loads koffi aborts the process. Within a job that is avoided, because `Filler` waits
- * for the job before it ends the thread.
+ * Runs one job. sync-fill.js is imported here rather than at the top, because it loads koffi, the native FFI library.
+ * Terminating a thread while it loads koffi aborts the process. A thread may be terminated during its startup, but not
+ * during a job, because `Filler` waits for running jobs.
  */
 export default async function run(job: FillJob): Promise<unknown> {
   return (await import("./sync-fill.js")).carryOut(job);

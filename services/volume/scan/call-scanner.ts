@@ -54,7 +54,8 @@ export class CallScanner implements Scanner {
     );
     await using live = first ? await slots.run(() => volume.locate(first)).catch(() => undefined) : undefined;
     if (!live) return names.map(() => undefined);
-    // `stat` revalidates an NFS client's cache. The first call also covers the directory, so the others skip that.
+    // On NFS, `stat` revalidates the cache for both the name and its directory. Once is enough for the directory, so
+    // stat one name first, and pass `isSibling` = true for the others.
     const stats = [await slots.run(() => volume.stat(live)).catch(() => undefined)];
     await eachOf(others, PARALLEL, async (path, at) => {
       stats[at + 1] = await slots.run(() => volume.stat(live.beside(path), true)).catch(() => undefined);

@@ -1,5 +1,5 @@
 /**
- * Consistent reads of an entry that another program may be writing.
+ * Consistent reads of an entry that another program may be writing. A *capture* is a scan that backs up such entries.
  *
  * A read is consistent if inode, size, mtime and ctime are the same before and after it. A capture also accepts a file
  * that has grown, if a second read up to the original size finds the same bytes. Otherwise the read is retried, up to
@@ -77,7 +77,7 @@ async function attributesOf(volume: Volume, live: LiveName): Promise<LiveAttribu
   return (await volume.isBare?.(live)) ? NO_ATTRIBUTES : await volume.extended(live);
 }
 
-/** A file or link that another program put at a path. */
+/** The state of a file or symlink that was written by another program, and not through the service. */
 export interface Outside {
   readonly content: Content;
   readonly mtimeNs: bigint;
@@ -89,7 +89,9 @@ type Bytes = Pick<Content, "sha256" | "sizeBytes" | "body">;
 export interface ReadDestination {
   /** A content up to this size is returned inline. */
   readonly inlineBytesMax: number;
-  /** Whether the volume's storage format can record `isUnsteady` and `hardLink`. */
+  /**
+   * Whether the volume's storage format can record fuzzy reads (`isUnsteady`) and hard links. If not, both are omitted.
+   */
   readonly isExact: boolean;
   /** Reads and stores a content above `inlineBytesMax`. `read` is the number of the attempt. */
   large(read: number): Promise<Bytes>;
@@ -139,7 +141,10 @@ async function readSmall(volume: Volume, live: LiveName, { sizeBytes }: Stat, { 
   return { sha256: hash("sha256", bytes, "buffer"), sizeBytes: bytes.length, body: { inline: Buffer.from(bytes) } };
 }
 
-/** Reads an entry for a capture. The entry really had the returned state, unless that is marked `isUnsteady`. */
+/**
+ * Reads an entry for a capture. Unless the result is marked `isUnsteady`, its content and attributes existed together
+ * at one moment.
+ */
 export async function readConsistently(
   volume: Volume,
   path: FilePath,
@@ -181,7 +186,9 @@ export async function missing(volume: Volume, path: string): Promise<Missing> {
   return { is: "missing", sinceNs: 0n };
 }
 
-/** Undefined if the entry has changed since `stat`. */
+/**
+ * Makes one attempt to read the entry. Returns undefined if it has changed since `stat`, so that the caller retries.
+ */
 async function readFound(
   volume: Volume,
   live: LiveName,
@@ -216,11 +223,13 @@ async function readFile(
   if (opened.type !== "file" || opened.inode !== stat.inode) return undefined;
   if (!reading.reads(stat.sizeBytes)) return entry;
   if (reading.leavesSparse && (await isNearlyAllHoles(file, stat.sizeBytes))) return { is: "sparse" };
-  // A stat by descriptor saves a round trip per path component. A rename or replacement still shows in the ctime.
+  // Prefer a stat by descriptor: on a network volume, a stat by path costs a round trip per component. It still detects
+  // that the file was renamed or replaced, because both change the ctime of the open file.
   const statNow = async () => (await volume.statOpen?.(live, file)) ?? (await statAnew(volume, live));
   const mayCount = async () => isUnchangedOrGrown(stat, await statNow());
-  // Whether to wait for a write(2) in progress before reading. On a network volume that costs a round trip, so it is
-  // skipped there for a small file with an old ctime. A write of so few bytes has long finished.
+  // A write(2) sets the timestamps before it copies the bytes, so equal stats do not rule out a write in progress.
+  // `awaitWrites` waits for such a write. On a network volume that costs a round trip, so it is skipped for a small
+  // file with an old ctime, whose last write must have finished.
   const awaits = volume.kind === "local" || isYoung || stat.sizeBytes > CHUNK_BYTES;
   const digest = async (sizeBytes: number, to: Sink | undefined, goesOn: typeof mayCount | undefined) => {
     if (awaits && file instanceof PosixHandle) await awaitWrites(file.fd);

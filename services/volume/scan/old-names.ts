@@ -23,7 +23,7 @@ export class OldNames {
 
   constructor(private readonly volume: Pick<Volume, "keepsOldNames" | "listLive" | "locate" | "control">) {}
 
-  /** Whether the name, or that of a directory above it, is in no listing. */
+  /** Whether `path` is suspect: its own name, or that of an ancestor, is missing from its parent's listing. */
   async has(path: FilePath | ""): Promise<boolean> {
     return (await this.unlisted(path)) !== undefined;
   }
@@ -34,7 +34,8 @@ export class OldNames {
     if (old === undefined) return false;
     const untilMs = performance.now() + FORGET_MS_MAX;
     for (; performance.now() < untilMs; await sleep(FORGET_STEP_MS)) if (!(await this.isFound(old))) return true;
-    // The name really exists: it was created after the cached listing.
+    // The name has outlasted the cache, so it really exists, and was created after the listing. Drop that outdated
+    // listing.
     this.listings.delete(parentOf(old));
     return false;
   }

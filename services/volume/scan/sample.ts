@@ -2,7 +2,7 @@ import type { FilePath } from "../../model/path.js";
 import { codeOf, NotPlainError, type Volume } from "../volume.js";
 import { openLive } from "./consistent-read.js";
 
-/** Returns fewer bytes where the file ends. */
+/** Reads `sizeBytes` of a file at `position`. Returns fewer bytes if the file ends earlier. */
 export type ReadRange = (position: number, sizeBytes: number) => Promise<Buffer>;
 
 /** Lets `use` read ranges of a live file, which may change meanwhile. Undefined if no readable file is at `path`. */

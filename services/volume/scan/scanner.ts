@@ -21,7 +21,7 @@ export interface Missing {
   readonly sinceNs: bigint;
 }
 
-/** Something may be there, and cannot be read. */
+/** The reason why a path could not be scanned. Unlike `Missing`, this does not prove that the path is absent. */
 export interface ScanObstacle {
   readonly is: "mount" | "special" | "changing" | "sparse" | "unreadable";
   /** The errno, for "unreadable". */
@@ -58,8 +58,8 @@ export type ProbeResult = Missing | ScanObstacle | ScannedEntry;
 export interface ListedDirectory {
   readonly is: "directory";
   /**
-   * All names, sorted, each followed by a slash. A single string is smaller and faster than an array. The names are
-   * escaped (model/spelling.ts), and each byte of their UTF-8 is one latin1 character.
+   * All names in one string, which is smaller and faster than an array. They are sorted, and each is followed by a
+   * slash. Each name is escaped (model/spelling.ts), encoded as UTF-8, and stored with one latin1 character per byte.
    */
   readonly names: string;
   /** The stats of the first STATS_MAX names, as `Scanner.stats` returns them. */
@@ -70,7 +70,10 @@ export interface ProbeRequest {
   readonly path: FilePath;
   /** The content of a file up to this size is returned. With -1, no content is returned. */
   readonly bytesMax: number;
-  /** A file of exactly this size is hashed, unless it exceeds PROBE_BYTES_MAX. */
+  /**
+   * A file size in bytes. A file of exactly this size is hashed even if its content is not returned, unless it exceeds
+   * PROBE_BYTES_MAX.
+   */
   readonly digestAt: number;
   /** The file's size when its directory was listed. */
   readonly sizeBytes: number;

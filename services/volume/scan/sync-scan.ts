@@ -109,7 +109,9 @@ export function stats(root: number, path: string, names: readonly string[]): Uin
   }
 }
 
-/** Hands out parts of few large buffers, which travel to the event loop without a copy. */
+/**
+ * Allocates the results of a job from a few large buffers, which can be transferred to the main thread without a copy.
+ */
 export class Arena {
   readonly buffers: ArrayBuffer[] = [];
   private free: Buffer = Buffer.alloc(0);

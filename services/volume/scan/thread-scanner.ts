@@ -47,8 +47,9 @@ export class ThreadScanner implements Scanner {
   async probe(wanted: readonly ProbeRequest[], settledNs: bigint): Promise<ProbeResult[]> {
     const probed: ProbeResult[] = [];
     let pending = [...wanted.keys()];
-    // A file cannot be opened while Samba or an NFS server holds a kernel lease on it (kernel-lease.ts). Retry such
-    // files here, not in the worker. The threads then stay free for other jobs, and all leases are broken in parallel.
+    // A file cannot be opened while Samba or an NFS server holds a kernel lease on it (kernel-lease.ts). The failed
+    // open asks the holder to release the lease, so retry those files. Waiting here rather than in the worker keeps the
+    // threads free, and lets all holders respond in parallel.
     await until(LEASE_BREAK, async () => {
       const some = pending.map((at) => wanted[at]!);
       const found = await run<ProbeResult[]>({ to: "probe", root: this.root, wanted: some, settledNs });

@@ -28,7 +28,7 @@ export function openUntouchedSync(directory: number, name: string, flags = 0): n
   return fd;
 }
 
-/** As `openUntouchedSync`, in the pool. */
+/** Like `openUntouchedSync`, but asynchronous. It also waits for another program's kernel lease on the file to end. */
 export const openUntouched = (path: string): Promise<number> =>
   pastLease(() => pool.open(path, READ | constants.O_NOATIME)).catch((error: unknown) => {
     if (codeOf(error) !== "EPERM") throw error;

@@ -69,7 +69,8 @@ export class BufferPool {
       try {
         this.onHeld(heldBytes);
       } catch (error) {
-        // Make the error sticky, so that the whole job fails even if this caller treats it as one item's failure.
+        // `onHeld` throws when a memory limit is exceeded. Pass the error through `exclusive`, which makes all later
+        // loads and evictions fail too. The job then fails even if this caller swallows the error.
         return this.exclusive(() => Promise.reject(error));
       }
       this.reportedBytes = heldBytes;

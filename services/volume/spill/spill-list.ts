@@ -8,7 +8,7 @@ import { weightOf } from "./weight.js";
 
 export type Compare<Item> = (one: Item, other: Item) => number;
 
-/** A reader calls `yieldIfDue` once per this many items. */
+/** The number of items after which an iteration may yield to the event loop. */
 const SLICE_ITEMS = 16;
 
 /**
@@ -31,13 +31,13 @@ export class SpillList<Item> implements AsyncIterable<Item>, Disposable {
     private readonly compare?: Compare<Item>,
   ) {}
 
-  /** The item must not change afterwards. */
+  /** Appends an item. Do not mutate it afterwards, because it may be serialized at any later time. */
   push(item: Item): Promise<void> | undefined {
     this.length += 1;
     this.tail.push(item);
     this.pool.use(this.resident, weightOf(item));
-    // Once an unsorted list has spilled, write each page as soon as it is full: short-lived objects are cheaper for V8.
-    // Only a sorted list benefits from a long tail, which makes longer runs.
+    // Once an unsorted list has overflowed, write each page as soon as it is full. Its items then die young, which
+    // makes garbage collection cheaper. A sorted list keeps its tail as long as possible, to get fewer runs to merge.
     if (this.runs.length > 0 && !this.compare && this.resident.heldBytes >= SPILL_LIMITS.listPageBytes)
       return this.pool.exclusive(() => this.writeTail());
     return this.pool.trim();

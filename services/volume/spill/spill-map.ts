@@ -30,7 +30,7 @@ class Leaf<Key extends string, Value> implements Resident {
     readonly firstKey: string,
   ) {}
 
-  /** Undefined deletes the entry. */
+  /** Sets the value of `key`, or deletes the entry if `value` is undefined. The leaf must be loaded. */
   put(key: Key, value: Value | undefined): void {
     const entries = this.entries!;
     this.pool.use(this, bytesOf(key, value) - bytesOf(key, entries.get(key)));
@@ -122,7 +122,7 @@ export class SpillMap<Key extends string, Value> implements AsyncIterable<[Key, 
     return this;
   }
 
-  /** In the order of the keys. It may miss the changes that are made meanwhile. */
+  /** Yields the entries in key order. Changes made during the iteration may be missed. */
   async *[Symbol.asyncIterator](): AsyncGenerator<[Key, Value]> {
     for (let from: string | undefined = ""; from !== undefined; await yieldIfDue())
       yield* await this.withLeaf(from, ({ entries, firstKey }) => {

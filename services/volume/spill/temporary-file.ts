@@ -17,9 +17,8 @@ const ORPHAN_AGE_MS = 7 * 24 * 3_600_000;
 /**
  * An unlinked scratch file on the history's file system.
  *
- * It is encrypted with a key that exists only in this process. The file holds paths, which must stay secret if packs
- * are encrypted or the paths are purged. And it can outlive the process: NFS keeps it under a hidden name after a
- * crash.
+ * It is encrypted with a key that exists only in this process, because it holds users' paths and NFS may keep it under
+ * a hidden name after a crash. In plain text, it could reveal paths that the history has encrypted or purged.
  *
  * An I/O error here never stops the replica, because no durability guarantee depends on these bytes.
  */
@@ -31,7 +30,8 @@ export class TemporaryFile implements AsyncDisposable {
   static async create(volume: Volume): Promise<TemporaryFile> {
     const name = volume.control(inHistory(volume, `fenced/${ulid()}.spill`));
     await (await volume.create(name))[Symbol.asyncDispose]();
-    // Without O_DSYNC, a full network volume reports ENOSPC only after the caller has dropped the bytes.
+    // On a network volume, use O_DSYNC so that the write itself reports ENOSPC. The caller can then keep the bytes in
+    // memory. With buffered writes, the error would come only after the caller has dropped them.
     const flags = constants.O_RDWR | (historyOf(volume).kind === "network" ? constants.O_DSYNC : 0);
     const file = new TemporaryFile(await stallDetector.watch(open(name.at, flags)));
     // A failed unlink is harmless: the file is removed later as an orphan (`isOrphan`).
