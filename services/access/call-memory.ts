@@ -1,4 +1,7 @@
-/** Reserves memory for calls and jobs. The memory budget is a quota, so that no identity can take all of it. */
+/**
+ * Reserves memory for calls and jobs. The part of the replica's memory that calls may use is divided among identities
+ * like any other quota (shares.ts), so that one identity cannot starve the others.
+ */
 import { LimitExceededError, OverloadedError } from "../errors/index.js";
 import { memory } from "../memory/budget.js";
 import { CALLS } from "../memory/consumers.js";

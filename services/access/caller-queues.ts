@@ -2,8 +2,10 @@ import { abandoning } from "../model/waiting.js";
 import type { Permit } from "./shares.js";
 
 /**
- * A semaphore per identity: each runs at most `width` tasks at once. Further tasks wait here, so that they do not fill
- * a queue that all callers share. The quota of concurrent calls bounds the waiters. Anonymous callers are not limited.
+ * A semaphore per identity: each identity runs at most `width` tasks at once. Its further tasks wait here, so that they
+ * do not fill a queue that all callers share. Anonymous callers are not limited.
+ *
+ * The queues need no size limit, because each waiting task belongs to a call, and concurrent calls are limited.
  */
 export class CallerQueues {
   /** The tasks of each identity, in order of arrival. The first `width` tasks of a queue are running. */

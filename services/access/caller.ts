@@ -9,7 +9,8 @@ export interface Caller {
    */
   readonly identity: string;
   /**
-   * The caller's distinct groups, such as "corp/web", "ops" or "spiffe://acme.example/ns/ci". Some may be `doubtful`.
+   * The caller's groups, without duplicates, such as "corp/web", "ops" or "spiffe://acme.example/ns/ci". A leading "?"
+   * means that the membership is uncertain; see `doubtful` below.
    */
   readonly groups: readonly string[];
 }

@@ -57,7 +57,8 @@ export class Callers {
   }
 
   /**
-   * `beforeVerifying` runs before the costly signature check of an uncached token. A rate limiter may throw from it.
+   * Authenticates a call. `beforeVerifying` runs before the costly signature check of a token that is not cached. A
+   * rate limiter can throw from that callback to prevent the check.
    */
   callerOf(
     { authorization, forwarded, connection }: Credentials,
@@ -76,7 +77,8 @@ export class Callers {
     // The certificate may have expired since the handshake.
     if (Date.parse(certificate.valid_to) <= Date.now()) throw distrusted("CERT_HAS_EXPIRED");
     if (this.authorities?.stillTrust(certificate.raw, connection.acceptedMs) === false) {
-      // A CA was removed. Force a reconnect, so that a new handshake verifies the whole chain.
+      // A CA was removed after this connection's handshake, and the certificate may have depended on that CA. Close the
+      // connection, so that the client reconnects and TLS verifies the certificate against the remaining CAs.
       connection.close();
       throw new CredentialsEndedError();
     }

@@ -2,7 +2,10 @@ import type { X509Certificate } from "node:crypto";
 import { certificatesOf, problemOfTime } from "../config/pem.js";
 import type { DependencyReport } from "../model/dependency-report.js";
 
-/** Warn this long before a certificate expires, but not before the last tenth of its lifetime. */
+/**
+ * How long before a certificate expires the warning begins. For a short-lived certificate, a tenth of its lifetime is
+ * used instead, so that it does not cause a warning from the day it is issued.
+ */
 const WARNING_MS = 14 * 24 * 3_600_000;
 
 /** The PEM content of each certificate file, keyed by its setting; undefined if the setting is not set. */

@@ -12,8 +12,8 @@ const ALGORITHMS = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256
 const text = z.string("must be a text").min(1, "must not be empty");
 
 /**
- * In YAML, removing the last item of a list leaves null. Treat that as an empty list: rejecting the file would keep the
- * removed item in effect.
+ * The schema of a list that also accepts null as empty. In YAML, removing the last item of a list leaves null. If that
+ * made the file invalid, the replica would keep using the previous version, including the removed item.
  */
 const listOf = <Item extends z.ZodType>(item: Item) => z.preprocess((value) => value ?? [], z.array(item));
 
@@ -83,7 +83,8 @@ const schema = z
       if (/^https:/i.test(each.keys)) continue;
       for (const field of ["keysCaFile", "keysTokenFile"] as const) withoutEffect(field, "an https address in keys");
     }
-    // Two tokens may share a name, which allows rotation.
+    // Only the digests of tokens must be unique. Names may repeat, so that a caller's old and new token can both be
+    // valid during a rotation.
     if (isRepeated(tokens.map(({ sha256 }) => sha256))) refuse("tokens", "sha256");
     if (isRepeated(groups.map((each) => each.name))) refuse("groups", "name");
   });

@@ -8,8 +8,8 @@ import { groupsOf } from "./token-groups.js";
 /** How long a token is still accepted after it expires, to allow for clock skew. */
 const LATE_S = 5;
 /**
- * How far the issuer's clock may be ahead, in seconds. This is generous: a caller can replace an expired token, but a
- * replacement for a token that is "not valid yet" would be refused too.
+ * How far the issuer's clock may be ahead of ours, in seconds. This is larger than `LATE_S`, because the caller has no
+ * workaround for this kind of skew: each new token that it fetched would also be "not valid yet".
  */
 const EARLY_S = 60;
 

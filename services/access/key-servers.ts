@@ -10,7 +10,7 @@ import { SingleFlight } from "../model/serial.js";
 const FRESH_MS = 600_000;
 /** A token with an unknown key triggers a new download, but only if the last download is at least this old. */
 const COOLDOWN_MS = 30_000;
-/** The pause after a failure. It doubles up to `COOLDOWN_MS`. */
+/** How long to wait after a failed download. The pause doubles with each further failure, up to `COOLDOWN_MS`. */
 const RETRY_MS = 1_000;
 const REQUEST_MS_MAX = 5_000;
 const BYTES_MAX = 1024 * 1024;
@@ -24,7 +24,10 @@ export interface KeySource {
   readonly token: string | undefined;
 }
 
-/** Parses a JSON Web Key Set. Callers show an error as `<source> <message>`. */
+/**
+ * Parses a JSON Web Key Set. The message of a thrown error has no subject ("is no JSON Web Key Set"), because the
+ * caller puts the source of the text in front of it.
+ */
 export function keysIn(text: string): JWTVerifyGetKey {
   let set: Partial<JSONWebKeySet> & { jwks_uri?: unknown } = {};
   try {
@@ -55,8 +58,8 @@ export class KeyServers {
   }
 
   /**
-   * Retries failing servers, so that their incidents are resolved even without traffic. Drops servers that are not
-   * `inUse`.
+   * Retries the downloads that have failed. A failure is reported until a download succeeds, and otherwise only a call
+   * with that issuer's token would start one. Also forgets the servers whose URLs are not in `inUse`.
    */
   async poll(inUse: readonly string[]): Promise<void> {
     for (const [url, server] of this.known) {

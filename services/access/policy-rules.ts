@@ -137,8 +137,9 @@ function mentions(node: unknown, variable: string): boolean {
 }
 
 /**
- * Whether a rule has a condition such as `Path::"a/b" in resource`, which is refused. The condition is true for `a` and
- * false for `c`, although no rule names either path. But `Policies` caches a single decision for all such paths.
+ * Whether a rule has `resource` on the right of `in`, as in `Path::"a/b" in resource`. Such a rule is refused, because
+ * it would break the decision cache (policy-set.ts). The cache assumes that two siblings such as `a` and `c` get the
+ * same decision if no rule names them. But this condition is true for `a` and false for `c`.
  */
 function asksForAncestors(node: unknown): boolean {
   if (typeof node !== "object" || node === null) return false;

@@ -72,7 +72,7 @@ export class Policies {
     if (answer.type === "failure") throw new Error(`Cedar refuses checked rules: ${answer.errors[0]?.message}`);
     this.rules = rules;
     this.namedLengthMax = [...rules.paths].reduce((max, { length }) => Math.max(max, length), 0);
-    // The CLI runs this on Node 20, which lacks `Map.groupBy`.
+    // Group the paths by hand. The command-line client also runs this code, on Node 20, which lacks `Map.groupBy`.
     const forms = new Map<string, string[]>();
     for (const path of rules.paths) forms.set(comparable(path), [...(forms.get(comparable(path)) ?? []), path]);
     this.forms = forms;
@@ -139,11 +139,12 @@ export class Policies {
   }
 
   /**
-   * Turns an allow into a deny if one of the path's aliases (`others`) is specifically denied. An alias never grants a
-   * right.
+   * Turns an allow into a deny if the rules specifically deny an alias of the path, so that a rule cannot be bypassed
+   * through another name. An alias never grants a right. `others` are the aliases, of two kinds:
    *
-   * There are two kinds of alias. One is the same path in another Unicode normal form, which looks identical. The other
-   * is the deployed path of a file in a release: `site/a` for `site.releases/3/a`.
+   * - The same path in another Unicode normal form, which looks identical.
+   * - The path through the symlink of a deploy. A deploy points the symlink `site` at a *release* directory such as
+   *   `site.releases/3`, so `site/a` is an alias of `site.releases/3/a`.
    *
    * An alias is specifically denied if a `forbid` matches it, or if it is denied while its siblings are allowed.
    */
@@ -165,8 +166,8 @@ export class Policies {
   }
 
   /**
-   * If `path` lies in a release (`site.releases/3/a`), the resources of its deployed alias (`site/a`): for the path,
-   * its descendants, or both. Otherwise empty.
+   * For a path in a release, such as `site.releases/3/a`, returns the resources of its alias `site/a`. `extent` selects
+   * the alias itself, the paths below it, or both. Returns an empty list for a path outside of releases.
    */
   private deployed(path: string, extent: "path" | "below" | "tree"): Resource[] {
     const { path: shown, from } = shownOf(path) ?? {};
@@ -204,8 +205,8 @@ export class Policies {
   }
 
   private below(path: string): Resource {
-    // An ancestor that is longer than every path in the rules cannot match, so truncate first. Otherwise the set
-    // lookups for a very deep path would hash up to 64 KiB.
+    // Find the deepest path at or above `path` that a rule names. Ancestors longer than the longest named path cannot
+    // match, so cut them off first. Looking up every ancestor of a very deep path would hash up to 64 KiB.
     const start = path.slice(0, this.namedLengthMax + 1);
     const named = [start, ...ancestorsOf(start)].find((each) => this.rules.paths.has(each)) ?? "";
     return { named, isItself: false };
@@ -233,7 +234,10 @@ export class Policies {
     return decision;
   }
 
-  /** The identity and the groups of a caller, as far as rules name them. */
+  /**
+   * Reduces a caller to the names that can affect a decision. An identity that no rule mentions becomes `UNNAMED`. A
+   * group is kept only if a rule mentions it, or if the caller's membership is uncertain.
+   */
   private namesOf(caller: Caller): readonly [identity: string, ...groups: string[]] {
     const known = this.namesKnown.get(caller);
     if (known) return known;

@@ -1,17 +1,19 @@
 import { TREE_PATHS_MAX } from "../model/large-change.js";
 
-/** A limited resource of a replica or a volume that callers can exhaust. */
+/** A limit on a resource that callers could exhaust, such as concurrent reads. One unit of the resource is a *slot*. */
 export interface Quota {
   /** What is counted, as errors name it. */
   readonly what: string;
   /** A number, or the setting that holds it. */
   readonly limit: number | string;
-  /** The setting that errors name, if it is not `limit`. */
+  /** The setting that an error advises to raise. The default is the setting named by `limit`. */
   readonly setting?: string;
   /**
-   * How the limit is divided. An identity's share is half of the limit. With `strict`, an identity is capped at its
-   * share. With `lent`, an identity may use the whole limit. So that it cannot starve others, identities within their
-   * share may then exceed the limit by a small reserve.
+   * How the limit is divided among identities. Each identity's *share* is half of the limit.
+   *
+   * - `strict`: an identity may use only its share.
+   * - `lent`: an identity may use all free slots. Once none are free, an identity that is still within its share is
+   *   admitted slightly beyond the limit, so that it is not starved.
    */
   readonly share: "strict" | "lent";
   /** Each call of these RPCs automatically holds one slot, from its authorization to its end. */
@@ -40,7 +42,8 @@ export const QUOTAS = {
     share: "strict",
     rpcs: ["RenewLock", "ReleaseLock"],
   },
-  // A client stream holds one of these slots until a message names a path for which its caller is authorized.
+  // A call that streams its requests cannot be authorized until one of its messages names a path. Until then, the call
+  // holds a slot of this quota.
   newStreams: {
     what: "streams that have named no path yet",
     limit: "callsMax",

@@ -26,7 +26,10 @@ export class Rate {
     this.charge(key, amount);
   }
 
-  /** Takes `amount` for a stream, then waits until the bucket is half full again. That half is left for unary calls. */
+  /**
+   * Takes `amount` tokens for a message of a stream, then waits until the bucket is at least half full. If streams kept
+   * the bucket empty, `take` would refuse all new calls of the same caller.
+   */
   async pace(key: string, amount: number, signal: AbortSignal): Promise<void> {
     this.charge(key, amount);
     const waitMs = this.untilMs(key, this.about.limit / 2);

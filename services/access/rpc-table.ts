@@ -17,7 +17,8 @@ export interface Need {
 }
 
 /**
- * Why a request field cannot be used to bypass the policies:
+ * Classifies a request field that refers to data but needs no permission. Each value is a reason why the field cannot
+ * be used to bypass the policies:
  *
  * - `own`: an id that is valid only for the identity that created it. Others get "not found".
  * - `position`: a cursor in a list or stream. The response is filtered by the rights of the current caller.
@@ -31,8 +32,8 @@ export interface RpcRow<Request = never> {
   /** The `FieldUse` of the request's ids, cursors and filters, keyed by their protobuf field names. */
   readonly uses: Readonly<Record<string, FieldUse>>;
   /**
-   * Set if the whole stream is one change, with its labels in the first message. It yields all permissions that a
-   * message requires, whereas `needs` stops after NEEDS_MAX.
+   * Set for an RPC whose whole request stream is a single change (ChangeTree). It is then used instead of `needs` to
+   * authorize each message. Unlike `needs`, it is not limited to NEEDS_MAX permissions.
    */
   readonly series?: (request: Request) => Iterable<Need>;
 }
@@ -62,9 +63,12 @@ const at =
 const nothing = (): Need[] => [];
 const administer = row(() => [need("administer", "", "volume")]);
 
-/** The fields of MutationOptions. */
+/** The `uses` of the ids in MutationOptions, the options that all requests for a change share. */
 const CHANGE = { request_id: "own", lock_id: "own" } as const;
-/** LOCK_SCOPE_SUBTREE. This folder does not import the protobuf types; a test checks the value. */
+/**
+ * The value of the protobuf enum LOCK_SCOPE_SUBTREE. It is repeated here because this folder does not import the
+ * protobuf types. A test checks that the two agree.
+ */
 const SUBTREE = 2;
 
 // If the path turns out to be a directory, the handler also requires these rights on its whole subtree.
@@ -127,7 +131,10 @@ const firstOf =
 
 type Merged = Between & { readonly merge: boolean };
 
-/** A merging copy reveals whether target files equal their sources, so it also needs `read` on the target. */
+/**
+ * The permissions of a job that copies a tree. With `merge`, the job's result reveals whether existing target files
+ * equal their sources, so the caller also needs `read` on the target.
+ */
 const copyJob = (request: Merged): Need[] =>
   request.merge ? [...copy(request), need("read", request.targetPath, "target_path")] : copy(request);
 
@@ -149,7 +156,8 @@ interface Restored extends Between {
 
 function restore({ path, targetPath, tree, deleteExtra, makeRoom, point }: Restored): Need[] {
   const extent = tree ? "tree" : "path";
-  // The paths of a saved plan or an undo are not known yet. The restore job authorizes each change when it makes it.
+  // A restore may carry out an earlier dry run (`planId`), or undo earlier changes. In both cases the request does not
+  // say which paths will change, so the restore job authorizes each change when it makes it.
   if (point?.case === "planId") return [];
   if (point?.case === "undo") {
     const { labels = {} } = point.value as { readonly labels?: object };
@@ -157,8 +165,8 @@ function restore({ path, targetPath, tree, deleteExtra, makeRoom, point }: Resto
   }
   const target =
     targetPath === "" ? need("restore", path, "path", extent) : need("write", targetPath, "target_path", extent);
-  // `delete` is required here only on `path` itself, not on its subtree, since the job authorizes each deletion. So a
-  // `forbid` on deleting one path does not block the whole restore.
+  // With `deleteExtra`, require `delete` only on `path` itself. The job authorizes each deletion below it separately.
+  // Requiring it for the whole subtree would let a rule that protects one file block the whole restore.
   const needs = [need("read", path, "path", extent), target, ...(deleteExtra ? [need("delete", path, "path")] : [])];
   return makeRoom ? [need("administer", "", "make_room"), ...needs] : needs;
 }
@@ -181,9 +189,9 @@ interface Adopted {
 }
 
 /**
- * AdoptFile renames an entry that is given by the raw bytes of its name. If the entry has no valid path, it is
- * authorized like any child of its directory that no rule mentions. The entry may be a directory, so the other checks
- * cover whole subtrees.
+ * The permissions of AdoptFile, which renames an entry that is identified by the raw bytes of its name. As for a move,
+ * the caller needs `read` and `delete` on the source, and `write` on the target. They must cover whole subtrees,
+ * because the entry may be a directory. A source without a valid path is checked with the extent `unnamed`.
  */
 function adopt({ directory, name, targetName }: Adopted): Need[] {
   const target = targetName || Buffer.from(name).toString().normalize("NFC");
@@ -280,7 +288,8 @@ export const RPC_TABLE = {
     closeIncident: administer,
   },
   "safefile.v1.CaptureService": {
-    // A capture changes no live file, but it creates revisions and uses space, so it needs `write`.
+    // A capture records the current files of a tree in the history. It changes no live file, but it creates revisions
+    // and uses space, so it needs `write`.
     startCapture: row(({ path }: At) => [need("read", path, "path", "tree"), need("write", path, "path", "tree")], {
       request_id: "own",
     }),
@@ -289,7 +298,8 @@ export const RPC_TABLE = {
     watchCapture: row(nothing, { capture_id: "own" }),
     cancelCapture: row(nothing, { capture_id: "own" }),
     getStatus: row(({ path }: At) => [need("read", path, "path", "tree")]),
-    // A schedule keeps running after its creator loses its rights, so it needs `administer`, like a retention policy.
+    // A schedule starts captures periodically, and continues even if its creator's rights are revoked. So only
+    // administrators may change schedules.
     setCaptureSchedule: administer,
     deleteCaptureSchedule: administer,
     listCaptureSchedules: row(nothing, { coverage_path: "filter" }),

@@ -14,7 +14,10 @@ export interface Permit {
   readonly [asked]: true;
 }
 
-/** The permit for the replica's own work, and for work that another quota already bounds. It counts as anonymous. */
+/**
+ * The permit for work that is not attributed to any identity: the replica's own work, and callers' work that another
+ * quota already limits per identity. Quotas treat it like an anonymous caller.
+ */
 export const OWN_WORK = { identity: "" } as Permit;
 
 /** The permit for an existing operation or job: the call that created it was already authorized. */
@@ -36,14 +39,18 @@ export interface QuotaUse {
 }
 
 /**
- * The fraction by which a `lent` quota may exceed its limit, to admit identities that use little of it. See `Shares`.
+ * The fraction by which some quotas may exceed their limit, so that one identity that fills the quota cannot lock out
+ * the others. It applies to quotas of the kind `lent`; see `Shares`.
  */
 const RESERVE = 1 / 8;
 
 /**
- * Enforces one quota, so that no identity can starve the others. An identity's share is half of the limit. A `strict`
- * quota caps it there, with the exception in `checkShare`. A `lent` quota lets it use all free slots, and keeps a
- * reserve above the limit for identities that are within their share.
+ * Enforces one quota, so that no identity can starve the others. An identity's *share* is half of the limit. There are
+ * two kinds of quota:
+ *
+ * - `strict`: an identity may use only its share, with one exception in `checkShare`.
+ * - `lent`: an identity may use all free slots. Once none are free, identities that are within their share are still
+ *   admitted, until the total exceeds the limit by `RESERVE`.
  */
 export class Shares<Name extends QuotaName = QuotaName> {
   readonly limit: number;

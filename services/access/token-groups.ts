@@ -4,8 +4,10 @@ import type { IssuerEntry } from "./identity-file.js";
 import { isInOneSpelling, tidied } from "./spelling.js";
 
 /**
- * Extracts the groups from a JWT, or returns why that is impossible. Dropping a group could bypass a `forbid` on it, so
- * uncertain memberships are kept and marked `doubtful`.
+ * Extracts the caller's groups from a JWT, or returns why that is impossible.
+ *
+ * A policy may deny something to the members of a group, so ignoring a group could give the caller more rights. An
+ * uncertain membership is therefore kept, and marked with `doubtful`. It grants nothing, but denials apply.
  */
 export function groupsOf(payload: JWTPayload, entry: IssuerEntry): { groups: string[] } | { problem: string } {
   const { name, groupsClaim, missingGroups } = entry;

@@ -6,7 +6,8 @@ const CALLERS_MAX = 10_000;
 /** This many calls of one caller may start at once, so that modest parallelism is never delayed. */
 const TOGETHER = 4;
 /**
- * Calls are paced at this multiple of the rate limit. A burst of one second's calls then waits at most half a second.
+ * Delayed calls start at this multiple of the caller's rate limit. The rate limiter admits a burst of one second's
+ * worth of calls, so with a factor of 2 the last call of a burst waits half a second.
  */
 const RATE_FACTOR = 2;
 /** A caller counts as active for this long after a call. Calls are paced only while another caller is active. */

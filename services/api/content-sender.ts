@@ -39,8 +39,8 @@ export interface DownloadMessage {
 }
 
 /**
- * The RPC of a download. Its `signal` is created on first access. Passing the call, and not the signal, lets short
- * reads avoid creating one.
+ * The call that a download serves. Its `signal` is a getter that creates the AbortSignal on first use. Passing the
+ * whole call around saves that cost for short reads, which never use the signal.
  */
 type Call = { readonly signal: AbortSignal };
 
@@ -196,8 +196,8 @@ async function* chunksOf(
   call: Call | undefined,
   digest?: Hash,
 ): AsyncGenerator<DownloadMessage, number> {
-  // Reserve the buffer memory as the service's own, and not from the caller's share. The setting `readsMax` already
-  // limits each caller's downloads.
+  // Reserve memory for the download's buffers. `OWN_WORK` means that the memory is not counted against the caller's
+  // identity. That is not needed here, because the setting `readsMax` already limits each caller's downloads.
   using _drawn = to - from > SHORT_BYTES_MAX ? await awaitMemory(OWN_WORK, "downloads", 1, call?.signal) : undefined;
   let offset = from;
   for await (const data of source) {

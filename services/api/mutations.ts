@@ -43,11 +43,15 @@ export interface Change {
   readonly intents: readonly Intent[];
   /** Paths that are not changed, but must be as the caller says when the change commits. */
   readonly checks?: readonly Check[];
-  /** A large transaction, instead of `intents` and `checks`. Requires `asked`. */
+  /**
+   * Set instead of `intents` and `checks` for a large transaction, which changes a whole tree and commits through the
+   * manifest. `asked` must then be set too.
+   */
   readonly large?: LargeChange;
   /**
-   * A JSON value by which a retry of the request is recognized. By default the intents serve for that. Set this if a
-   * retry could produce different intents, as for a recursive delete.
+   * The request's arguments as JSON. A call that reuses a request id counts as a retry only if this value is the same.
+   * By default the intents are compared instead. Set this if a retry could have other intents: the retry of a recursive
+   * delete, for example, no longer finds the files.
    */
   readonly asked?: unknown;
   /** A lease that the handler already holds on all paths of the change. */
@@ -132,20 +136,24 @@ export class Mutations {
   /** The result of a finished change. With a `path` it has the file and revision there. */
   async resultOf(path: FilePath | undefined, finished: Finished, context: CallContext): Promise<MutationResult> {
     const result = toResult(this.volumeName, context.traceId, finished, path);
-    // Hide `modesWidened` from callers without read access, because it reveals something about the previous file modes.
+    // `modesWidened` counts the files that got more permissive modes. That reveals something about their previous
+    // modes, so hide it from a caller that may not read them.
     if (result.modesWidened > 0n && !context.rights.mayReadAllSent()) result.modesWidened = 0n;
     if (!result.validatedOnly || path === undefined) return result;
     const found = await this.files.peek(path);
     return { ...result, ...(found ? { file: toFileInfo(this.volumeName, found) } : {}) };
   }
 
-  /** Submits a change, and checks what `validate_only` can check without a lock. */
+  /**
+   * Submits a change, and waits for its result. With `validate_only`, it changes nothing, and only checks the
+   * preconditions, without locking the paths.
+   */
   async finish(change: Change, options: Options, context: CallContext): Promise<Finished> {
     try {
       return await this.carryOut(change, options, context);
     } catch (error) {
-      // The change may have been fenced because the client's lock ended and another caller took it. If so, report the
-      // ended lock, which is the real cause.
+      // Another writer has taken over the path, or the lease was lost. If the request named a client lock, the real
+      // cause may be that this lock has ended. Check that, and report it instead.
       if (error instanceof LockFencedError || error instanceof LockLostError)
         await this.assertLocks(options, context).catch((cause: unknown) => {
           if (cause instanceof LockEndedError) throw cause;

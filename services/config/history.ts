@@ -1,4 +1,7 @@
-/** The settings of compaction. Retention policies are kept on the volume, so that all replicas apply the same. */
+/**
+ * The settings of compaction. Retention policies are not settings: they are stored on the volume, so that all replicas
+ * apply the same policies.
+ */
 import { file, HOUR_MS, MiB, number } from "./fields.js";
 
 export const historySettings = {

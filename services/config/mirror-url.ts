@@ -25,8 +25,8 @@ const NO_SECRETS =
   "must hold no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use a profile or role";
 
 /**
- * Parses the URL of a mirror. Throws RangeError, which callers show as `<setting> <message>`. The message never quotes
- * `text`, which may hold a secret.
+ * Parses the URL of a mirror, the second copy of the history. Throws a RangeError whose message is meant to follow the
+ * setting's name, as in "mirrorUrl must have no #". The message never quotes `text`, which may hold a secret.
  */
 export function parseMirrorUrl(text: string): DirectoryLocation | S3Location {
   // Look for credentials before parsing. A secret key may contain slashes, so the URL parser would mistake parts of the

@@ -19,8 +19,9 @@ export class NamedFileError extends Error {
 }
 
 /**
- * Reads the file of a setting, and normalizes it to UTF-8 with line feeds and no byte-order mark. With `isAscii` (for
- * PEM), undecodable files are returned unchanged. Throws NamedFileError.
+ * Reads the file of a setting, and normalizes it to UTF-8 with line feeds and no byte-order mark. Throws NamedFileError
+ * if the file cannot be read or decoded. With `isAscii`, an undecodable file is returned unchanged instead. That is for
+ * PEM files, where only the ASCII blocks matter.
  */
 export type ReadNamed = (setting: string, file: string, isAscii?: boolean) => Promise<Buffer>;
 
@@ -73,7 +74,7 @@ export class Reloaded<T> {
     private seen: ReadonlyMap<string, Seen>,
   ) {}
 
-  /** Throws what `make` throws. */
+  /** Builds the first value. Errors of `make` are passed on. */
   static async of<T>(make: Make<T>): Promise<Reloaded<T>> {
     const { value, seen } = await made(make);
     return new Reloaded(make, value, seen);

@@ -4,7 +4,7 @@ import http, { type IncomingMessage } from "node:http";
 import https, { type AgentOptions, type RequestOptions } from "node:https";
 import { BlockList, isIP } from "node:net";
 
-/** Loopback is never proxied, since it would address the proxy's own host. */
+/** The hosts that are never reached through a proxy. A proxy would take a loopback address to mean its own host. */
 const ALWAYS_DIRECT = "localhost,127.0.0.0/8,::1";
 
 /** The proxy for `url`; undefined for a direct connection. Throws if the variable that applies is malformed. */
@@ -17,7 +17,8 @@ export function proxyFor(url: URL, env = process.env): URL | undefined {
   const port = url.port || (isSecure ? "443" : "80");
   const entries = `${ALWAYS_DIRECT},${exceptions}`.toLowerCase().match(/[^\s,]+/g) ?? [];
   if (entries.some((entry) => covers(entry, host, port))) return undefined;
-  // Parse the URL here: Node would ignore one without a scheme, and leak the password of a malformed one in its error.
+  // Validate the proxy's URL here instead of leaving that to Node. Node ignores a URL without a scheme, and its error
+  // for a malformed URL would include the password.
   const proxy = URL.parse(named.includes("://") ? named : `http://${named}`);
   if (proxy && /^https?:$/.test(proxy.protocol)) return proxy;
   throw new Error(`${name} must have the form http://HOST:PORT or https://HOST:PORT`);

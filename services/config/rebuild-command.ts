@@ -12,8 +12,9 @@ export function rebuildCommand(config: Config, asOf?: string): string | undefine
 }
 
 /**
- * The rebuild command for the case that only the served tree is lost. It uses the separate history directory
- * (`historyRoot`) if there is one, because the mirror lags behind.
+ * The rebuild command for the case that the volume's directory is lost. If the history is in a separate directory
+ * (`historyRoot`), it has survived, and the command rebuilds from there. Otherwise it uses the mirror, which may lack
+ * the newest changes.
  */
 export const treeRebuildCommand = (config: Config): string | undefined =>
   config.historyRoot === undefined ? rebuildCommand(config) : commandWith(config, []);

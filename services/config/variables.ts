@@ -3,7 +3,10 @@
 /** SAFEFILE_ variables that are valid but are not settings. Clients, tests and the startup code read them. */
 const NOT_SETTINGS =
   /^SAFEFILE_(CONFIG|ADDRESS|PROFILE|TOKEN_FILE|VOLUME|LOCK_ID|FENCING_TOKEN|TRACE_CONSOLE|TEST_.*|DEMO_.*)$/;
-/** Kubernetes sets these in every pod of a namespace with a service called safefile or safefile-something. */
+/**
+ * Matches the `NAME=value` of variables that Kubernetes injects, such as SAFEFILE_SERVICE_HOST. Every pod gets them if
+ * its namespace has a service called safefile or safefile-something.
+ */
 const OF_SERVICE =
   /^SAFEFILE_(.+_)?(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT_\d+_[A-Z]+(_(PROTO|PORT|ADDR))?)=|_PORT=[a-z]+:/;
 

@@ -5,7 +5,10 @@ import { SafeOperationError } from "./safe-operation-error.js";
 export class LockError extends SafeOperationError {}
 
 export class LockTimeoutError extends LockError {
-  /** True if the holder is a running call, which ends by itself. False for a client lock, a job or a waiting call. */
+  /**
+   * Whether the path is held by another running call, so that it will become free without anyone's intervention. False
+   * if the obstacle is a client's lock, a job, or a call that is itself waiting.
+   */
   isHeldByCall = false;
 
   constructor(details: { path: string; waitedMs: number; holder?: string | undefined }) {
@@ -71,13 +74,13 @@ export class LockUnavailableError extends LockError {
 /** The most steps of a deadlock cycle that an error lists, to keep the gRPC response small. */
 const STEPS_MAX = 8;
 
-/** One wait in a deadlock cycle. */
+/** One edge of a deadlock cycle. `party` is the id of the participant that waits: a client or an operation. */
 interface Step {
   readonly party: string;
   /** The name that the waiting client gave itself, and its waiting operation; empty where there is none. */
   readonly name: string;
   readonly operation: string;
-  /** The path that it waits for. */
+  /** The path that this participant waits for. */
   readonly path: string;
 }
 

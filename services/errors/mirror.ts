@@ -1,8 +1,8 @@
 import { RecoveryError } from "./recovery.js";
 
 /**
- * Why the mirror (the second copy of the history) is unavailable. `none` means that no mirror is configured. `failing`
- * may be transient, and the other causes last until an operator acts.
+ * Why the mirror (the second copy of the history) is unavailable. `none` means that no mirror is configured. Only
+ * `failing` may be transient, so only that cause tells the client to retry. The others need an operator.
  */
 export type MirrorCause = "none" | "refused" | "damaged" | "failing";
 

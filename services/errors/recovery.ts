@@ -65,8 +65,8 @@ export class DrainingError extends RecoveryError {
 /** The change may have committed: the volume did not answer, or another replica declared this one dead (I5). */
 export class OutcomeUnknownError extends RecoveryError {
   /**
-   * `isRepeatable` says that each change of the call has its own request_id, so that the call is idempotent. The status
-   * is then UNAVAILABLE, which generic retry layers retry.
+   * `isRepeatable` says that the caller gave each change a request_id, so that repeating the call cannot apply a change
+   * twice. Only then is the status UNAVAILABLE, which proxies and gRPC libraries may retry automatically.
    */
   constructor(
     details: { path: string; operationId: string; requestId?: string },
@@ -115,7 +115,10 @@ export class InternalError extends RecoveryError {
  * gone, and rarely sees it.
  */
 export class CallEndedError extends RecoveryError {
-  /** Cancellation is the normal end of a watch, so it gets CANCELLED, which a trace does not show as an error. */
+  /**
+   * Cancelling is the normal way to end a watch. So with `isWatch` the status is CANCELLED, which traces do not show as
+   * an error.
+   */
   constructor(isWatch = false) {
     super(
       "LOCK_TIMEOUT",

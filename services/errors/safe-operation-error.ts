@@ -41,7 +41,7 @@ export interface Facts {
 export class SafeOperationError extends Error {
   readonly metadata: Readonly<Record<string, string>>;
   readonly outcome: Outcome;
-  /** The stage that failed; the pipeline fills it in. */
+  /** The stage of the write pipeline that failed, such as "lock" or "commit". The pipeline sets it. */
   stage: string | undefined;
 
   constructor(

@@ -8,7 +8,8 @@ export class ValidationError extends SafeOperationError {}
 export class PathInvalidError extends ValidationError {
   constructor(details: { field: string; problem: string; spelling?: string | undefined }) {
     const { field, problem, spelling } = details;
-    // Suggest the escaped form of the path (`spelling`) only if it is short enough for the gRPC trailers.
+    // Unusual bytes in a path must be sent escaped, and `spelling` is the correctly escaped form of this path. Suggest
+    // it only if it is short, because errors travel in gRPC trailers, whose size is limited.
     const isShown = spelling !== undefined && spelling.length <= SPELLING_SHOWN_MAX;
     super(
       "PATH_INVALID",
@@ -203,7 +204,9 @@ export class PreconditionFailedError extends ValidationError {
 }
 
 export class AlreadyExistsError extends ValidationError {
-  /** `found` is undefined if the commit's link(2) failed with EEXIST, which does not say what is at the path. */
+  /**
+   * `found` describes what exists at the path. It is undefined if that is unknown, as when link(2) reports only EEXIST.
+   */
   constructor(
     details: { path: string; found?: FoundVersion | undefined },
     advice = "choose another path, or state in the request what may be replaced",

@@ -61,13 +61,16 @@ export class VolumeRefusalError extends RecoveryError {
   }
 }
 
-/** The advice for a committed large transaction that cannot be applied, because its stored list of steps is lost. */
+/**
+ * The advice for a large transaction that has committed, but whose stored plan for updating the live files is lost. The
+ * history has the new state, so a restore can complete the update.
+ */
 export const restoreAdvice = (operationId: string): string =>
   `Finish it with \`safefile restore DIRECTORY --delete-extra --as-of-operation ${operationId}\`, after you have checked what \`--dry-run\` lists.`;
 
 /**
- * The change is committed, but could not be applied to the live files. With `isGivenUp`, the service no longer tries to
- * publish the change.
+ * The change is committed to the history, but could not be *published*, that is, applied to the live files. The service
+ * keeps trying, unless `isGivenUp` is set.
  */
 export class NotPublishedError extends RecoveryError {
   constructor(

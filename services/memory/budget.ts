@@ -13,9 +13,9 @@ const PROCESS_BYTES = PROCESS.reduce((sum, { bytes }) => sum + bytes, 0);
 const AVAILABLE_SHARE_MIN = 1 / 4;
 const FOR_CALLS = 7 / 8;
 /**
- * The size from which the budget tracks a cache. Many smaller caches live only for one read, and tracking would delay
- * their garbage collection. Each poll dereferences the WeakRef of every tracked cache, and if V8 is marking at that
- * moment, the cache survives the collection.
+ * The budget tracks only caches of at least this size. Many smaller caches are garbage after a single read, and
+ * tracking would keep them alive. The reason is that each poll dereferences the WeakRef of every tracked cache, which
+ * makes the cache survive a garbage collection that is in progress.
  */
 const COUNTED_BYTES_MIN = 256 * 1024;
 
@@ -39,7 +39,10 @@ export class Budget {
   /** Set by the governor (governor.ts): whether the process is near its limit, and the time of the last poll. */
   isTight = false;
   nowMs = 0;
-  /** V8's heap limit. It is below the budget only if Node was started without the flag from `heapLimitFor`. */
+  /**
+   * V8's heap limit. Normally Node is started with a limit that matches the budget (node-arguments.ts). Otherwise the
+   * heap limit may be the lower of the two, and then it bounds `availableBytes`.
+   */
   heapBytesMax = Number.POSITIVE_INFINITY;
   private workBytes = 0;
   /** Weak references, so that unused caches are collected even if no governor polls this budget. */
@@ -69,7 +72,9 @@ export class Budget {
     return !this.isTight && WORK[name].unitBytes <= this.freeBytes;
   }
 
-  /** Reserves memory unconditionally. Calls go through `drawFor` (access/shares.ts), which enforces the limit. */
+  /**
+   * Reserves memory without checking any limit. Client calls use `drawFor` (access/call-memory.ts), which checks first.
+   */
   draw(name: keyof typeof WORK, units = 1): Drawn {
     let heldBytes = 0;
     const resize = (wanted: number): void => {

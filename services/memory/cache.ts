@@ -8,7 +8,10 @@ interface Entry<Value> {
 }
 
 export interface CacheOptions<Value> {
-  /** The capacity, in the units of the cache's row in CACHES. Required if that row names a setting as its limit. */
+  /**
+   * The capacity, in the unit that the table `CACHES` (consumers.ts) gives for this cache. The default is the limit in
+   * that table. If the table only names a setting, pass the setting's value here.
+   */
   readonly limit?: number;
   /** The size of a value in those units. The default is 1. */
   readonly unitsOf?: (value: Value) => number;

@@ -19,7 +19,8 @@ export function cgroupLimitBytes(root = ""): number {
   for (const [, controllers = "", own = ""] of textAt(`${root}/proc/self/cgroup`).matchAll(/^\d+:([^:]*):(.*)$/gm)) {
     const isVersion1 = controllers.split(",").includes("memory");
     if (controllers !== "" && !isVersion1) continue;
-    // Start at the root of the hierarchy: inside a container, that is the container's own cgroup.
+    // Read the limits of each level, from the mount point down to the process's cgroup. The mount point itself must be
+    // included, because in a container it is the container's own cgroup.
     let directory = `${root}/sys/fs/cgroup${isVersion1 ? "/memory" : ""}`;
     for (const name of own.split("/")) {
       directory += `/${name}`;

@@ -27,7 +27,7 @@ interface Consumer {
 }
 
 export interface CacheKind extends Consumer {
-  /** Its own limit in units, or the setting that holds it. */
+  /** The capacity of the cache in units, or the name of the setting that gives the capacity. */
   readonly limit: number | string;
   /**
    * Entries unused for this long are evicted. Most entries describe a pack or revision, and are never used again once
@@ -42,7 +42,8 @@ const per = (unit: string, unitBytes: number, idleMs = 5 * MINUTE_MS) => ({ unit
 /** Under memory pressure, all caches shrink by the same fraction. */
 export const CACHES = {
   records: { what: "decoded journal records", ...inBytes, limit: "recordsCachedBytesMax" },
-  // Kept small, so that records are evicted before V8 promotes them to its old generation.
+  // A scan of a tree needs each record only briefly. This cache is small so that the records are evicted while still in
+  // V8's young generation, where they are cheap to collect.
   passingRecords: { what: "the records that a pass over a tree has read last", ...inBytes, limit: 6 * MIB },
   scannedRecords: { what: "the journals, while the index is rebuilt", ...per("change", 600), limit: 200_000 },
   // These entries have no idle timeout, because a miss is expensive: the whole live file may have to be read.
@@ -71,7 +72,10 @@ export interface WorkKind extends Consumer {
 const refused = { atLimit: "is refused" } as const;
 const waits = { atLimit: "waits up to 30 s, and is then refused" } as const;
 
-/** The memory of calls and jobs. It is a quota, of which each identity has a share (access/shares.ts). */
+/**
+ * The kinds of call and job that reserve memory. Their total is limited, and is divided among identities so that none
+ * can starve the others (access/call-memory.ts).
+ */
 export const CALLS = {
   // Writes below 32 KiB are not counted: `operationsMax` bounds their memory.
   writes: { what: "a write, append, patch or transaction from 32 KiB on", unit: "byte", unitBytes: 1, ...refused },

@@ -1,10 +1,12 @@
 /**
- * Holds the resident size of the process below its budget. V8 and glibc know nothing of that budget: left alone, they
- * keep more garbage and freed memory than there is live data. The fuller the budget, the more the governor does:
+ * Keeps the resident size of the process below its memory budget. V8 and glibc do not know that budget, and left alone
+ * they keep more garbage and freed memory than there is live data. The governor polls the resident size, and acts in
+ * three stages:
  *
- *     always        caches fit beside the work; the heap may grow by what is left, and double at most
- *     from 3/4 on   the budget is tight: freed memory goes back to the system every second
- *     from 9/10 on  the caches are halved, and the heap is collected at once
+ * - Always: it shrinks the caches to fit beside the memory that calls and tasks have reserved. It lets the heap grow
+ *   between two collections only by about the unused budget, and at most to twice its size.
+ * - Above 3/4 of the budget ("tight"): it returns freed memory to the operating system every second.
+ * - Above 9/10 of the budget: it halves the caches, and forces a garbage collection.
  */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { type Budget, MEMORY_BYTES_DEFAULT, PLANNED } from "./budget.js";
@@ -56,8 +58,9 @@ export class Governor {
     const nowMs = runtime.nowMs();
     budget.nowMs = nowMs;
     budget.isTight = rss > TIGHT * budget.bytesMax;
-    // Express the remaining budget as a percentage of heap growth. V8 applies the percentage to what survives its next
-    // collection. That is at most `heapUsed + external`, so dividing by this sum errs on the safe side.
+    // Choose by what percentage V8 may grow the heap, so that the growth fits into the unused budget. V8 applies the
+    // percentage to the bytes that survive its next collection, which are not known yet. Use the current size instead.
+    // It is an upper bound, so the percentage comes out too low rather than too high.
     const steps = Math.floor((100 * (PLANNED * budget.bytesMax - rss)) / (heapUsed + external) / GROWTH.step);
     const percent = Math.min(GROWTH.max, Math.max(GROWTH.min, steps * GROWTH.step));
     if (percent !== this.percent) runtime.letHeapGrow(percent);

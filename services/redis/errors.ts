@@ -11,7 +11,10 @@ const RECONNECT_MS = 1_000;
  * all its arguments, passwords included, so none of them may get past this class (I15).
  */
 export class RedisErrors {
-  /** The last failure of the connection. It is reported for commands that fail only with "connection closed". */
+  /**
+   * The last failure of the connection. When a command fails with just "connection closed", this failure is returned
+   * instead, because it says why the connection was closed.
+   */
   private last: RedisFailure | undefined;
   private readonly reportedMs = new Map<string, number>();
 

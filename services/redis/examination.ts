@@ -15,8 +15,9 @@ const NEEDS_OPERATOR =
   /^(WRONGPASS|NOAUTH|DENIED|NOPROTO|CROSSSLOT|NO_SENTINEL|NO_SUCH_PRIMARY|SENTINEL_LOGIN|NO_CLUSTER|CLUSTER_RIGHTS)$/;
 
 /**
- * A script that calls every command that the service's scripts use, on a key that it removes again. Returns what has
- * failed, each with its reply. ZUNIONSTORE is left out: it only saves memory, and its script goes on without it.
+ * A Lua script that tries every command that the service's scripts need, on a temporary key. It returns the commands
+ * that failed, each with its error reply. ZUNIONSTORE is not tested, because the service uses it only to save memory,
+ * and works without it.
  */
 const PROBE = `
 local key, failed = KEYS[1], {}
@@ -137,9 +138,9 @@ async function examineOver(client: Redis, server: RedisServer, prefix: string): 
   for (const [what, reply] of (inScripts ?? []) as [string, string][]) {
     const { code } = redisFailure(server, new Error(reply));
     if (code === "NOPERM") missing.push(rightIn(reply, `+${what.toLowerCase()}`));
-    // Other generic errors mean that scripts may not use the command. "CLOSED" is included because replies without an
-    // error code, as Redis 6.2 sends them, are classified so. Transient errors are ignored, such as those of a full
-    // server or of a cluster that is moving keys.
+    // A generic error means that this server does not allow the command in scripts. Its code is "ERR", or "CLOSED" for
+    // Redis 6.2, whose replies lack a code and so get the default of `redisFailure`. Other errors are transient and are
+    // ignored, such as those of a full server or of a cluster that is moving keys.
     else if (["ERR", "CLOSED"].includes(code) && !/cluster|non local key/i.test(reply)) refused.add(what);
   }
   if (refused.size > 0)

@@ -7,9 +7,9 @@ const AGAIN_MS = 100;
 /**
  * Whether a call was refused because the volume's Redis keys are moving to another server, or have just moved.
  *
- * While a cluster migrates the keys' slot, the old node answers every script with ASK. The cause is that a script
- * declares only the common key prefix, which does not exist as a key. The refusal is desirable, because neither node
- * has all keys during the migration.
+ * While a cluster migrates a slot, the old node answers ASK if it lacks a key that a command declares. Our Lua scripts
+ * declare only the keys' common prefix, which never exists as a key, so all scripts are refused during the migration.
+ * That is desirable: until it ends, neither node has all the keys that a script reads.
  */
 export const isRefusedByMove = (error: unknown): boolean =>
   (error instanceof IndexUnavailableError || error instanceof LockUnavailableError) &&

@@ -20,8 +20,8 @@ const POLL_MS = 1_000;
 /** The connect timeout, and also the command timeout, for a sentinel or node. */
 const ANSWER_MS_MAX = 2_000;
 /**
- * How many sentinels or nodes are asked at once. Asking several keeps the stale view of a partitioned member from
- * deciding.
+ * How many sentinels or nodes are asked at once. A partitioned member may still name the old primary, so several are
+ * asked, and the answer with the highest failover epoch wins.
  */
 const ASKED_MAX = 3;
 
@@ -118,8 +118,8 @@ export class Primary {
   }
 
   /**
-   * Reorders the known sentinels or nodes. Those that answered stay first, the others rotate, and those that have left
-   * the group are dropped.
+   * Updates the order in which sentinels or nodes are asked. Those that answered stay at the front. Those that did not
+   * answer move to the back, so that others are tried next. Those that have left the group are dropped.
    */
   private learn(answering: readonly RedisAddress[], peers: readonly RedisAddress[]): void {
     const byText = (all: readonly RedisAddress[]) => new Map(all.map((each) => [addressText(each), each]));

@@ -17,8 +17,9 @@ const RETRY_MS = 500;
 /** Failed polls in a row before a server is reported. One late answer is not worth an incident. */
 const SILENCES_MAX = 3;
 /**
- * The form of a valid `run_id` in INFO. Restarts are detected by this id, so a lock server without a valid id may never
- * vote (grant leases).
+ * The form of a valid `run_id` in INFO. A lease needs the *votes* of a majority of the Redis lock servers. A server
+ * that restarts forgets its leases, and only a changed `run_id` reveals that. So a server without a valid id may not
+ * vote.
  */
 const RUN_ID = /^[0-9a-f]{40}$/;
 
@@ -47,9 +48,9 @@ export interface ServersLimits {
 }
 
 /**
- * Checks a replica's Redis servers at startup, and monitors their settings afterwards. An `allkeys-*` eviction policy
- * is unsafe, so a lock server with such a policy loses its vote. Changes are refused while the index server has such a
- * policy, or while no majority of safe lock servers is left.
+ * Checks a replica's Redis servers at startup, and monitors their settings afterwards. With an `allkeys-*` eviction
+ * policy, Redis may silently drop leases or index entries, so such a lock server loses its vote. Changes are refused
+ * while the index server has that policy, or while no majority of lock servers is free of it.
  */
 export class Servers {
   private readonly watched = new Map<string, Watched>();
@@ -130,8 +131,8 @@ export class Servers {
   private async pollOne(each: Watched): Promise<void> {
     const server = redisServer(each.url);
     const info = await each.client.info().catch((error: unknown) => {
-      // Skip the index server, whose failure the replica's heartbeat reports. Any other server can be down without a
-      // call failing, so it must be reported here.
+      // Report a lock server that has missed several polls. Calls still succeed with the remaining majority, so nobody
+      // would notice otherwise. Skip the index server, because the replica's heartbeat already reports its failure.
       if (++each.silences < SILENCES_MAX || each.url === this.limits.indexUrl()) return;
       this.report.failed(
         `Redis ${server}`,
@@ -157,7 +158,10 @@ export class Servers {
     await this.takeVote(each.client).catch(() => undefined); // the next poll tries again
   }
 
-  /** Revokes the vote of a lock server, as after a restart: it may have evicted leases. */
+  /**
+   * Revokes a lock server's vote, because it may have evicted leases and could grant them a second time. Deleting these
+   * keys makes the server look freshly restarted to the lock script.
+   */
   private async takeVote(client: Redis): Promise<void> {
     const prefix = `safefile:{${this.volumeId}}:lock:`;
     await client.del(`${prefix}ready`, `${prefix}since`);

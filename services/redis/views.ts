@@ -11,9 +11,7 @@ export interface View {
   readonly peers: readonly RedisAddress[];
 }
 
-/**
- * Creates an error whose message is just `code`. `redisFailure` classifies errors by the first word of their message.
- */
+/** Creates an error with one of the codes that errors/redis.ts translates into advice for the operator. */
 const refusal = (code: string): Error => Object.assign(new Error(code), { code });
 
 const isLoginRefused = (error: unknown): boolean => /\b(NOAUTH|WRONGPASS|NOPERM) /.test(String(error));
@@ -30,8 +28,8 @@ function fieldsOf(pairs: unknown): Map<string, string> {
 }
 
 export async function sentinelView(client: Redis, name: string): Promise<View> {
-  // During a failover `MASTER` returns the new epoch with the old address, so the address comes from a separate, later
-  // command.
+  // Take the epoch from `MASTER`, but the primary's address from `GET-MASTER-ADDR-BY-NAME`, which is sent after it.
+  // During a failover, `MASTER` can return the new epoch together with the old address.
   const [state, address, others] = await Promise.all(
     ["MASTER", "GET-MASTER-ADDR-BY-NAME", "SENTINELS"].map((what) => client.call("SENTINEL", what, name)),
   ).catch((error: unknown) => {

@@ -13,8 +13,9 @@ export interface DutyCandidate {
 }
 
 /**
- * A file on the volume that names the elected replica, and records the progress of its work. It is used for work that
- * not every replica is configured for, where the oldest replica cannot simply be chosen.
+ * A file on the volume that names the elected replica (its *holder*), and records the progress of the work. By default
+ * the oldest replica is elected. This file is for work that the oldest replica may not be configured to do, such as
+ * updating the mirror.
  */
 export interface DutyNote {
   readonly holder: IncarnationId | undefined;
@@ -34,7 +35,10 @@ export async function isOnDuty(own: DutyCandidate, note?: DutyNote): Promise<boo
   return true;
 }
 
-/** Whether `other` is another replica with a recent heartbeat, by the volume's clock. */
+/**
+ * Whether `other` is a different replica that is still alive. Its last heartbeat is compared with this replica's own.
+ * Both are timestamps on the volume, so clock differences between the hosts do not matter.
+ */
 export async function isLivingRival({ volume, incarnation, limits }: DutyCandidate, other: IncarnationId | undefined) {
   if (!other || other === incarnation.id) return false;
   return (await beatMs(volume, other)) > (await beatMs(volume, incarnation.id)) - limits.incarnationDeadMs;

@@ -9,8 +9,8 @@
  */
 const PASSING_MS = 2_000;
 /**
- * The time for which a holder may keep the mutex if it was admitted, by aging, ahead of a waiter of higher priority.
- * Without it, the holder would be asked to yield at once.
+ * How long a holder may keep the mutex if it got it ahead of a waiter of higher priority, by having waited longer.
+ * Without this grace period, that waiter would make the holder yield before it had done any work.
  */
 const SLICE_MS = 200;
 

@@ -89,9 +89,10 @@ export class Scheduler {
   }
 
   /**
-   * Asserts that starting `task` cannot deadlock. No task that waits for it may hold the history mutex. If `task` is
-   * `isSingle` (only one of its name runs at a time), no task that waits for it may be `isSingle` too. So every chain
-   * of waits in a replica ends at a running task, or at another replica.
+   * Asserts that starting `task` cannot deadlock. Its ancestors (its parent task, that task's parent, and so on) all
+   * wait for it, so none of them may hold one of the mutexes in `lines`. These always include the history mutex. If
+   * only one task of this name may run at a time (`isSingle`), they also include the mutexes of all such names. Thus
+   * every chain of waits in a replica ends at a running task, or at another replica.
    */
   private assertNoCycle(task: Task, lines: readonly PriorityMutex<Task>[]): void {
     for (let waiter = task.parent; waiter; waiter = waiter.parent)

@@ -1,6 +1,6 @@
 /**
- * All background work and all long calls of a replica, and all that they wait for. docs/internals/background.md is made
- * from these tables.
+ * The tables of a replica's *tasks*, which are its background work and its long calls, and of what tasks can wait for.
+ * docs/internals/background.md is generated from these tables.
  */
 import type { Config } from "../config/config.js";
 
@@ -11,7 +11,10 @@ import type { Config } from "../config/config.js";
 export const PRIORITIES = ["high", "normal", "low"] as const;
 export type Priority = (typeof PRIORITIES)[number];
 
-/** The phases of a replica's start. Changes are accepted once each task of `recovered` has run once. */
+/**
+ * The phases of a replica's startup, in order. Each periodic task begins in one of them. The replica accepts changes
+ * only after every task that begins in `recovered` has run once.
+ */
 export type StartPhase = "built" | "connected" | "recovered" | "serving";
 export type PeriodSetting = Extract<keyof Config, `${string}Ms`>;
 
@@ -27,7 +30,10 @@ export interface TaskPeriod {
    * after the replica's last change, and with "exit" after its last call.
    */
   readonly until?: "close" | "exit";
-  /** `pause` delays the first run. `clock` runs at multiples of the period, even if the previous run has not ended. */
+  /**
+   * By default, a task runs at once, and then pauses after each run. With "pause", it also pauses before its first run.
+   * With "clock", it starts at each multiple of the period on the wall clock, even if the previous run has not ended.
+   */
   readonly pace?: "pause" | "clock";
 }
 
@@ -37,7 +43,7 @@ export interface TaskRow extends Partial<TaskPeriod> {
   readonly priority?: Priority;
   /** A second task of this name waits for the first. */
   readonly isSingle?: true;
-  /** Only the elected replica does the work (duty.ts). */
+  /** Set if only one replica of the volume does this work. duty.ts elects that replica. */
   readonly isDuty?: true;
   /** The RPCs that run as this task. */
   readonly calls?: readonly string[];
@@ -245,7 +251,7 @@ export type TaskName = PeriodicName | HistoryTaskName | keyof typeof LONG;
 export const TASKS: Readonly<Record<TaskName, TaskRow>> = { ...OF_THE_HISTORY, ...LONG, ...PERIODIC };
 
 export interface Wait {
-  /** What is awaited. A report shows it as "waits for <for>". */
+  /** What is awaited, as a phrase that follows the words "waits for" in a status report. */
   readonly for: string;
   readonly who: string;
   /** The longest duration of the wait, and what happens after that. */

@@ -32,7 +32,10 @@ export const currentTask = (): Task | undefined => context.getStore();
  */
 export class Task {
   readonly beganMs = performance.now();
-  /** The number of running steps that can yield the mutex without losing work. */
+  /**
+   * How many of the task's steps are inside `pausably` (waits.ts). Such steps can yield the history mutex midway
+   * without losing work.
+   */
   pausable = 0;
   private readonly waits: Awaited[] = [];
   /** The number of steps that are waiting for something other than the history mutex. */
@@ -57,7 +60,10 @@ export class Task {
     return awaited?.task ? awaited.task.obstacle : awaited;
   }
 
-  /** Acquires the history mutex if the task has a priority. Concurrent steps share one acquisition. */
+  /**
+   * Acquires the history mutex, if the task needs it. Those are the tasks with a `priority` in table.ts. Concurrent
+   * steps of one task share one acquisition.
+   */
   async enter(): Promise<void> {
     const { priority } = TASKS[this.name];
     if (!priority || this.history.holder === this || this.hasEnded) return;

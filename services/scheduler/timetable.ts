@@ -3,8 +3,8 @@ import type { Scheduler } from "./scheduler.js";
 import { PERIODIC, type PeriodicName, type PeriodSetting, type StartPhase, type TaskPeriod } from "./table.js";
 
 /**
- * A periodic task returns this if it has left work undone. Its next run then starts early, after at most BEHIND_BEATS
- * heartbeats.
+ * A periodic task returns this if it has left work undone. The pause before its next run is then shortened to at most
+ * `BEHIND_BEATS` times the setting `heartbeatMs`.
  */
 export const BEHIND = Symbol("behind");
 const BEHIND_BEATS = 5;
@@ -68,8 +68,9 @@ export class Timetable {
         onRun();
       }
     };
-    // Run at multiples of the period on the wall clock. The report groups its figures by minute, and an interval must
-    // not straddle two minutes. The extra 2 ms allow for a timer that fires early.
+    // With "clock", run at multiples of the period on the wall clock. The task that stores the replica's metrics needs
+    // this: they are summed per minute, so a sampling interval must not straddle two minutes. The extra 2 ms allow for
+    // a timer that fires early.
     if (pace === "clock") while (await pause(periodMs - (Date.now() % periodMs) + 2, signal, false)) void run();
     if (pace === "pause") await pause(periodMs, signal, false);
     while (!signal.aborted) await pause((await run()) === BEHIND ? soonMs : periodMs, signal, false);

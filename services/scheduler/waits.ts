@@ -16,8 +16,8 @@ export function waitInTask<T>(name: WaitName, wait: (awaited: Awaited) => Promis
 }
 
 /**
- * Polls `probe` until `replicaIn` names no replica to wait for, or the retry limits are reached. Returns the last
- * result either way.
+ * Waits for other replicas by polling `probe`. `replicaIn` takes each result, and returns the replica that must still
+ * be waited for, or undefined to end the wait. Returns the last result of `probe`, also if the time limit is reached.
  */
 export function waitForReplica<T>(
   name: WaitName,

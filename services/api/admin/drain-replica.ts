@@ -22,8 +22,8 @@ export const drainReplica =
     const waitMs = drainWait ? durationMs(drainWait) : limits.drainMs;
     if (waitMs < 0 || (drainWait?.nanos ?? 0) < 0 || waitMs > limits.drainMsMax)
       refuse("drain_wait", `must be from 0 to ${limits.drainMsMax} ms`);
-    // Start the drain before calling `onDrain`. That also starts a drain, but with the default wait instead of
-    // `waitMs`.
+    // The order matters. `onDrain` shuts the replica down, which also calls `drain`, but with the default wait. Only
+    // the first call of `drain` sets the wait, so the call with `waitMs` must come first.
     const draining = replica.drain(waitMs);
     replica.onDrain(reason);
     const { finished, aborted } = await draining;

@@ -34,7 +34,8 @@ export const listAuditEvents =
     const size = checkPageSize(request.pageSize);
     const filter = hash("sha256", JSON.stringify([path, identity, method, startMs, endMs])).slice(0, 8);
     let last = keyOf(request.pageToken, filter) ?? { timeMs: endMs, chain: "", sequence: 0 };
-    // Ignore a failed flush: the stored entries must be readable on a full volume, too.
+    // Flush this replica's buffered audit entries, so that the listing includes them. If that fails, as on a full
+    // volume, still list the entries that are already stored.
     await trail?.flush().catch(() => undefined);
 
     const events: AuditEvent[] = [];
@@ -73,7 +74,10 @@ function checkMethod(text: string): string {
   return found ? shortNameOf(found) : refuse("method", "must name an RPC, as FileOpsService/WriteFile or WriteFile");
 }
 
-/** Converts a time bound to milliseconds. It rounds up, because audit entries have whole milliseconds. */
+/**
+ * Converts a time bound to whole milliseconds, the precision of audit entries. Rounding up keeps each entry on the same
+ * side of the bound: an entry at 5 ms is before a bound of 5.3 ms, and also before 6 ms.
+ */
 function msOf(time: Timestamp | undefined, field: string): number | undefined {
   const ns = checkUpdateTime(time, field);
   if (ns !== undefined && ns < 0n) refuse(field, "must not be before 1970");

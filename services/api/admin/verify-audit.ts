@@ -13,9 +13,9 @@ export function verifyAudit({ volumeName, audit: { catalog, trail } }: ApiDepend
     if (anchors.length > ANCHORS_MAX) refuse("anchors", `must be at most ${ANCHORS_MAX}`);
     for (const [index, anchor] of anchors.entries())
       if (!fromAnchor(anchor)) refuse(`anchors[${index}]`, "must be an anchor as the log has it: CHAIN.NUMBER:SHA256");
-    // The audit trail has one hash chain per replica, and an *anchor* is a known hash in a chain. Seal this replica's
-    // chain now, and verify against the resulting anchor too. That anchor comes from memory, so it reveals a chain that
-    // was truncated or removed on disk.
+    // The audit trail has one hash chain per replica. An *anchor* is the position and hash of an entry, and
+    // verification fails if the chain lacks that entry. `seal` appends an entry to this replica's chain, and returns
+    // its anchor from memory. Verifying against that anchor too reveals if the chain was truncated or removed on disk.
     const anchor = await trail?.seal().catch(() => undefined);
     const verdict = await verifyTrail(catalog.volume, anchor ? [...anchors, anchor] : anchors, signal);
     const { problems, problemCount, chainCount, callCount, startMs, removedMs } = verdict;

@@ -32,7 +32,10 @@ const SEVERITIES: Record<IncidentKind, EventSeverity> = {
 
 type InTrail = { position: string; followed: FollowedEvent };
 
-/** Sends an event when an incident begins, and another one when it is resolved; and the audit trail, if asked. */
+/**
+ * Handles WatchEvents. It sends one event when an incident begins, and another when the incident is resolved. With
+ * `include_audit`, it also streams the new entries of the audit trail.
+ */
 export const watchEvents = ({ volumeName, incidents, audit, limits }: ApiDependencies): Handler<"watchEvents"> =>
   async function* (request, { signal }) {
     checkVolume(request.volume, volumeName);
@@ -44,8 +47,8 @@ export const watchEvents = ({ volumeName, incidents, audit, limits }: ApiDepende
     const isKnown = isPosition(from) && (inTrail.length === 0 || resumed);
     if (toPageToken(token) !== request.resumeToken || (token !== "" && !isKnown))
       refuse("resume_token", "must come from an earlier event");
-    // `severity_min` filters only incidents. Heartbeats and gaps are always sent, so that the client has a recent
-    // token, and a resumed watch has little to search.
+    // `severity_min` filters only incidents. Heartbeats and gap events are always sent, and each has a resume token. So
+    // even if all incidents are filtered out, a client resumes from a recent position and not from an old one.
     const isWanted = ({ kind }: Incident): boolean => SEVERITIES[kind] >= request.severityMin;
     const watched = watchIncidents(incidents, from, limits, signal, isWanted);
     const follower = request.includeAudit ? (resumed ?? (await followFromNow(audit))) : undefined;

@@ -35,8 +35,9 @@ export async function coverageAt(
     const found = await deploymentOf(on.mutations.files, named);
     return found && rights.mayRead(found.link) && rights.mayRead(found.served) ? found : undefined;
   };
-  // A deployed path is a symlink `P` to its current release, `P.releases/N`. A schedule at or below `P` covers the
-  // matching path in that release. A schedule of `P` itself also covers the symlink.
+  // A deploy makes `P` a symlink to a release directory `P.releases/N`. A schedule for `P/a` then really captures
+  // `P.releases/N/a`, so coverage is computed with a copy of the schedule that has the resolved path. A schedule for
+  // `P` itself also covers the symlink, so it is entered twice. `storedOf` maps each entry back to the stored schedule.
   const storedOf = new Map<CaptureSchedule, CaptureSchedule>();
   for (const schedule of schedules) {
     const found = await deployment(schedule.path);

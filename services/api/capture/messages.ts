@@ -12,7 +12,8 @@ import type { Rights } from "../grpc/rights.js";
 import { followedBy, toCompletion, toJobFields } from "../jobs.js";
 
 /**
- * Who may see a capture: its creator and administrators, and for a scheduled one also everyone who may read its tree.
+ * Returns a test for whether the caller may see a capture, which is a job that records a tree's current files in the
+ * history. Its creator and administrators may. If a schedule started it, so may every reader of the whole tree.
  */
 export const captureFollowedBy =
   (context: CallContext): MayFollow<CaptureJobRequest> =>
@@ -20,8 +21,9 @@ export const captureFollowedBy =
     (request.isScheduled === true && context.rights.mayReadAll(request.path)) || followedBy(context)(request);
 
 /**
- * The exclude patterns to show in a response. A pattern inherited from the schedule of an ancestor directory is shown
- * only if the caller may read that ancestor's whole tree.
+ * Selects the exclude patterns to show in a response. Some patterns are inherited from the capture schedule of an
+ * ancestor directory, and may reveal names anywhere below it. Those are shown only if the caller may read all of that
+ * directory.
  */
 export const shownExcludes = (exclude: readonly string[], rights: Rights): string[] =>
   exclude.map(abridgedExclude).filter((entry) => {

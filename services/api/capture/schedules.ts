@@ -16,8 +16,9 @@ import { readTree } from "./tree.js";
 
 const INTERVAL_MS_MIN = 1_000;
 /**
- * The longest interval of a schedule. It must stay well below the retention of job records, because the next run is
- * computed from the last capture's record.
+ * The longest interval between two captures of a schedule. A capture is a job that records a tree's files in the
+ * history. The next one is timed from the job record of the previous one. Job records expire, so the interval must be
+ * well below their lifetime.
  */
 const INTERVAL_MS_MAX = 7 * 24 * 3_600_000;
 /** The limit on the total size of one schedule's exclude globs, so that all schedules fit into one response. */

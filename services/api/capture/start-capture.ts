@@ -19,12 +19,13 @@ export const startCapture =
     on.mutations.enter();
     await admitLongLists(on, asked, signal);
     await admitNames(on.history, [asked.path], signal);
-    // If the volume hung during the steps above, the caller has already received an error. Do not start the job then.
+    // If the volume hung during the steps above, the server has already answered this call with an error that says
+    // "nothing was changed", and has aborted `signal`. The job must not start after that answer.
     signal.throwIfAborted();
     const request = { ...asked, exclude, excludeWarnings, identity: caller.identity };
     const view = await on.captureJobs.start(
-      // `asked` identifies a retry, so it has the path as the caller sent it. That path may be a symlink to the current
-      // release, and after a deploy it would resolve to a different directory.
+      // A call that reuses a request id counts as a retry only if its `asked` is the same. So put the path in `asked`
+      // as the caller sent it. The resolved path could differ between attempts, if a deploy switches a symlink in it.
       { request, asked: { ...asked, path: canonicalDirectory(sent.path) }, requestId, traceId, groups: caller.groups },
       rights.permit(caller),
     );

@@ -8,8 +8,8 @@ interface Named {
 }
 
 /**
- * Validates the path and excludes of a request. A missing path is an error, so that a typo is not reported as
- * protected.
+ * Validates the path and excludes of a request about a tree. It throws if the path neither exists nor has a history.
+ * Otherwise a mistyped path would look like an empty tree, in which no file lacks a backup.
  */
 export async function readTree({ mutations, restores }: ApiDependencies, request: Named) {
   checkVolume(request.volume, mutations.volumeName);

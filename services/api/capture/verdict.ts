@@ -5,8 +5,9 @@ import { isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 
 /**
- * The fraction of changed and deleted entries at which a tree is reported as INCOMPLETE, and not merely as PENDING its
- * next scheduled capture. It equals the default threshold of the alarm for mass changes.
+ * The threshold between two verdicts for a tree that is captured (recorded in the history) on a schedule. If less than
+ * this fraction of its entries were changed or deleted, the tree is PENDING its next capture. Otherwise it is
+ * INCOMPLETE. The value equals the default of the setting `alarmPercent`.
  */
 const LOST_SHARE = 1 / 5;
 
@@ -24,8 +25,8 @@ export class SafetyVerdict {
   ) {}
 
   add({ path, type, state }: StatusEntry): void {
-    // Parent directories that a write created implicitly have no revision, so new directories do not count as
-    // unprotected files.
+    // Ignore a directory that the history does not know. A write creates missing parent directories without recording
+    // them, so such directories occur even in a tree whose files are all in the history.
     if (type === "directory" && state === "new") return;
     this.hasFiles = true;
     this.hasUnscheduled ||= !this.coverage?.some((each) => each.schedule && isWithin(path, each.path));

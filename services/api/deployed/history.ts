@@ -1,5 +1,7 @@
 /**
- * Retention and purges for a deployed path: a symlink `P` to `P.releases/N`. Its history is spread over all releases.
+ * Retention and purges for a *deployed path*. A deploy writes a tree into a new numbered *release* directory
+ * `P.releases/N`, and points the symlink `P` at it. So the history of `P/a` is stored under `P.releases/1/a`,
+ * `P.releases/2/a`, and so on.
  */
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { hasSameRules, type Policy, policyOf } from "../../history/manifest/policy.js";
@@ -26,22 +28,26 @@ export async function releasePathsOf(on: ApiDependencies, path: string, signal: 
     numbers.add(Number.parseInt(head.path.slice(releases.length + 1), 10));
   }
   const known = new Set(numbers);
-  // `restores.isKnown` cannot be used here. It is true for every path while the index is unavailable, so the loop below
-  // would never end.
+  // The loop below tries adjacent release numbers until it reaches one that never existed. It cannot test that with
+  // `restores.isKnown`, which returns true for every path while the Redis index is unavailable.
   const hasExisted = async (root: FilePath) =>
     (await on.mutations.files.peekAnyway(root)) ?? (await on.revisions.head(root));
   const found: number[] = [];
   for (const release of numbers) {
     signal.throwIfAborted();
     if (!(release > 0 && (known.has(release) || (await hasExisted(`${releases}/${release}` as FilePath))))) continue;
-    // `headsIn` lists only compacted history. Release numbers are consecutive, so probing the neighbors finds the rest.
+    // `headsIn` above finds only releases that compaction has already packed. Release numbers are consecutive, so add
+    // both neighbors to find the others. This loop also visits the numbers that are added to the set.
     numbers.add(release - 1).add(release + 1);
     if (await on.restores.isKnown(inRelease(above, release))) found.push(release);
   }
   return found.sort((left, right) => left - right).map((release) => inRelease(above, release));
 }
 
-/** The directories of releases whose retention depends on the policies of `paths`. */
+/**
+ * Finds the `P.releases` directories that a change to the retention policies of `paths` can affect. `P` is any of
+ * `paths`, or any of their ancestors.
+ */
 export async function releasesUnder(on: ApiDependencies, paths: readonly string[]): Promise<string[]> {
   const found: string[] = [];
   for (const tree of new Set(paths.flatMap((path) => [path, ...treesAbove(path)]))) {
@@ -54,7 +60,8 @@ export async function releasesUnder(on: ApiDependencies, paths: readonly string[
 }
 
 /**
- * A warning if `path` is deployed and the retention rules for its files differ from its own policy. Otherwise empty.
+ * Returns a warning if `path` is deployed, and its files in the current release are retained by other rules than the
+ * policy for `path` specifies. Otherwise returns "".
  */
 export async function policyWarning(on: ApiDependencies, all: readonly Policy[], path: string): Promise<string> {
   const found = await deploymentOf(on.mutations.files, path);

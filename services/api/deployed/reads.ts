@@ -1,4 +1,8 @@
-/** Reads through a deployed path: a symlink `P` to `P.releases/N`. Responses use the path that the caller sent. */
+/**
+ * Reads through a *deployed path*: a path at or below a symlink `P` that points to a *release* directory
+ * `P.releases/N`. Handlers do not follow symlinks, so a read of `P/a` fails at first. The wrappers here retry it as
+ * `P.releases/N/a`, and rewrite the response so that it names `P/a`.
+ */
 import { isMessage } from "@bufbuild/protobuf";
 import { FileInfoSchema, type Point } from "#gen/common_pb.js";
 import { SafeOperationError } from "../../errors/index.js";
@@ -16,8 +20,8 @@ interface Read {
 type Reader<Request, Answer> = (request: Request, context: CallContext) => Answer | Promise<Answer>;
 
 /**
- * The error reasons after which a read is retried in the release, because the symlink may have caused them.
- * ARGUMENT_INVALID arises when a page token or snapshot belongs to the release's path.
+ * The error reasons that the symlink can cause, for reads of live files and of the past. Only these lead to a retry.
+ * ARGUMENT_INVALID is included because a page token or snapshot for `P.releases/N` is invalid for the path `P`.
  */
 const LIVE_REASONS = ["PATH_INVALID", "ARGUMENT_INVALID"];
 const PAST_REASONS = [...LIVE_REASONS, "PATH_NOT_FOUND", "BACKUP_VERSION"];

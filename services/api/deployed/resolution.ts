@@ -15,7 +15,10 @@ import { entryAt } from "../history/stat-past.js";
 export interface PathResolution extends LinkAbove {
   /** The number of the release that the symlink led to ("served") at the requested point. */
   readonly release?: number | undefined;
-  /** The path within that release. Undefined if the point is a snapshot of the link alone. */
+  /**
+   * The requested path, translated into that release's directory. Undefined if no release was found, or if the point is
+   * a snapshot that contains only the symlink and not the release.
+   */
   readonly path?: string | undefined;
 }
 
@@ -79,7 +82,9 @@ export function redirected<Request extends Paths>(sent: Request, change: Paths, 
   return request;
 }
 
-/** The request for the release that is served now; `sent` itself unless its path is deployed. */
+/**
+ * If the request's path is deployed, returns a copy whose path lies in the current release. Otherwise returns `sent`.
+ */
 export async function inServedRelease<Request extends Paths>(on: ApiDependencies, sent: Request, context: CallContext) {
   const { path } = (await resolve(on, sent.path, undefined, context)) ?? {};
   return path ? redirected(sent, { path }, context) : sent;

@@ -31,7 +31,8 @@ async function resolvePast(on: ApiDependencies, path: string, point: Pick<Point,
   if (!found && (await on.mutations.files.peekAnyway(link))) return undefined;
   if (!(await on.restores.isKnown(releases))) return undefined;
   const gone = { link, target: new Uint8Array(), rest: "", current: undefined };
-  // Ignore errors here. The restore itself reports gaps in the history.
+  // If the symlink's past target cannot be read, treat the path as not deployed. The restore then runs on the original
+  // path, and itself reports any history that is missing.
   return await releaseAt(on, found ?? gone, point, context).catch(() => undefined);
 }
 

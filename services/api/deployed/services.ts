@@ -1,10 +1,11 @@
 /**
- * How each RPC treats a deployed path, which is a symlink `P` to `P.releases/N`. Other RPCs follow no symlinks.
+ * Adds support for *deployed paths* to the handlers. A deployed path lies at or below a symlink `P` that points to a
+ * *release* directory `P.releases/N`. RPCs that are not listed here follow no symlinks.
  *
- * - Reads and exports read the release, and report the path that the caller sent.
- * - Captures, status, snapshots and usage work on the release, and report its path.
- * - Rollbacks and RPCs for deleted files work on the served release, if the path is below the link.
- * - Schedules capture the release that is served at each run (capture/schedule-store.ts).
+ * - Reads and exports read from the release. Their responses name the path that the caller sent.
+ * - Captures, status, snapshots and usage work on the release. Their responses name the path in the release.
+ * - Rollbacks and RPCs for deleted files work on the current release, if the path is below `P`.
+ * - A schedule captures whichever release is current at each run (capture/schedule-store.ts).
  * - Restores and watches: see restore.ts and watch.ts. Retention and purges: see history.ts.
  */
 
@@ -48,7 +49,8 @@ export function withDeployedPaths(on: ApiDependencies, services: Services): Serv
       statPast: unaryRead(on, history.statPast),
       readPast: streamedRead(on, history.readPast),
       async listPast(sent, context) {
-        // Ignore errors here. The listing itself reports gaps in the history.
+        // If the symlink's past target cannot be read, list the original path. That listing reports any missing
+        // history.
         const { path } = (await resolve(on, sent.path, sent.point, context).catch(() => undefined)) ?? {};
         if (!path) return await history.listPast(sent, context);
         return renamed(await history.listPast(redirected(sent, { path }, context), context), path, sent.path);
@@ -56,7 +58,8 @@ export function withDeployedPaths(on: ApiDependencies, services: Services): Serv
       async listDeleted(sent, context) {
         const request = await belowLink(sent, context);
         const answer = await history.listDeleted(request, context);
-        // Keep the revision numbers: UndeleteFile is redirected in the same way, so they are valid there.
+        // The argument `true` keeps the revision numbers, which `renamed` would otherwise clear. The client can pass
+        // them to UndeleteFile, because that RPC is redirected to the same release.
         return request === sent ? answer : renamed(answer, request.path, sent.path, true);
       },
       getUsage: onRelease(history.getUsage),
@@ -69,7 +72,8 @@ export function withDeployedPaths(on: ApiDependencies, services: Services): Serv
     snapshots: {
       ...snapshots,
       async createSnapshot(sent, context) {
-        // Idempotency: a retry must find its snapshot even if a deploy has switched the release since.
+        // If this call is a retry, reuse the path of the snapshot that the first attempt made. A deploy may have
+        // switched the symlink since, and with another release's path the call would not be recognized as a retry.
         const { path } =
           (await on.history.snapshots()).find(
             (each) => each.name === sent.name && sent.requestId !== "" && each.requestId === sent.requestId,

@@ -12,8 +12,8 @@ import type { ApiDependencies } from "../dependencies.js";
 const HEARTBEAT_MS = 1_000;
 
 /**
- * Widens a watch in case its path is or becomes deployed (a symlink `P` to `P.releases/N`): adds its ancestors, and the
- * corresponding paths in releases.
+ * Widens the scope of a watch so that it can follow deploys. A deploy points a symlink `P` at a *release* directory
+ * `P.releases/N`. So a watch of `P/a` must also receive changes of its ancestor `P`, and of `P.releases/N/a`.
  */
 export const withReleases = (scope: WatchScope): WatchScope => ({
   ...scope,
@@ -56,8 +56,8 @@ export async function* asDeployed(
           (!isOwn && !served && (await hasReleases(on, path)))
         ) {
           served = release ? `${path}.releases/${release}${scope.path.slice(path.length)}` : undefined;
-          // If the symlink's own change follows, position the gap just before it. A watch that resumes from the gap
-          // then still gets that change.
+          // With `isOwn`, the change of the symlink is itself sent right after this gap event. Give the gap the
+          // preceding position, so that a client that resumes from the gap's token still receives that change.
           due.push({
             kind: "gap",
             position: { ...position, sequence: Math.max(0, position.sequence - Number(isOwn)) },

@@ -31,7 +31,7 @@ interface Adoption {
   readonly shown: FilePath;
   readonly target: FilePath;
   readonly entry: UnnamedEntry;
-  /** JSON that identifies the request when it is repeated. */
+  /** The request's arguments as JSON. Their digest is stored with the change, so that a retry can be recognized. */
   readonly asked: unknown;
 }
 
@@ -104,8 +104,9 @@ export class AdoptFile {
       }
     };
     if (!found) {
-      // The entry is gone, so this may be a retry of a call that succeeded. Submit anyway: the pipeline looks up the
-      // request id before it opens the missing source.
+      // The entry is gone, so this may be a retry of a call that succeeded. Submit a copy from a source that always
+      // fails. For a known request id, the write pipeline returns the earlier result without opening the source. Any
+      // other request fails with PATH_NOT_FOUND.
       const source = { from: "copy" as const, path: shown, revision: 0, ...nothingAt(shown) };
       return await make({ kind: "COPY", source, mode: undefined }).catch((error: unknown) => {
         throw error instanceof AlreadyExistsError ? new PathNotFoundError({ path: shown }) : error;

@@ -24,7 +24,10 @@ export class CopySources {
     return { from: "copy", path, revision, check, open, link: async () => (await stored())?.attributes?.link };
   }
 
-  /** The content as the store has it; undefined for a live file that another program changed. */
+  /**
+   * Returns the source's content from the history. Returns undefined if another program has changed the live file: the
+   * history then lacks that content, and the file itself must be read.
+   */
   private async stored(path: FilePath, revision: number, precondition: Precondition): Promise<Copied | undefined> {
     if (revision > 0 && !isConditional(precondition)) return this.revision(path, revision);
     const live = await this.files.peek(path);
@@ -59,7 +62,8 @@ export class CopySources {
     const { handle, info } = await this.files.open(path);
     return await copiedFrom(handle, async () => {
       checkCondition({ path, precondition }, info);
-      // Without `metadata`, the file was recorded as a revision since `stored` checked. Use that revision's attributes.
+      // `info.metadata` is set only for a file that matches no revision. If it is missing, the file has become a
+      // revision since `stored` examined it, so take the attributes from that revision.
       return info.metadata ?? (await this.revision(path, info.revision)).attributes;
     });
   }

@@ -47,9 +47,11 @@ export const listFiles =
   };
 
 /**
- * Encodes a page token as `<after>/\0<id>`. Version 0.2.0 knows no ids: it reads the suffix as the first possible child
- * of `after`, and so still resumes correctly. If `after` is not a valid path, that version would reject such a child,
- * so the id is omitted.
+ * Encodes a page token as `<after>/\0<id>`. `after` is the last listed path, and `id` identifies the listing.
+ *
+ * The next page may be served by a replica of version 0.2.0, which reads the whole token as a path. That path sorts
+ * directly behind `after`, so the listing still resumes at the right entry. But that version rejects the token if its
+ * directory part, `after`, is not a valid path. In that case the token is just `<after>`.
  */
 function toListingToken(after: Uint8Array, id: string): string {
   const isPath = !problemOfPath(Buffer.from(after).toString());

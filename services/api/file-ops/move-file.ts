@@ -21,7 +21,10 @@ type MoveDependencies = Pick<ApiDependencies, "mutations" | "trees" | "outcomes"
  * volume flushes.
  */
 const ORDINARY_ENTRIES_MAX = 64;
-/** The most content objects that an ordinary move may create. Each costs a copy, an fsync and later compaction. */
+/**
+ * The most *objects* that an ordinary move may create. An object is a separate file in the store, for content that does
+ * not fit into the journal record. Each costs a copy, an fsync and later compaction.
+ */
 const OBJECTS_MAX = 64;
 
 /** Handles MoveFile. For a directory, it locks the source and target trees, and moves all entries in one operation. */
@@ -122,16 +125,17 @@ async function entriesToMove(
   if (few !== "large") return few;
   const paths = await trees.paths(source);
   const withTarget = (path: FilePath) => [path, `${target}${path.slice(source.length)}` as FilePath];
-  // Choose a large transaction if all paths are cold, that is, have no baton (per-path ownership record). With a baton,
-  // a large transaction must wait for every replica, and fails if one hangs. An ordinary move needs no other replica.
+  // A large transaction is cheap only if all paths are cold, which means that none has a baton (ownership record).
+  // Otherwise it must first wait for every replica, and fails if one hangs. An ordinary move needs no other replica. So
+  // if any path has a baton, prefer an ordinary move unless it would create too many objects.
   if (paths === "large" || (await large.areCold(paths.flatMap(withTarget)))) return "large";
   const entries = await trees.all(source);
   return entries !== "large" && objectsFor(entries, mutations.limits) > OBJECTS_MAX ? "large" : entries;
 }
 
 /**
- * How many files an ordinary move would store as new objects: too large to inline in its record, too small for a delta.
- * A large transaction stores them all as references.
+ * Counts the files that an ordinary move would copy into objects. These are the files of medium size. Smaller files fit
+ * into the journal record, and larger files are stored as deltas that refer to the source's content.
  */
 function objectsFor(entries: readonly TreeEntry[], limits: MoveDependencies["mutations"]["limits"]): number {
   const inlineBytes = inlineBytesOf(limits, 2 * entries.length);

@@ -132,8 +132,9 @@ export class UploadFile {
     const identity = { volume: this.mutations.volumeName, path, uploadId };
     const message = await this.next(messages, signal);
     const first = message && this.checkChunk(message, undefined, path);
-    // Check the offset before `resume`, which takes the upload away from any other stream. A call that only queries the
-    // upload's progress ends here, and so does not interrupt a stream that is still sending.
+    // Check the offset before calling `resume`, because `resume` takes the upload away from any other stream. A client
+    // may open a stream only to learn from this error how many bytes are stored. Such a query must not interrupt a
+    // stream that is still sending.
     const refusal = refusalOf(wanted, first, await uploads.heldBytes(identity));
     if (refusal) return await this.earlier(wanted, refusal);
     return await uploads.resume(identity, context.rights.permit(context.caller), signal, async (upload) => {
@@ -171,8 +172,8 @@ export class UploadFile {
       const message = await this.next(messages, signal);
       chunk = message && this.checkChunk(message, upload.nextOffset, path);
     }
-    // The stream ended before the end of the stored bytes. Without a declared size, it is unclear whether the extra
-    // bytes belong to the file, so fail.
+    // This stream ended at an offset below the number of bytes that earlier streams have stored. Without a declared
+    // size, either of the two could be the end of the file, so fail.
     if (header.sizeBytes === undefined && (upload.nextOffset ?? 0) < upload.sizeBytes)
       throw upload.gap(upload.nextOffset ?? 0);
   }
@@ -190,8 +191,8 @@ export class UploadFile {
     }
     await wanted.check?.end(source.sha256);
     const intent = writeOf(wanted, source);
-    // The pipeline consumes the uploaded file even if it rejects the change. Checking the precondition first keeps the
-    // bytes for a retry.
+    // Check the precondition before submitting the change. The write pipeline checks it too, but consumes the uploaded
+    // file even if the check fails. Failing here keeps the file, so that a retry need not upload it again.
     const refusal = await this.refusalByPrecondition(wanted);
     if (refusal) {
       const earlier = await this.earlier(wanted, refusal, source.sha256);

@@ -40,7 +40,7 @@ export class VisibleListing {
     private readonly files: Files,
     private readonly rights: Rights,
     private readonly isRecursive: boolean,
-    /** The id that all pages of one listing share. It is passed on to `Listing`. */
+    /** The id that all pages of one listing share. `Listing` uses it to reuse a sorted directory between pages. */
     private readonly id?: string,
   ) {}
 

@@ -46,7 +46,10 @@ export class WriteFiles {
   ) {}
 
   async *run(requests: AsyncIterable<WriteFilesRequest>, context: CallContext): AsyncGenerator<WriteFilesResponse> {
-    /** Writes in flight, by request id. If rights can be revoked, each has its own abort controller. */
+    /**
+     * The writes in flight, by request id. On a server with authentication or policies, each has its own abort
+     * controller, so that a single write can be stopped when the caller loses the right to make it.
+     */
     const inFlight = new Map<string, AbortController | undefined>();
     const answers: WriteFilesResponse[] = [];
     let wake = Promise.withResolvers<void>();

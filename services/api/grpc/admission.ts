@@ -7,8 +7,9 @@ import type { Rights } from "./rights.js";
 type Stop = (reason: unknown) => void;
 
 /**
- * Reauthorizes a call while it runs. Expired or revoked credentials end the whole call. After a change of policies or
- * groups, only those parts of the call that are no longer allowed are stopped.
+ * Reauthorizes a call while it runs. A call has one or more *parts*, each with its own rights: the call itself, and
+ * each write of a WriteFiles stream. Expired or revoked credentials stop all parts. A change of policies or groups
+ * stops only the parts that are no longer allowed.
  */
 export class Admission {
   private readonly parts = new Map<Rights, Stop>();

@@ -25,8 +25,9 @@ function boundOf(value: unknown): number {
 export class AnswerBudget {
   private isEmpty = true;
   /**
-   * Functions that compute the exact sizes of the added items. They run only once the sum of the upper bounds exceeds
-   * the remaining space. Most responses are far below the limit, so their items are never encoded just to be measured.
+   * For each added item that has not been measured yet, a function that returns its exact size. Measuring means
+   * encoding the item, so it is deferred until the cheap upper bounds (`boundBytes`) exceed the remaining space. Most
+   * responses never reach that point.
    */
   private readonly unmeasured: (() => number)[] = [];
   private boundBytes = 0;

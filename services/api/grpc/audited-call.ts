@@ -36,7 +36,8 @@ const PATHS_MAX = 100;
 const PATH_LENGTHS_MAX = 4_096;
 const DENIED = "PERMISSION_DENIED";
 /**
- * How long DrainReplica waits for its audit entry to be flushed. It then proceeds, since it must work on a hung volume.
+ * How long the RPC DrainReplica waits for its audit entry to be flushed. After that the drain starts anyway, because an
+ * administrator must be able to stop a replica whose volume hangs.
  */
 const FLUSH_MS_MAX = 1_000;
 
@@ -138,9 +139,11 @@ export class AuditedCall {
   }
 
   /**
-   * Called once the call is authorized. Records the start of a watch or an administrative action. An action must await
-   * the returned flush. Unlike a file change, it leaves no journal record from which its entry could be recovered after
-   * a crash.
+   * Called once the call is authorized. Records the start of a watch or of an administrative action.
+   *
+   * For an administrative action it returns a promise, and the action must not start until that promise confirms the
+   * flush. Otherwise a crash could leave the action unaudited. File changes need no such wait, because their audit
+   * entries can be recovered from the journal.
    */
   begin(): Promise<void> | undefined {
     this.isAdmitted = true;
@@ -183,7 +186,8 @@ export class AuditedCall {
     const entry = { ...this.shortEntry(), ...this.reported };
     entry.requestId ??= requestId;
     entry.lockId ??= lock?.lockId;
-    // The response says that there was nothing to remove, but the object exists and was hidden. Record a denial.
+    // The caller tried to remove a lock or snapshot that is hidden from it, and was told that there was nothing to
+    // remove. The call succeeded only in appearance, so record it as a denial.
     if (this.isConcealed && entry.outcome === "NOT_COMMITTED")
       this.auditing.trail.failures.add({ ...entry, status: DENIED, reason: DENIED }, this.peer.host);
     else this.auditing.trail.record(entry);
@@ -216,7 +220,8 @@ export class AuditedCall {
     if (failure instanceof AccessDeniedError) entry.rule = failure.rules.join(",") || undefined;
     if (!READ.test(this.method.name) && !this.isAdministration && !this.hasCommitted) entry.outcome = outcome;
     const { trail } = this.auditing;
-    // An interrupted download may have disclosed content, so it always gets an entry of its own.
+    // `trail.failures` merely counts a caller's failures once there are many. So use it only for calls that had no
+    // effect. A read that failed after authorization may already have sent content, and needs an entry of its own.
     const mayHaveRead = this.isAdmitted && READ.test(this.method.name) && !this.isAboutOwn;
     if (this.hasBegun || mayHaveRead || outcome !== "NOT_COMMITTED") trail.record(entry);
     else trail.failures.add(entry, this.peer.host);

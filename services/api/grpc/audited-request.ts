@@ -38,13 +38,16 @@ export interface AuditedRequest {
 export const shortened = (text: string | undefined, lengthMax = TEXT_LENGTH_MAX): string | undefined =>
   text?.slice(0, lengthMax).toWellFormed() || undefined;
 
-/** Reads the paths directly from a request's fields. It is the fallback for RPCs whose required rights name no path. */
+/**
+ * Returns the paths in a request's fields. An audit entry normally lists the paths for which the RPC needs permissions.
+ * This function is the fallback for RPCs that have no such paths, such as administrative ones.
+ */
 export const pathsIn = ({ path, targetPath, policies = [], removePaths = [] }: Said): string[] =>
   [path, targetPath, ...policies.map((policy) => policy.path), ...removePaths].flatMap((each) => each || []);
 
 /**
- * For each RPC, a function that describes its parameters for the audit entry's note. These parameters are recorded in
- * no file revision.
+ * For some RPCs, a function that describes the request's parameters as text, for the `note` of the audit entry. Without
+ * the note, the entry would not show which revision, snapshot or option the call was about.
  */
 const NOTES: Readonly<Record<string, (request: Said) => string | undefined>> = {
   PurgeRevisions: ({ revision, recursive, keepLive }) =>

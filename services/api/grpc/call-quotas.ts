@@ -39,7 +39,10 @@ export class CallQuotas {
     }
   }
 
-  /** Throws if the caller has exhausted its share, so that a flood is rejected before decoding. Takes no slots yet. */
+  /**
+   * Called when a call arrives. Throws if the caller already holds as many slots as one identity may, so that a flood
+   * of calls is rejected before their requests are decoded. The slots are taken later, by `take` on the result.
+   */
   enter(caller: Caller, method: DescMethod): CallHoldings {
     const quotas = this.of(method.name);
     for (const each of quotas) each.checkShare(caller.identity);

@@ -37,12 +37,14 @@ function decodeUpTo({ method, wire, audit }: Call, fieldsMax?: number): object |
   return wire.request;
 }
 
-/** Decodes the request of a call that has not been admitted, within `EARLY_FIELDS_MAX`. */
+/**
+ * Decodes the request of a call that has not passed the rate limits yet, unless it has over `EARLY_FIELDS_MAX` fields.
+ */
 export const decodeEarly = (call: Call): object | undefined => decodeUpTo(call, EARLY_FIELDS_MAX);
 
 /**
- * Notes a failed call's request for the audit trail. A prefix of a large request suffices, since an entry keeps few
- * paths.
+ * Passes a failed call's request to its audit entry. Of a large request, only the first fields are decoded. That is
+ * enough, because the entry lists only the first few paths anyway.
  */
 export function noteFailed(call: Call): void {
   const { method, wire, audit } = call;

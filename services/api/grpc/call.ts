@@ -97,7 +97,10 @@ export interface CallsDependencies {
   readonly auditing: Auditing | undefined;
   /** Whether the volume responds. If not, calls that need it are refused, because they would hang. */
   readonly volumeAnswers: boolean;
-  /** Returns an error if the call must be refused because it might not see changes that were already acknowledged. */
+  /**
+   * Returns an error if this replica must refuse the call, because its response could lack changes that clients already
+   * know to be committed.
+   */
   refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined;
 }
 
@@ -129,8 +132,8 @@ export class Calls {
   }
 
   /**
-   * Ends the calls that their callers may no longer make. Called regularly, and when a file of the settings has
-   * changed.
+   * Reauthorizes all open calls, and ends those that are no longer allowed. Called periodically, and after a reload of
+   * certificates, identities or policies.
    */
   recheck(): void {
     for (const { admission } of this.open) void admission?.check();
@@ -142,8 +145,9 @@ export class Calls {
   }
 
   /**
-   * Answers all open calls at once, because what they wait for may never come. Calls that have begun a change get the
-   * outcome UNKNOWN, all others `refusal`. A change that is still waiting for its lease is cancelled.
+   * Fails the open calls without waiting for their handlers, when the volume hangs or the replica shuts down. A call
+   * that has begun a change gets the outcome UNKNOWN, because the change may still commit. Other calls get `refusal`. A
+   * change that is still waiting for its lease is cancelled.
    */
   answerAll(refusal: SafeOperationError): void {
     for (const each of this.open) {
@@ -196,7 +200,8 @@ export class Calls {
       this.authorize(call);
       call.holdings?.take(call.rights);
       this.keepAuthorized(call, credentials && (() => callers.callerOf(credentials)));
-      // Pace the call only after `keepAuthorized`, so that revoking its rights also cancels the wait.
+      // The rate limiter may delay the call to spread out a burst. That wait comes after `keepAuthorized`, so that it
+      // is cancelled if the caller's rights are revoked.
       if (call.allowance?.waitMs) await turnOf(call, call.allowance.waitMs);
       this.checkVolume(call);
       const recorded = call.audit?.begin();
@@ -276,8 +281,8 @@ export class Calls {
     call.admission.hold(call.rights, (reason) => {
       call.withdrawal = reason;
       call.drained?.abort(reason);
-      // Do not abort WriteFiles as a whole. Its writes are stopped one by one, and the stream must stay open for their
-      // answers.
+      // A WriteFiles stream carries many independent writes. Each is stopped separately, and the stream must stay open
+      // to report their results. So abort only other kinds of call.
       if (!hasManyChanges(call.method)) call.ended.abort(reason);
     });
   }
@@ -328,7 +333,8 @@ export class Calls {
     const status = toServiceError(shownError(failure, call.rights), facts.set("trace_id", span.traceId));
     if (call.callback) call.callback(status, null);
     else call.wire.emit("error", status);
-    // Decode the request for the paths of the audit entry, unless the failure is part of a flood that is only counted.
+    // The audit entry lists the request's paths, so decode the request now. Skip that cost if the caller has failed so
+    // often that the audit trail only counts its failures.
     if (call.audit && !call.audit.onlyCounts(failure)) noteFailed(call);
     call.audit?.failed(failure, facts);
   }

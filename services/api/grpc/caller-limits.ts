@@ -21,7 +21,7 @@ export interface Allowance extends Disposable {
   readonly waitMs: number;
   /** Waits until a message of a stream is within the rates. Undefined when the call is not slowed. */
   readonly pace: ((message: object, signal: AbortSignal) => Promise<void>) | undefined;
-  /** Counts the content of a unary response (a diff) against the caller's byte rate. */
+  /** Counts the file content in a unary response against the caller's byte rate. Only a diff has such content. */
   charge(answer: object): void;
 }
 

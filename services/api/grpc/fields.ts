@@ -120,7 +120,10 @@ export function checkUpdateTime(time: Timestamp | undefined, field = "update_tim
   return time.seconds * 1_000_000_000n + BigInt(time.nanos);
 }
 
-/** Checks a digest that a caller may give: it must have 32 bytes and equal `found`, if that is known. */
+/**
+ * Checks the optional SHA-256 `wanted` from a request. Unless it is empty, it must have 32 bytes. If `found`, the
+ * digest of the received content, is given, the two must also be equal.
+ */
 export function checkSha256(wanted: Uint8Array, found: Uint8Array | undefined, path: string, field = "sha256"): void {
   if (wanted.length === 0) return;
   if (wanted.length !== 32) refuse(field, "must be 32 bytes, or empty");
@@ -184,7 +187,8 @@ export async function checkGlobs(globs: readonly string[], field: string): Promi
     if (bytesOf(others) > LINES_BYTES_MAX)
       refuse(field, `must have at most ${LINES_BYTES_MAX} bytes of patterns of a .gitignore`);
   }
-  // Version 0.4.0 cannot read the compressed form, so compress only lists that it would reject as too long anyway.
+  // Compress the .gitignore patterns only if they exceed `GITIGNORE_BYTES_MAX`. Replicas of version 0.4.0 cannot read
+  // the compressed form, and this way every list within that version's size limit stays readable for them.
   const stored = globs.map(bytesOf(others) > GITIGNORE_BYTES_MAX ? deflatedExclude : plainExclude);
   if (bytesOf(withoutLongLists(stored)) - bytesOf(plain) > GITIGNORE_BYTES_MAX)
     refuse(field, `must have at most ${GITIGNORE_BYTES_MAX} bytes of globs that count from other trees`);

@@ -83,8 +83,9 @@ export const toDuration = (ms: number): Duration =>
 export function toRevision(volume: string, info: RevisionInfo, rights?: Pick<Rights, "mayRead">): v1.Revision {
   const { record } = info;
   const link = info.content?.link;
-  // An EXTERNAL revision (another program's write) is stored in the record of the change that detected it, and must not
-  // inherit that change's labels and source. For such a revision, `made` is undefined.
+  // Find the change that created this revision. There is none for an EXTERNAL revision that backs up another program's
+  // write: it is stored in the record of the later change that detected the write. `made` is then undefined, so that
+  // the revision does not show the labels and identity of that later change.
   const made = record.changes.find(({ path, revision }) => path === info.path && revision === info.revision);
   const etag = info.kind === "EXTERNAL" && !info.isCaptured ? externalEtagOf(info.operation) : etagOf(info.operation);
   return create(v1.RevisionSchema, {
@@ -136,7 +137,7 @@ export function toMade(volume: string, record: OperationRecord, path: FilePath) 
   return change && { ...changed(volume, record, change), backupRevision: BigInt(change.backupRevision) };
 }
 
-/** The file or directory and the revision that `change` left. */
+/** Builds the messages for the revision that `change` created, and for the resulting file or directory, if any. */
 function changed(volume: string, record: OperationRecord, change: PathChange) {
   const { path, content, kind, revision } = change;
   const { operation, timeMs } = record;
@@ -190,8 +191,8 @@ export function toResult(
 export const toStage = (stage: StageName): v1.Stage => STAGES[stage === "prepare" ? "lock" : stage];
 
 /**
- * Converts the timings of the write pipeline's stages. The API has no stage `prepare`, so its time is added to
- * `execute`, whose work it begins.
+ * Converts the timings of the write pipeline's stages. The API has no stage `prepare`. Its time is added to `execute`,
+ * because both stages work on creating the new file.
  */
 function toStageTimings(timings: readonly StageTiming[]) {
   const prepareMs = timings.find(({ stage }) => stage === "prepare")?.durationMs ?? 0;

@@ -11,8 +11,8 @@ export const isWatch = ({ methodKind, name }: DescMethod): boolean =>
 export const worksWithoutVolume = ({ name }: DescMethod): boolean => name === "DrainReplica" || name === "GetVersion";
 
 /**
- * Whether the stream carries independent changes. Each has its own answer, so the call's error metadata names none of
- * them.
+ * Whether the RPC carries many independent changes on one stream. Each change gets its own result message, so an error
+ * of the call as a whole does not describe any single change.
  */
 export const hasManyChanges = ({ name }: DescMethod): boolean => name === "WriteFiles";
 

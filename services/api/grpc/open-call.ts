@@ -22,8 +22,8 @@ export interface OpenCall {
   readonly facts: Map<string, string>;
   readonly ended: Ended;
   /**
-   * Set only for watches and request streams, and aborted to end them when the replica drains or the caller loses its
-   * rights. A change that was already received in full is not affected.
+   * Aborted to stop a watch, or to stop reading a request stream, when the replica drains or the caller loses its
+   * rights. Unlike `ended`, it does not cancel a change that was fully received. Undefined for other kinds of call.
    */
   readonly drained: AbortController | undefined;
   caller: Caller;
@@ -36,7 +36,10 @@ export interface OpenCall {
   isRepeatable?: true;
 }
 
-/** Delays the call by `waitMs`. Throws if it ends meanwhile: no change may start after an error was returned. */
+/**
+ * Delays the call by `waitMs`. Throws if the call ends meanwhile. The client may then have been told that nothing was
+ * changed, so the handler must not run.
+ */
 export async function turnOf({ ended: { signal } }: OpenCall, waitMs: number): Promise<void> {
   await pause(waitMs, signal);
   signal.throwIfAborted();

@@ -11,8 +11,8 @@ import { Serial } from "../../model/serial.js";
  */
 const FIELDS_MAX = 200_000;
 /**
- * The most map entries and scalar values in one message, limited because handlers process them without yielding to the
- * event loop. It is still more than the number of extended attributes that a file can have.
+ * The most map entries and scalar values in one message. Handlers process these without yielding to the event loop, so
+ * a huge map would stall other calls. The limit still allows a map with all extended attributes of a file.
  */
 const ENTRIES_MAX = 20_000;
 /** How many fields are decoded between two chances to yield to the event loop. */

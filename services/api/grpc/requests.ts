@@ -27,13 +27,14 @@ export async function* readable(
   admit: (message: object) => Promise<void> | undefined,
 ): AsyncGenerator<object> {
   const messages = (call as AsyncIterable<object>)[Symbol.asyncIterator]();
-  // Turn off `autoDestroy` on an error, or a pending iterator would destroy the stream. A status queued behind an
-  // unsent response would then be lost, and the client would hang. grpc-js destroys the stream itself when the call is
-  // over.
+  // When the call fails, Node's `autoDestroy` would destroy the stream at once. The error status may still be queued
+  // behind an unsent response. It would be lost, and the client would hang. So turn `autoDestroy` off. grpc-js destroys
+  // the stream itself when the call is over.
   call.once("error", () => Object.assign(Reflect.get(call, "_readableState"), { autoDestroy: false }));
   /**
-   * `leave` rejects the current wait for a message. Racing each wait against one shared abort promise would leak: that
-   * promise would keep every message of a long upload in memory.
+   * Rejects the current wait for a message, and is replaced for each wait. A `Promise.race` against one long-lived
+   * abort promise would be simpler. But that promise would retain the result of every race, and thus every message of a
+   * long upload.
    */
   let leave = (): void => undefined;
   const end = (): void => leave();

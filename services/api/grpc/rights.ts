@@ -26,7 +26,8 @@ export class Rights {
   concealed: readonly string[] | undefined;
 
   /**
-   * Whether the call has been authorized. A request stream is authorized by its first message that requires a right.
+   * Whether the call has passed authorization. A call that streams its requests passes it only with the first message
+   * that requires a permission, such as a header with a path.
    */
   get wereAsked(): boolean {
     return true;
@@ -50,18 +51,20 @@ export class Rights {
   admitNeeds(_needs: readonly Need[], _labels: Labels): void {}
 
   /**
-   * Like `admit`, for further rights that a large transaction (ChangeTree) needs. The policies are evaluated with the
-   * labels from the transaction's header message.
+   * Like `admit`, for further permissions that a ChangeTree stream (one large transaction) needs. Policies can depend
+   * on the labels that a caller attaches to its change. Here they get the labels from the stream's first message.
    */
   admitMore(_needs: readonly Need[]): void {}
 
   /**
-   * Rechecks the admitted rights, and throws if one was revoked. `caller`, with its current groups, applies from then
-   * on.
+   * Checks again all permissions that `admit` and `admitNeeds` have granted, and throws if one was revoked. Pass
+   * `caller` if its groups may have changed. It replaces the stored caller for this and all later checks.
    */
   confirm(_caller?: Caller): void {}
 
-  /** Like `confirm`, for the many rights of a large transaction. Uses the caller last passed to `confirm`. */
+  /**
+   * Like `confirm`, for the permissions of a ChangeTree stream. There may be very many, so this check is asynchronous.
+   */
   confirmSeries(): Promise<void> | undefined {
     return undefined;
   }
@@ -72,8 +75,8 @@ export class Rights {
   confirmTrees(): void {}
 
   /**
-   * Throws unless the caller may do `action` to the whole subtree. The path is not recorded for `hasSent`, so it is
-   * redacted from errors if the caller may not read it.
+   * Throws unless the caller may do `action` to `path` and everything below it. Meant for a path that the handler has
+   * found itself: unlike `admitNeeds`, it does not make `hasSent` true for the path.
    */
   demandTree(_action: Need["action"], _path: string): void {}
 
@@ -83,7 +86,8 @@ export class Rights {
   }
 
   /**
-   * Like `forOneOfMany`, and tries to admit `message`. A denial is ignored here; the affected change reports it later.
+   * Creates rights as `forOneOfMany` does, and tries to authorize `message` with them. `wereAsked` on the result says
+   * whether that succeeded. A denial is not thrown, because it must fail only that change, and not the whole stream.
    */
   tried(message: object): Rights {
     const rights = this.forOneOfMany();
@@ -137,7 +141,7 @@ export class Rights {
     return true;
   }
 
-  /** Whether the caller has sent this path itself. */
+  /** Whether the caller named this path in its request. If so, an error may mention the path without leaking it. */
   hasSent(_path: string): boolean {
     return true;
   }
@@ -164,8 +168,9 @@ export class CallerRights extends Rights {
   private labels: Labels = {};
   private hasAdmitted = false;
   /**
-   * The rights that a large transaction needs, with their common ancestor `tree`. They are many, so they are rechecked
-   * only if the policy version or the caller has changed.
+   * The permissions that a ChangeTree stream has needed so far. `tree` is the common ancestor of their paths. `version`
+   * (of the policies) and `caller` are those of the last check. The list may be long, so it is checked again only if
+   * one of the two has changed.
    */
   private series: { readonly needs: Need[]; tree?: string; version: number; caller: Caller } | undefined;
 

@@ -3,7 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Serial } from "../../model/serial.js";
 
 /**
- * The fixed wait that replaces an HTTP/2 PING round trip on a closing connection. It allows for one TCP retransmission.
+ * How long `roundTrip` waits on a closing connection, where it cannot send an HTTP/2 PING. The time is enough for data
+ * that the client has sent to arrive, even after one TCP retransmission.
  */
 const WITHOUT_PING_MS = 1_000;
 

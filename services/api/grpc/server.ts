@@ -92,7 +92,8 @@ export class Server {
   async setListening(isListening: boolean, graceMs: number): Promise<void> {
     for (const address of this.bound.filter((each) => !each.startsWith("unix:"))) {
       if (!isListening) this.server.drain(address, graceMs);
-      // Unbind before binding, too, because grpc-js caches a failed bind.
+      // Unbind also when the port is to be reopened. If an earlier attempt to bind it failed, grpc-js would otherwise
+      // return that cached failure instead of trying again.
       this.server.unbind(address);
       if (isListening) await bind(this.server, address, this.credentials);
     }
@@ -133,7 +134,8 @@ const routesOf = <S extends DescService>(service: S, handlers: Handlers<S>): Rou
 /** Binds an address and returns it with its port. */
 async function bind(server: grpc.Server, address: string, credentials: grpc.ServerCredentials): Promise<string> {
   const [, socket] = /^unix:(?:\/\/)?(.+)$/.exec(address) ?? [];
-  // Remove a stale socket before the first attempt, because grpc-js caches a failed bind.
+  // Remove a socket file that a killed server has left. This cannot wait until a bind has failed, because grpc-js
+  // caches the failure, and would return it for the second attempt too.
   if (socket) await removeDeadSocket(socket);
   const port = await new Promise<number>((resolve, reject) =>
     server.bindAsync(address, socket ? PLAIN : credentials, (error, bound) =>

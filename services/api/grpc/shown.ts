@@ -27,7 +27,8 @@ export function withoutUnread<T extends object>(answer: T, rights: Rights): T {
 
 export function hide({ file, revision }: Made, rights: Rights): void {
   const path = file?.path || revision?.path;
-  // An item may have lost its path when an oversized response was shortened. Such an item is redacted too.
+  // Skip the redaction only if the path is known to be readable. An item without a path cannot be checked, so it is
+  // redacted.
   if (path && rights.mayRead(path)) return;
   const isKnown = revision !== undefined && KNOWN.has(revision.kind);
   for (const each of [file, revision]) {
@@ -58,8 +59,9 @@ export function shownError(error: SafeOperationError, rights: Rights): SafeOpera
 }
 
 /**
- * Like `shownError`, for an error deserialized from a job, where `instanceof` does not work. A deadlock names other
- * callers' paths, so it is hidden entirely.
+ * Like `shownError`, for an error that was read from a job's log. Such an error has lost its class, and with it the
+ * method that redacts the paths in a deadlock. So a deadlock error is replaced by a generic one, unless the caller may
+ * read the whole volume.
  */
 export const shownStored = (error: SafeOperationError, rights: Rights): SafeOperationError =>
   error.reason === "LOCK_DEADLOCK" && !rights.mayReadAll("") ? hidden(error) : shownError(error, rights);

@@ -23,7 +23,10 @@ export function toSafeOperationError(error: unknown): SafeOperationError {
   return volumeError(error) ?? new InternalError(error);
 }
 
-/** Metadata that is never shortened, because clients process it. */
+/**
+ * The keys of error metadata whose values are never shortened when an error is too large for the gRPC trailers. Client
+ * programs need their exact values.
+ */
 const KEPT: ReadonlySet<string> = new Set(["outcome", "stage", "operation_id", "request_id", "trace_id"]);
 
 /** Builds the google.rpc.Status of an error: always an ErrorInfo, then the details that apply (AIP-193). */
@@ -97,8 +100,9 @@ const NO_TRACE_ID = "-".repeat(32);
 const refusals = new LRUCache<string, Trailers>(entriesAtMost(REFUSALS_MAX));
 
 /**
- * Cached trailers for rate limit errors. In a flood they differ only in their trace ids, and encoding would be a
- * quarter of each call's cost.
+ * Returns the encoded trailers of a rate limit error from a cache; undefined for other errors. In a flood of calls,
+ * encoding would be a quarter of the cost of each refusal. These errors differ only in their trace ids, so the cached
+ * bytes have a placeholder, which is overwritten with the real id.
  */
 function refusalTrailersOf(error: SafeOperationError, known: ReadonlyMap<string, string>): Trailers | undefined {
   const traceId = known.get("trace_id");

@@ -4,8 +4,8 @@ import type { ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 /** The channel on which Node reports every stream that a client opens, before its content is read. */
 const CREATED = "http2.server.stream.created";
 /**
- * The connection's flow-control window, as a multiple of a stream's. Only the stream windows limit memory use, because
- * Node reads the socket eagerly.
+ * The flow-control window of a whole connection, as a multiple of one stream's window. A larger connection window costs
+ * no memory. Node reopens it as soon as bytes arrive, so only the streams' windows bound the unread bytes.
  */
 const STREAMS_AT_ONCE = 4;
 

@@ -37,7 +37,8 @@ export async function summaryOf(
   // `path` may have been a file at one time and a directory at another. Report the file if it was deleted last.
   const fileMs = file?.deletion?.createTime ? timestampMs(file.deletion.createTime) : Number.POSITIVE_INFINITY;
   if (file && !isUncaptured && fileMs >= (newestFirst[0]?.lastMs ?? 0)) return { file };
-  // If no capture has recorded the deletion, the history still has the directory, so restore from the present.
+  // Restore from just before the newest deletion. But if another program has deleted files and no capture has recorded
+  // that yet, the history still shows those files as existing. Then restore from the present time.
   const pointMs = isUncaptured || !newestFirst[0] ? Date.now() : newestFirst[0].firstMs - 1;
   const captures = captured
     .filter((tree) => isWithin(path, tree.path) || isWithin(tree.path, path))

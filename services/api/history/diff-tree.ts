@@ -11,8 +11,8 @@ import { checkContextLines } from "../recovery/diff-revisions.js";
 import { sentenceOf, toListedEntry } from "./messages.js";
 
 /**
- * The amount of patch data at which a message is sent. The data is added in pieces of up to a megabyte, so a message
- * can exceed this by that much.
+ * A response message is sent once this many bytes of patch text have accumulated. The text arrives in pieces of up to a
+ * megabyte, so a message can be up to a megabyte larger.
  */
 const DATA_BYTES = 256 * 1024;
 

@@ -19,8 +19,8 @@ export const getUsage = ({ volumeName, past }: ApiDependencies): Handler<"getUsa
       { tree, depth: request.depth, hasFiles: request.all, onSize: drawn.resize },
       context,
     );
-    // Deduplication lowers a path's stored bytes, which leaks information about other paths. So show them only to
-    // readers of the whole volume.
+    // Show stored sizes only to a caller that may read the whole volume. Contents are deduplicated, so a small stored
+    // size would reveal that the same content exists at another path.
     const seesStore = context.rights.mayReadAll("");
     for await (const rows of batchesOf(await usage.measure(), ROWS))
       yield { usages: rows.map((row) => toUsage(row, seesStore)) };

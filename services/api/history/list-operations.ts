@@ -30,8 +30,8 @@ export function listOperations({ volumeName, past, history }: ApiDependencies): 
     if (operation && !isOperationId(operation)) refuseToken();
     const after = timeMs ? { timeMs: Number(timeMs), operation: (operation || undefined) as OperationId } : undefined;
     const shown = (logged: Logged) => toLogged(volumeName, logged, context.rights);
-    // Use only a quarter of the size limit. The entry of a capture (a scan that records other programs' changes) can
-    // still get different revisions after it was measured.
+    // Fill only a quarter of the maximum response size, because entries can grow after `fits` has measured them.
+    // `log.page` merges all operations of one capture (a scan that records a tree) into the first one's entry.
     const budget = new AnswerBudget(ANSWER_BYTES_MAX / 4);
     const fits = (logged: Logged) => budget.takes(LoggedOperationSchema, shown(logged));
     const { entries, next } = await log.page(after, checkPageSize(request.pageSize), fits);

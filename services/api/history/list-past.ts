@@ -20,8 +20,8 @@ import { checkPagePosition, fromToken, PAGE_MS_MAX, toToken } from "./page.js";
 import { requiredPoint } from "./stat-past.js";
 
 /**
- * The form of a page token: the listing's id, the point's time, and the cursor at which to resume. The cursor is a
- * `ListingPosition`: two depths, and a path's bytes as Latin-1.
+ * The form of a page token. It has five fields: the listing's id, the point's time, and the `openDepth`, `doubtDepth`
+ * and `after` of the `ListingPosition` at which to resume. `after` is a path's bytes, read as Latin-1.
  */
 const TOKEN = /^([\w-]{16}) (-?\d{1,16}) (\d{1,5}) (-?\d{1,5}) ([\0-\xff]+)$/;
 
@@ -30,8 +30,8 @@ const uncapturedBy = ({ snapshot }: Point): string =>
 const moreLeftOut = (count: number): string =>
   `The capture has left out ${count} more of its paths. Those that are gone by now may be missing here.`;
 /**
- * The most missed paths that each list of a response names. This many fit beside a full page, even with the longest
- * paths.
+ * The most paths missed by a capture that a response reports in `unknown`, and likewise in `notes`. This many fit into
+ * the message beside a full page, even with the longest paths.
  */
 const NOTES_MAX = 20;
 
@@ -70,7 +70,10 @@ export const listPast =
     if (!after && lacking.length > NOTES_MAX)
       page.unknown.push(create(PathNoteSchema, { path, note: moreLeftOut(lacking.length - NOTES_MAX) }));
     if (!after) page.pointNote = noteOn(point);
-    /** A page may end only at a step that has a `position`. `added` buffers the entries since the last such step. */
+    /**
+     * The entries that are not yet part of `page`. The listing yields its entries in steps, and can be resumed only
+     * after a step that has a `position`. So entries are buffered here until such a step, and then `take` moves them.
+     */
     let added = create(ListPastResponseSchema);
     let last: ListingPosition | undefined;
     const take = (): void => {

@@ -14,7 +14,8 @@ export function fromToken(token: string, form: RegExp): string[] | undefined {
 }
 
 /**
- * Checks that the path from a page token is below `tree`. The path's last component is not validated, and may be empty.
+ * Checks that the cursor from a page token lies below `tree`. Only its directory part must be a valid path. The rest
+ * merely marks a position among that directory's names, and may be empty.
  */
 export function checkPagePosition(position: Buffer, tree: string): Buffer {
   const end = position.lastIndexOf("/");

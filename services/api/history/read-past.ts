@@ -22,8 +22,9 @@ export const readPast = (dependencies: ApiDependencies): Handler<"readPast"> =>
       if (part.case === "header" && entry.note) part.value.warnings = [entry.note];
       if (part.case === "header" && revision === 0 && part.value.file?.etag !== etag)
         throw new OvertakenReadError(range.path);
-      // The file has no revision, so the live file was read instead. That is correct only if its ctime is still
-      // unchanged after the read. `sideOf` throws otherwise, before the trailer confirms the download.
+      // Revision 0 means that the history has no copy of the file, and that the live file stands in for its past
+      // content. That is valid only if the file did not change during the read. `sideOf` checks this and throws
+      // otherwise, so the client never gets the trailer that would confirm the download.
       if (part.case === "trailer" && revision === 0) await sideOf(past, entry);
       yield message;
     }

@@ -26,8 +26,9 @@ export const getWaitGraph =
   };
 
 /**
- * Converts as much of the wait graph as fits into one response. Deadlock cycles have priority, then the edges within
- * them, then all other edges. Each edge is sent together with its two nodes ("parties").
+ * Converts the wait-for graph of locks to a response. Its nodes are the *parties* that hold or await locks. If the
+ * graph does not fit, deadlock cycles are included first, then the edges between their parties, then other edges. An
+ * edge is included only together with both its parties.
  */
 export function toGraph({ parties, edges, cycles: found }: WaitGraph) {
   const budget = new AnswerBudget();

@@ -13,7 +13,7 @@ import { seenRecord, seenRows } from "./seen.js";
 const WAITERS_MAX = 100;
 /** The size limit for the listed waiters of one lock. It ensures that a lock and its waiters fit into one response. */
 const WAITERS_BYTES_MAX = 1024 * 1024;
-/** How many files of locks are read at once. */
+/** How many lock records are read concurrently. Each lock that a client holds has a record file on the volume. */
 const RECORDS_PARALLEL = 16;
 
 export const listLocks =

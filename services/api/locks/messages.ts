@@ -100,13 +100,14 @@ export const toTarget = ({ path, scope, mode }: Target): v1.LockTarget =>
 export const toOwner = ({ name, incarnation, operation, traceId }: Owner, operationId = operation): v1.LockOwner =>
   create(v1.LockOwnerSchema, { name, incarnation, operationId, traceId });
 
-/** A lock of LockService that is held. */
+/** Converts a lock that a client has just acquired or renewed to its API message. */
 export const toHeldLock = (volume: string, { record, remainingMs }: HeldLock): v1.Lock =>
   toLock(volume, { entry: record.entry, state: "holding", remainingMs }, record);
 
 /**
- * Converts a lock or lease to its API message. `record` is a client lock's file on the volume. `operation` is the id of
- * the operation that runs under the lock.
+ * Converts an entry of the lock table to its API message. The entry is a lock that a client acquired, or a lease that a
+ * replica took for a change. Only a client's lock has a `record`, its file on the volume. `operation` is the id of the
+ * operation that runs under the lock.
  */
 export function toLock(
   volume: string,

@@ -46,8 +46,10 @@ export const releaseLock =
 
 /**
  * Returns the lock's record if the caller owns the lock. It also adds the lock's paths to the audit entry, and marks
- * the call as denied if another caller owns the lock. Without policies and auditing, nothing needs the record, so it
- * returns undefined.
+ * the call there as denied if another caller owns the lock.
+ *
+ * The record is needed only for policy checks and auditing. If both are off, the read is skipped, and the result is
+ * undefined.
  */
 async function ownLock(
   records: LockRecords,

@@ -24,7 +24,8 @@ export const watchLocks = ({ volumeName, lockFeed }: ApiDependencies): Handler<"
       const seen = line && seenRow(line, rights);
       // Skip an event that the caller may no longer see. Its rights may have changed while the event was queued.
       if (line && !seen) continue;
-      // Show only the victim of a deadlock: the other parties may hold paths that the caller may not read.
+      // `parties` lists the participants of a deadlock, starting with the victim whose wait was aborted. The others may
+      // hold locks on paths that are hidden from the caller, so show them only to a reader of the whole volume.
       const parties = event.parties && !rights.mayReadAll("") && { parties: event.parties.slice(0, 1) };
       const shown = { ...event, ...(seen && { line: seen }), ...parties, record: seenRecord(record, rights) };
       yield messageOf(shown, volumeName);

@@ -20,8 +20,9 @@ export function exportTree(dependencies: ApiDependencies): Handler<"exportTree">
     const point = await readPoint(...pointOf(request), path, rights, dependencies);
     const hold = incarnation.nextOperation();
     try {
-      // Place a hold, which keeps retention from removing the revisions during the export. If the hold cannot be
-      // written, as on a full volume, export anyway. The export then fails only if a revision really is removed.
+      // Register a *hold* on this past state of the tree, which keeps retention from removing its revisions during the
+      // export. If the hold cannot be written, as on a full volume, export without it. The export then fails only if
+      // retention really removes a revision that it needs.
       if (point)
         await history.hold(hold, path, point.snapshot ?? point.timeMs).catch((error: unknown) => {
           if (error instanceof SnapshotNotFoundError) throw error;

@@ -58,8 +58,9 @@ async function start(
   drawn.resize(0);
   let isNeeded = false;
   try {
-    // This digest tells a retry from a different request with the same id. It includes the two options that were
-    // already applied while receiving the archive, because the job's request does not contain them.
+    // A call that reuses a request id counts as a retry only if this digest is the same. So the digest must cover
+    // `stripComponents` and `allowIncomplete` as well as the archive. Those two options affect the result, but appear
+    // nowhere else in the job's request.
     const sha256 = hash("sha256", JSON.stringify([stream.sha256, stripComponents, allowIncomplete]));
     const shown = { path, tree: true, keepTimes: true, dryRun: header.dryRun, priority, labels };
     const asked = create(StartRestoreRequestSchema, { ...shown, overwritePolicy, volume: mutations.volumeName });

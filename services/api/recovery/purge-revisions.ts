@@ -42,7 +42,8 @@ export const purgeRevisions =
         reason: RemainingReason[each.reason],
         snapshots: [...each.snapshots],
       }));
-    // If the response must be truncated, the remaining revisions take priority over the removed ones.
+    // Fill the response with the revisions that the purge could not remove first. If it is too large, the list of
+    // removed revisions is then the one to be truncated.
     const budget = new AnswerBudget();
     const remaining = fitting(RemainingRevisionSchema, left, budget);
     const removed = fitting(RevisionRangeSchema, ranges, budget);

@@ -11,9 +11,10 @@ import { followedBy, jobPage } from "../jobs.js";
 import { toItem, toProgress, toRestore } from "./messages.js";
 
 /**
- * The number of cursor values for each entry of a restore's job log. A WatchRestore cursor is
- * `entry number * POSITIONS + index of the item`, and the entry's progress event takes the last index. An entry always
- * has fewer items than this: it covers one bulk transaction, plus the steps since the previous entry.
+ * The number of cursor values that are set aside for each entry of a restore job's log. WatchRestore sends one event
+ * for each path in an entry, and then one progress event. An event's cursor is `entry * POSITIONS + index`, and the
+ * progress event takes the last index. An entry always has fewer paths than this, because it covers at most one batch
+ * of changes plus the single changes since the previous entry.
  */
 const POSITIONS = 10_000;
 

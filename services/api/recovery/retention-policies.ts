@@ -46,7 +46,10 @@ function fromPolicy(policy: RetentionPolicy, field: string): Policy {
 
 const WILDCARD = /[*?[{]/;
 
-/** Rejects a glob given as a path, since its policy would never apply. Other nonexistent paths are allowed. */
+/**
+ * Rejects a policy's path if it looks like a glob, unless something really has that name. Policies match paths
+ * literally, so one for `*.log` would silently never apply. Other paths need not exist yet.
+ */
 export async function refuseGlob(path: string, field: string, restores: Pick<Restores, "isKnown">): Promise<void> {
   if (WILDCARD.test(path) && !(await restores.isKnown(path as FilePath)))
     refuse(field, "looks like a glob, and nothing has that name: a policy is for one path and all below it");

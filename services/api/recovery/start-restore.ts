@@ -51,9 +51,9 @@ export const startRestore =
     const { caller, traceId, rights } = context;
     checkVolume(sent.volume, mutations.volumeName);
     const requestId = checkRequestId(sent.requestId, "request_id");
-    // `read` is the parsed request, in which a *deployed path* (a symlink to the current release) is resolved. `shown`
-    // is the unresolved request. Retries are compared with `shown`, so they still match after a deploy has switched the
-    // symlink.
+    // `read` is the parsed request that the job runs. If its path leads through the symlink of a deploy, it is resolved
+    // into the *release* directory behind that symlink. `shown` keeps the path as it was sent. Retries are compared
+    // with `shown`, so that they still match after a deploy has switched the symlink.
     const { shown, read } =
       sent.point.case === "planId"
         ? await readPlan(sent, sent.point.value, restores, context)
@@ -62,10 +62,11 @@ export const startRestore =
     const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
     mutations.enter();
     if (!request.undo && !request.planId) await restores.check(request);
-    // Make sure that all replicas support these path names. A dry run needs this too, because its job is stored, and
-    // any replica may take it over.
+    // Unusual names, such as invalid UTF-8, may be stored only if no replica of an old version runs. Check this for a
+    // dry run too, because its job is also stored, and any replica may take the job over.
     await admitNames(history, [request.path, request.target], context.signal);
-    // If the volume hung during the steps above, the caller has already received an error. Do not start the job then.
+    // If the volume hung during the steps above, the server has already answered this call with an error that says
+    // "nothing was changed", and has aborted `signal`. The job must not start after that answer.
     context.signal.throwIfAborted();
     const asked = toJson(StartRestoreRequestSchema, {
       ...shown,
@@ -99,9 +100,9 @@ async function readResolved(on: ApiDependencies, sent: StartRestoreRequest, cont
   warnings.push(...(await on.excludeCheck.warningsOfText(read.path, read.exclude)));
   if (snapshot && (await suspectsFor(on, context.rights))(snapshot))
     warnings.push(`The snapshot ${snapshot.name} may hold the damage of an alarm.`);
-  // `missingRelease` reports that a snapshot has only the symlink, and not its release. Omit it for a "good state"
-  // snapshot, which holds the state before an alarm about lost files. There only the symlink was lost, so restoring the
-  // symlink is enough.
+  // `missingRelease` makes the job report that the snapshot has only the symlink, and not the release behind it. Omit
+  // that for a snapshot with the role "good state", which the service keeps of a path where it has detected a loss. If
+  // that path is just the symlink, the release was not lost, and restoring the symlink is enough.
   return { ...read, switchTo, warnings, hostRoot, ...(snapshot?.role?.is !== "good state" && { missingRelease }) };
 }
 

@@ -47,7 +47,8 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
     const making = run.run({ signal, traceId: context.traceId, underLock });
     try {
       while (!(await waitFor(making, PROGRESS_MS))) {
-        // Abort, so that a long capture does not delay the shutdown. The client retries at another replica.
+        // The replica is shutting down. Scanning the tree for the snapshot may take long, so abort instead of delaying
+        // the shutdown. The client retries at another replica.
         if (mutations.isDraining) throw new DrainingError();
         yield { progress: { ...progress, awaitedIncarnation: currentTask()?.obstacle?.incarnation ?? "" } };
       }

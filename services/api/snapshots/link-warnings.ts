@@ -8,7 +8,8 @@ export async function linkWarnings({ revisions }: ApiDependencies, snapshot: Sna
   const { path } = snapshot;
   if (path === "" || !rights.mayRead(path)) return [];
   const revision = await revisions.numberIn(snapshot, path).catch(ignoreDamage);
-  // A lost or removed revision only means no warning here. A restore from the snapshot reports that error itself.
+  // If the revision is damaged or was removed, skip the warning and do not fail. A restore from the snapshot reports
+  // that problem when it needs the revision.
   const found = revision ? await revisions.find(path, revision).catch(() => undefined) : undefined;
   return found?.content?.link ? [`The snapshot has only the link ${path}, and not the files to which it leads.`] : [];
 }

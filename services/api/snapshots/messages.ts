@@ -16,8 +16,9 @@ const ROLES = {
 type IsSuspect = (snapshot: Snapshot) => boolean;
 
 /**
- * Returns a test for whether a snapshot may contain damage (mass deletion or rewriting) that raised an alarm. An alarm
- * is ignored if the caller may read nothing in its tree.
+ * Returns a test for whether a snapshot is *suspect*. The service raises an alarm when other programs delete or rewrite
+ * many files of a tree, and a suspect snapshot may already contain that damage. An alarm is ignored if the caller may
+ * read nothing in its tree.
  */
 export async function suspectsFor({ alarms }: ApiDependencies, rights: Rights): Promise<IsSuspect> {
   const ids = new Set((await alarms.suspects()).flatMap((each) => (rights.mayReadIn(each.tree) ? each.snapshots : [])));
@@ -51,8 +52,8 @@ export function toSnapshot(
 }
 
 /**
- * Lists the tree states that captures (scans of the live files) have recorded, oldest first. A state without `counts`
- * is omitted, because it was merged from many captures.
+ * Lists the states of trees that captures (scans of the live files) have recorded, oldest first. Old states are merged
+ * to save space, and lose their `counts`. Those are omitted, because they no longer describe a single capture.
  */
 export const toCapturedStates = (trees: readonly CapturedTree[]): MessageInitShape<typeof CapturedStateSchema>[] =>
   trees

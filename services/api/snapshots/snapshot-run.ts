@@ -13,14 +13,15 @@ import type { ApiDependencies } from "../dependencies.js";
 
 const LEFT_OUT_MAX = 100;
 /**
- * Limits the concurrent captures (scans that record a live tree) for snapshots. They share the process's one scanner,
- * but running several at once keeps a small tree from waiting for a large one.
+ * Lets each identity run at most four captures for snapshots at once. A capture scans a live tree, and records it in
+ * the history. All captures share one scanner, so concurrency adds no throughput. Several are allowed anyway, so that a
+ * small tree need not wait for a large one.
  */
 const CAPTURES = new CallerQueues(4);
 
 /**
- * One CreateSnapshot call: captures the live tree, then marks a consistent cut of the history. The fields expose its
- * progress.
+ * Runs one CreateSnapshot call. It first captures the live tree, so that the history includes the changes of other
+ * programs, and then creates the snapshot from the history. The public fields expose its progress.
  */
 export class SnapshotRun {
   readonly progress = create(SnapshotProgressSchema);

@@ -13,7 +13,8 @@ import { suspectsFor, toCapturedStates, toSnapshot } from "./messages.js";
  * `<path>.releases/N`, the snapshots of those releases are included.
  */
 export async function listedAt(on: ApiDependencies, path: string, rights: Rights) {
-  // Filtering by path requires read access. Otherwise a caller could discover a snapshot's hidden path by guessing.
+  // A caller may see that a snapshot exists without being allowed to see its path. So the filter matches only if the
+  // caller may read `path` or the snapshot's path. Otherwise it could find the hidden path by trying filters.
   const isAsked = (tree: string): boolean =>
     path === "" || ((isWithin(path, tree) || isWithin(tree, path)) && (rights.mayRead(tree) || rights.mayRead(path)));
   const shown = (await on.history.snapshots()).filter(

@@ -20,7 +20,10 @@ import type { Handler } from "../grpc/services.js";
 import { type Reporter, reporting, type TreeEvent } from "./reporting.js";
 import { TreeOperations } from "./tree-operations.js";
 
-/** Transient statuses. A retry may succeed, so the uploaded contents are kept. */
+/**
+ * The gRPC statuses of transient errors. After one of these, the uploaded contents stay on the volume, so that a retry
+ * need not send them again.
+ */
 const PASSING = new Set(["UNAVAILABLE", "CANCELLED", "DEADLINE_EXCEEDED", "UNAUTHENTICATED", "ABORTED"]);
 
 const isFinal = (error: unknown): boolean =>
@@ -76,8 +79,8 @@ class TreeCall {
       upload.skipDigest();
       if (!request.isRepeatable) upload.drop();
       await this.receive(upload, operations.sizeBytes).catch((error: unknown) => {
-        // If the volume is full, delete the partial upload. Otherwise even a client that falls back to single writes
-        // would find no space.
+        // If the volume is full, delete the partial upload instead of keeping it for a retry. It occupies the last free
+        // space, so the client could not even fall back to writing the files one at a time.
         if (isFull(error)) upload.drop();
         throw error;
       });
@@ -121,7 +124,8 @@ class TreeCall {
   private async list(first: TreeOperation[], count: number, load: Load): Promise<TreeOperations> {
     const operations = new TreeOperations(this.dependencies, load);
     while (operations.count < count) {
-      // Empty `first`, or its operations would stay in memory until the call ends.
+      // `splice` empties `first`. `run` still references that array, and would otherwise keep its operations in memory
+      // until the call ends.
       const more = first.length > 0 ? first.splice(0) : await this.nextOperations(operations.count, count);
       await forEachInSlices(more, (operation) => operations.add(operation));
     }

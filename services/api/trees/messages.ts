@@ -19,7 +19,8 @@ export function toTreeJob(volume: string, { job, status }: TreeJobView, rights: 
     jobId: job.id,
     request: { volume, path, action: TREE_JOB_ACTIONS[action], targetPath, merge, priority, labels, requestId },
     progress: {
-      // A tree job is never PARTIALLY_FAILED, since it stops at the first failure.
+      // The state PARTIALLY_FAILED exists only for other kinds of job, since a tree job stops at its first failure. It
+      // is mapped here just to satisfy the type checker.
       state: v1.TreeJobState[state === "PARTIALLY_FAILED" ? "FAILED" : state],
       counting,
       ...toCompletion(TREE_JOBS, { job, status }, rights),

@@ -31,7 +31,8 @@ export const startTreeJob =
     const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
     mutations.enter();
     await admitNames(history, [request.path, request.target], signal);
-    // If the volume hung during the steps above, the caller has already received an error. Do not start the job then.
+    // If the volume hung during the steps above, the server has already answered this call with an error that says
+    // "nothing was changed", and has aborted `signal`. The job must not start after that answer.
     signal.throwIfAborted();
     const view = await treeJobs.start(
       { request, asked, requestId, traceId, groups: caller.groups },

@@ -34,7 +34,8 @@ export function treeJobHandlers({ volumeName, treeJobs }: ApiDependencies): Serv
       const { job } = view;
       yield { job: toTreeJob(volumeName, view, rights) };
       if (hasEnded(view.status)) return;
-      // Skip log entries that only announce the next batch: they have no new progress.
+      // Before each batch of changes, the job logs an entry with `pending` set. Skip those entries, because they have
+      // the same progress as the entry before.
       for await (const { status } of treeJobs.watch(job, view.status.entry + 1, signal))
         if (!status.pending) yield { job: toTreeJob(volumeName, { job, status }, rights) };
     },

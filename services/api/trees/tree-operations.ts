@@ -23,8 +23,8 @@ import { SentWrites } from "./sent-writes.js";
 
 const SHA256_BYTES = 32;
 /**
- * The estimated memory overhead of the objects for one link, extended attribute or copy. It is in characters, the unit
- * in which a transaction's memory is counted.
+ * The estimated memory of the JavaScript objects for one link, extended attribute or copy. `Load` limits a
+ * transaction's memory by summing the lengths of its paths and other strings, so the estimate is in characters.
  */
 const OBJECT_CHARACTERS = 128;
 
@@ -166,7 +166,8 @@ export class TreeOperations {
       precondition: targetPrecondition,
     });
     if (isConditional(precondition)) this.checks.push({ path, precondition });
-    // Count the memory of the closures in `source`. `add` also counts `target` as a path, which `remove` undoes.
+    // Count the memory of the closures in `source`. `Load` can add memory only together with a path, and this
+    // operation's paths are counted elsewhere. So add `target` and remove it again, which leaves only the extra amount.
     this.load.add(target, 2 * OBJECT_CHARACTERS);
     this.load.remove(target);
   }

@@ -27,8 +27,8 @@ export class Asset {
     private readonly bytes: Buffer,
   ) {
     this.etag = `W/"${hash("sha256", bytes, "base64url")}"`;
-    // A `memLevel` below the default makes shorter deflate blocks. That compresses the console's script better, because
-    // it alternates between code and base64.
+    // A `memLevel` below the default makes deflate start a new block, with a new Huffman table, more often. That
+    // compresses the console's script better, because its code and its base64 data need different tables.
     this.gzipped = gzipSync(bytes, { level: 9, memLevel: 6 });
   }
 

@@ -83,8 +83,9 @@ export class ConsoleServer {
     server.maxConnections = CONNECTIONS_MAX;
     server.on("connection", (socket) => this.sockets.add(socket.once("close", () => this.sockets.delete(socket))));
     server.on("request", (request, response) => {
-      // Start a pipelined request only when its response gets the socket. Node emits no "close" for a response that
-      // never got the socket, so a call that started earlier might never be cleaned up.
+      // With HTTP pipelining, a response has no socket until the previous response has ended. Delay the call until
+      // then. If the connection closes first, Node emits no "close" on the waiting response, so a call that had already
+      // started would never be cancelled.
       if (response.socket) this.begin(request, response);
       else response.once("socket", () => process.nextTick(() => this.begin(request, response)));
     });
@@ -162,7 +163,10 @@ export class ConsoleServer {
     this.calls.run(method, handler && this.introducing(handler, response), call, answer);
   }
 
-  /** Tells an admitted caller its own identity and the volume's name, which the console shows. */
+  /**
+   * Wraps `handler` to add two response headers that the console displays: the caller's identity and the volume's name.
+   * The handler runs only after authorization, so a refused caller learns neither.
+   */
   private introducing(handler: AnyHandler, response: http.ServerResponse): AnyHandler {
     return (input, context) => {
       response.setHeader("safefile-identity", encodeURIComponent(context.caller.identity.toWellFormed()));

@@ -35,8 +35,8 @@ export class Diffs {
   constructor(private readonly whenFull: "refuse" | "wait") {}
 
   /**
-   * `read` returns buffers whose ownership passes to this method. For a large diff it is called only after memory is
-   * reserved for `sizeBytes`, the size of both sides.
+   * Computes a unified diff. `read` loads both sides, which have `sizeBytes` together. For large inputs it is called
+   * only after memory is reserved. Do not use its buffers afterwards: they may be transferred to a worker thread.
    */
   async compare(
     sizeBytes: number,

@@ -13,8 +13,9 @@ import type { LiveEntry, Stat, Volume } from "../../volume/volume.js";
  */
 const LARGE_ENTRIES = 2_000;
 /**
- * A cached listing is validated by the directory's ctime, but only if that ctime was at least this old when the
- * directory was read. Some file systems round it to a second, so another change within that second would not alter it.
+ * How old a directory's ctime must be, when the directory is read, for that ctime to validate the cached entries later.
+ * Some file systems round the ctime to a second. If it is recent, a further change could get the same ctime, and the
+ * stale entries would look valid.
  */
 const QUIET_MS = 2_000;
 /**

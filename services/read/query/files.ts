@@ -21,7 +21,10 @@ import { type Handle, ignoreNotPlain, type LiveName, type Stat, unless, type Vol
 import type { FileLineage } from "./lineage.js";
 import { asInvalid } from "./tree.js";
 
-/** The most attempts for a path whose file is replaced between the stat and the search for its revision. */
+/**
+ * The most attempts to describe a path. An attempt stats the file, and then searches the history for the matching
+ * revision. It is repeated if a writer replaces the file in between.
+ */
 const READS_MAX = 5;
 /** The largest file that `Files.whole` reads. The volume's I/O thread returns at most this much from one call. */
 const WHOLE_BYTES_MAX = 64 * 1024;
@@ -61,7 +64,8 @@ export class Files {
   }
 
   /**
-   * The attributes of a directory that `stat` does not return. Undefined for the root, a mount, and one that has gone.
+   * Reads those attributes of a directory that `stat` omits, such as extended attributes. Undefined for the root, for a
+   * mount point, and for a directory that no longer exists.
    */
   async attributesOfDirectory({ path, mode }: FileInfo) {
     const rights = path
@@ -105,8 +109,9 @@ export class Files {
   }
 
   /**
-   * Identifies a file's revision from the head tables (the index of newest packed revisions), without reading a record.
-   * This works only for a cold path, which has no baton on disk, and only if the stat matches the table's entry.
+   * Identifies a file's revision without reading its record. It uses the head tables, which list the newest packed
+   * revision of each path. That revision is certain to be current only for a cold path, which has no baton on disk.
+   * Returns undefined for other paths, and if the stat does not match the table's entry.
    */
   private async byEntry(path: FilePath, { stat, baton }: Surveyed): Promise<FileInfo | undefined> {
     if (typeof baton !== "object" || !baton.isCold) return undefined;
@@ -128,8 +133,8 @@ export class Files {
     await using live = found?.live;
     if (head && live && (await this.heads.isLive(head, live, found?.stat, true))) return info;
     const now = await this.peek(path);
-    // If the file cannot be read, `peek` still presumes that it is the same revision. That could not be verified, so
-    // report it as externally changed.
+    // The file failed verification, yet `peek` may still report the same revision: if it cannot read a file, it
+    // presumes a match. In that case, report the file as changed by another program.
     return now?.operation === operation && found?.stat ? noRevisionOf(path, found.stat, true) : now;
   }
 
@@ -171,9 +176,9 @@ export class Files {
   private async statAndRead(path: FilePath, bytesMax: number) {
     // A network volume does not support `Volume.statAndRead`, so do not waste round trips on reading the baton.
     if (this.volume.kind === "network") return undefined;
-    // The file and the baton can be read in either order. `hasSeen` checks that the file's stat is the same as when its
-    // bytes were verified against the revision. If the file is replaced between the two calls, the bytes that were read
-    // still belong to that revision.
+    // Read the file and the baton concurrently. A write between the two reads cannot cause a wrong result. `hasSeen`
+    // below accepts the file only if its stat is the one that this replica has recorded for the revision that the baton
+    // names. If the file and the baton are from different writes, that check fails.
     const [found, baton] = await Promise.all([this.volume.statAndRead(path, bytesMax), this.batons.see(path)]);
     if (!found || !baton) return undefined;
     const { stat, extended, bytes } = found;
@@ -186,9 +191,10 @@ export class Files {
   }
 
   /**
-   * Describes what `probe` finds at `path`; undefined when nothing is there. On a network volume the first attempt is
-   * trusted only if it finds the newest revision. Any other result may be stale, so the client's cache is refreshed and
-   * the probe repeated.
+   * Describes what `probe` finds at `path`; undefined when nothing is there.
+   *
+   * On a network volume, the kernel's cache may show an outdated file. So unless the first attempt finds the newest
+   * revision, that cache is refreshed and the probe is repeated.
    */
   private async describe(
     path: FilePath,
@@ -207,8 +213,8 @@ export class Files {
       if (!stats) return undefined;
       const { type, mode, mtimeNs, owner } = stats;
       if (!origin) return { ...directory, path, type, mode, mtimeNs, owner };
-      // Take the extended attributes from the record. By now the path may hold a later revision with different
-      // attributes.
+      // The service wrote this file, so take its extended attributes from the revision's record. Reading them by path
+      // could return those of a newer file, if the path was replaced after the stat.
       if (origin.by === "SERVICE") {
         const { content } = origin.head.change;
         const shown = withXattrs && content && shownAttributesOf(await this.completed(content, live as LiveName));
@@ -243,7 +249,10 @@ export class Files {
   }
 }
 
-/** Whether nothing has changed a live entry since a capture found it to be `head`. */
+/**
+ * Whether a live entry still has the stat that was stored with its revision `head` by a capture (a scan that records a
+ * tree). If so, the entry is that revision, and need not be read. A ctime of 0 means that none was stored.
+ */
 export const isUntouched = (head: HeadEntry, stat: Stat): boolean =>
   head.ctimeNs !== 0n &&
   head.ctimeNs === stat.ctimeNs &&
@@ -309,19 +318,25 @@ const noRevisionOf = (path: FilePath, stats: Stat, externallyChanged: boolean): 
   hardLinkId: liveHardLinkId(stats),
 });
 
-/** An entry of a listing, and what `Batons.inLists` has found for it. */
+/**
+ * The stat and the baton of a path, from a batched lookup. `baton` is "none" if the path has no history, and undefined
+ * if the lookup could not tell.
+ */
 interface Surveyed {
   readonly stat: Stat;
   readonly baton: Baton | "none" | undefined;
 }
 
-/** Describes an entry that needs no record. Undefined for a link, and for a file that may have a history. */
+/**
+ * Describes an entry from its stat alone: a directory, a special file, or a file without a history. Returns undefined
+ * for a symlink, and for a file that may have a history.
+ */
 function withoutHistory(path: FilePath, { stat, baton }: Surveyed): FileInfo | undefined {
   const { type, mode, mtimeNs, owner } = stat;
   if (type === "symlink") return undefined;
   if (type !== "file") return { ...directory, path, type, mode, mtimeNs, owner };
-  // The baton was looked up after the stat. Had the service created the file, a baton or a packed revision would have
-  // existed by then. So "none" proves that the file has no history.
+  // "none" cannot be the result of a race with the file's first write. The service creates the baton before the file,
+  // and the baton was looked up after the stat had found the file.
   return baton === "none" ? noRevisionOf(path, stat, false) : undefined;
 }
 

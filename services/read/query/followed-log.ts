@@ -19,11 +19,11 @@ export interface PathCursor {
   /**
    * Which revisions of the path belong to the log:
    *
-   * - `all`: every revision. This is the requested path.
-   * - `file`: the path is a former name of the file. Reading stops at a revision that moved a file away from this name,
-   *   because older revisions belong to that other file.
-   * - `back`: like `file`, but the revision just read was a restore or rollback. It may have brought the moved file
-   *   back, so a move right before it does not stop the reading.
+   * - `all`: every revision. This is the path that the caller asked for.
+   * - `file`: the path is a former name of the followed file. An earlier file may have had the same name until it was
+   *   moved away. Reading stops at such a move, because the revisions before it belong to that earlier file.
+   * - `back`: like `file`, but the revision just read was a restore or rollback. That may have brought the earlier file
+   *   back, so a move directly before it does not stop the reading.
    */
   readonly scope: "all" | "file" | "back";
 }
@@ -88,8 +88,8 @@ export class FollowedLog {
   }
 
   /**
-   * Whether the cursor leads to the source of the move `arrival`. False if the old name's history was removed: its
-   * revision numbers may then belong to a new file.
+   * Whether the revisions at the cursor really belong to the file that the move `arrival` took from that path. They may
+   * not: if the path's history was removed since, a new file there reuses the same revision numbers.
    */
   private async isSource({ path, before }: PathCursor, arrival: RevisionInfo): Promise<boolean> {
     const departure = await this.revisions.find(path, before).catch((error: unknown) => {

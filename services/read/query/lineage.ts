@@ -22,13 +22,15 @@ export type FileOrigin =
   | { readonly by: "OVERTAKEN" };
 
 /**
- * Finds the change that made the file which a reader found at a path. The path may have changed several times since,
- * and the reader's file is a whole revision all the same (I2).
+ * Finds out which change wrote the file that a reader found at a path.
  *
- * Readers take no lock, so changes may commit between the stat of the file and the read of its baton (the path's
- * ownership record). A file that was replaced meanwhile is searched among the last `CHANGES_MAX` changes, by inode,
- * modification time, size, mode and owner. If none fits, or an external change lies between, the reader retries. A file
- * that is still at the path and is not what the newest change left is external, even if it resembles an older revision.
+ * Readers take no lock. They stat the file, and then read the path's baton, the ownership record that names its newest
+ * change. Further changes may commit in between. The reader's file is still a complete revision (I2), but perhaps not
+ * the newest. So if the file does not match the newest change, there are two cases:
+ *
+ * - The file is still at the path. Then another program wrote it, even if it resembles an older revision.
+ * - The file has been replaced. Then it is compared with the last `CHANGES_MAX` changes, by inode, mtime, size, mode
+ *   and owner. The reader must retry if none matches, or if the search reaches a write by another program.
  */
 export class FileLineage {
   constructor(
@@ -40,7 +42,8 @@ export class FileLineage {
 
   /** `stats` describes the regular file or link that the reader found at `live`. */
   async originOf(live: LiveName, stats: Stat): Promise<FileOrigin> {
-    // The baton is read after the file was found. So the change that made the file owns the baton, or owned it before.
+    // A change takes the baton before it puts its file in place, and the reader has already found the file. So if the
+    // service wrote that file, the baton read here names either that change or a later one.
     const baton = await this.batons.see(live.path);
     if (!baton) return { by: "OUTSIDE", isManaged: false };
     const newest = await this.newest(baton, live).catch(async (error: unknown): Promise<Head[] | undefined> => {
@@ -54,8 +57,8 @@ export class FileLineage {
       return [];
     });
     if (!newest) return { by: "OVERTAKEN" };
-    // Check first the change whose inode matches. The unfinished change may have written the same bytes as the previous
-    // one, and then only the inode tells their files apart.
+    // `newest` has up to two candidates. Try the one with the file's inode first. Both may have written the same bytes,
+    // and then a comparison of contents would accept the wrong one.
     for (const head of newest[1]?.change.inode === stats.inode ? newest.toReversed() : newest)
       if (head.change.content && (await this.heads.isLive(head, live, stats)))
         return { by: "SERVICE", head, isNewest: head.record.operation === baton.owner };
@@ -67,11 +70,14 @@ export class FileLineage {
     return isThere ? { by: "OUTSIDE", isManaged: !isFinished(baton) || baton.last !== "-" } : { by: "OVERTAKEN" };
   }
 
-  /** The changes that may have left the live file: the last finished one, and one published but not finished yet. */
+  /**
+   * The changes that may have written the live file, oldest first. Usually that is just the last finished change. While
+   * a change is in progress, the file may be from that change or from the one before it, so both are returned.
+   */
   private async newest(baton: Baton, { path }: LiveName): Promise<Head[]> {
     const last = await this.heads.headAt(path, baton.last);
-    // The last change may be committed but not yet renamed into place (published). That is so while the baton is in the
-    // waiting state, or a large transaction is publishing. The live file may then still be from the change before.
+    // The last change may have committed without its file being renamed into place yet. `isWaiting` shows that for an
+    // ordinary change, and `isPublishing` for a large transaction. The live file may then be from the change before.
     const isAhead = isWaiting(baton) || this.batons.cold.claims?.isPublishing(path);
     const before = last && isAhead && (await this.heads.before(last.change));
     if (last && before) return [before, last];
@@ -95,8 +101,8 @@ export class FileLineage {
     if (made) return made;
     let [at] = newest;
     for (let probed = 0; at && probed < CHANGES_MAX; probed++) {
-      // Stop at an external write. The reader may have found that external file, which can match an earlier revision in
-      // all attributes, including inode and times.
+      // This change replaced a file that another program had written, and the reader may have found that file. Stop
+      // here. That file can have the same inode and times as an older revision, and would be mistaken for it.
       if (at.change.external?.deleted === false) return undefined;
       at = await this.heads.before(at.change);
       if (at && isMadeBy(at, stats)) return at;

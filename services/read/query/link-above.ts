@@ -3,8 +3,8 @@ import { releaseOf } from "../../model/release.js";
 import type { Files } from "./files.js";
 
 /**
- * A symbolic link that is a path itself or one of its ancestors. A deploy creates such a link, and points it at the
- * numbered release directory `<link>.releases/<n>`.
+ * A symbolic link that was found at a given path, or at one of its ancestors. A deploy creates such a link, and points
+ * it at the numbered release directory `<link>.releases/<n>`.
  */
 export interface LinkAbove {
   readonly link: FilePath;

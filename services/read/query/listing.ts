@@ -71,7 +71,7 @@ export class Listing {
     return { files, leftOut: wanted.filter(isLeftOut), next: last && bytesOfPath(last) };
   }
 
-  /** All entries below `directory` after the path `after`, in order, with those that no request can name. */
+  /** Yields all entries below `directory` that sort after the path `after`, including the `LeftOut` entries. */
   async *entriesBelow(
     directory: FilePath | "",
     recursive: boolean,
@@ -142,7 +142,7 @@ const SLASH = "/".charCodeAt(0);
 
 export const isLeftOut = (found: ListedPath): found is LeftOut => "problem" in found;
 
-/** Turns an entry of `directory` into a path, or says why no request can name it. */
+/** Returns the path of an entry of `directory`, or a `LeftOut` with the reason why the API cannot address the entry. */
 function inDirectory(directory: FilePath | "", entry: LiveEntry): ListedPath {
   const path = directory === "" ? entry.name : `${directory}/${entry.name}`;
   const problem = entry.isSnapshots ? "holds the snapshots of the file system" : problemOfPath(path);

@@ -37,8 +37,8 @@ export class MoveEndFinder {
   }
 
   /**
-   * Finds the counterpart of `info` among the operation's moves: the opposite direction, with the same content and
-   * mtime. Undefined unless it is unique.
+   * Finds the other end of the move `info` among the operation's changes. If `info` is a source, that is a target that
+   * received a file with the same content and mtime, and vice versa. Undefined unless exactly one change matches.
    */
   private async among(changes: readonly Outline[], info: RevisionInfo): Promise<Outline | undefined> {
     const candidates = changes.filter(({ kind, path }) => kind === "MOVE" && path !== info.path);
@@ -58,8 +58,9 @@ export class MoveEndFinder {
 }
 
 /**
- * Finds the counterpart within a moved directory. In older records only a directory move has directory changes beside
- * its moves: the first directory removed is the source, and the first one made is the target.
+ * Finds the other end of a move that was part of moving a whole directory; undefined for other operations. In older
+ * records, only such an operation combines moves with directory changes. Its first removed directory is the source, and
+ * its first created directory is the target. Swapping these two prefixes in `path` gives the other end.
  */
 function inTree(changes: readonly Outline[], { path }: Outline): Outline | undefined {
   const source = changes.find(({ kind }) => kind === "REMOVE_DIRECTORY")?.path;

@@ -23,14 +23,15 @@ export class Outcomes {
     if (requestId === "") return undefined;
     const known = await this.index.lookUp(ownedId(identity, requestId), [path]);
     if (known.earlier) return await this.recordOf(known.earlier, request);
-    // The index is updated asynchronously, so search the changes that it lacks, from the head backwards.
+    // The index in Redis does not know the request id, but it is updated asynchronously and may lag. So also search the
+    // path's changes on the volume, from the newest back to the last one that the index has.
     const indexed = known.heads.get(path) ?? NO_OPERATION;
     for (let at = await this.revisions.head(path); at && at.record.operation !== indexed; ) {
       const end = await this.index.coverage.endAt(at, request, known);
       if (end) return end.earlier && (await this.recordOf(end.earlier, request));
       if (isSameRequest(at.record, request)) return at.record;
-      // Stop before reading the indexed operation's record: the index has already answered for it, and it may be
-      // damaged.
+      // The next older change is in the index, so the lookup above has already ruled it out. Stop without reading its
+      // record, since a damaged record would fail the call needlessly.
       if (at.change.baseOperation === indexed) return undefined;
       at = await this.heads.before(at.change);
     }
@@ -38,8 +39,8 @@ export class Outcomes {
   }
 
   /**
-   * The receipt of a large transaction has only some of its changes. Returns a receipt with the complete changes of
-   * `paths`.
+   * A *receipt* is the result of a committed operation, including its record. For a large transaction, that record has
+   * only some of the changes. This method loads the changes of `paths`, and returns a receipt with those instead.
    */
   async withChangesAt(receipt: Receipt, paths: readonly FilePath[]): Promise<Receipt> {
     const { record } = receipt;

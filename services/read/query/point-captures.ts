@@ -7,17 +7,17 @@ import { globsOf } from "./snapshot-scope.js";
 import type { TreeGlobs } from "./tree-globs.js";
 
 /**
- * How many paths the cache of `PointCaptures.of` holds. A reader looks up each path several times, so the cache is
- * larger than all batches that a reader has in progress.
+ * How many paths the cache of `PointCaptures.of` holds. Readers process paths in batches, and look up each path several
+ * times. The cache is large enough that no path is evicted while its batch is in progress.
  */
 const REMEMBERED_MAX = 4096;
 
 /**
- * The last complete capture (a scan that records a tree in the history) before the point, which is the past time that a
- * caller wants to read.
+ * The last complete capture of a tree before a point. A *capture* is a scan that records in the history what other
+ * programs have changed. The *point* is the past time that a caller wants to read.
  */
 export interface LastCapture extends CapturedState, Omit<CapturedTree, "states"> {
-  /** An external change belongs to the state at the point only if it was detected by this time. */
+  /** The cutoff for changes by other programs. Only those recorded by this time are part of the state at the point. */
   readonly foundMs: number;
   /** Whether the point refers to this capture itself, and not to some time after it. */
   readonly isAt: boolean;
@@ -35,8 +35,8 @@ export class PointCaptures {
     private readonly trees: readonly CapturedTree[],
     private readonly tree: string,
     /**
-     * The time of the point. If the point names an operation of a complete capture, the time is advanced to include
-     * that whole capture.
+     * The time of the point. A capture commits in several operations. If the caller named one of them as the point, and
+     * that capture completed, this is the time of its last operation, so that the whole capture is included.
      */
     readonly timeMs: number,
     private readonly globs: ReadonlyMap<LastCapture, TreeGlobs>,
@@ -60,11 +60,12 @@ export class PointCaptures {
     for (const last of lasts) {
       const top = isWithin(last.path, tree) ? last.path : tree;
       let isOutdated = false;
-      // A newer capture that contains `top` supersedes the older capture `last`. The exception is when `last` captured
-      // a subtree that the newer capture excludes.
+      // `top` is the part of the requested tree that `last` covers. Drop `last` if a newer capture also covers `top`.
+      // But keep it if it captured a subdirectory that the newer capture's patterns exclude.
       for (const [{ path }, globs] of deciding)
         if (isWithin(top, path)) isOutdated ||= !isBelow(last.path, path) || (await globs.selects(last.path));
-      // If the point is an operation of an interrupted capture, include what that capture had found by then.
+      // `found && !own` means that the point is an operation of a capture without a state of its own, such as an
+      // interrupted one. Move the cutoff up to the point, to include what that capture had recorded by then.
       const foundMs = found && !own ? Math.max(last.foundMs, timeMs) : last.foundMs;
       if (!isOutdated) deciding.set({ ...last, foundMs }, globsOf(last));
     }
@@ -106,8 +107,8 @@ export class PointCaptures {
 }
 
 /**
- * The captured state to which the operation's record belongs. Undefined if its capture was interrupted, or that state
- * has since been merged with others.
+ * Finds the state (the manifest's entry for a complete capture) during whose capture the operation committed. Undefined
+ * if that capture was interrupted, or if its entry has since been merged with others to save space.
  */
 function stateWith(trees: readonly CapturedTree[], { changes, timeMs }: OperationRecord): CapturedState | undefined {
   return trees

@@ -19,17 +19,23 @@ import { RevisionRemovedError } from "./removed.js";
 const READ_PARALLEL = 16;
 const BACK_PAGE_MAX = 256;
 /**
- * Once the pages of `Revisions.back` have grown to this size, it loads the path's periods from all packs. A period is a
- * run of revisions with their time range, which lets the search skip the whole run.
+ * The page size at which `Revisions.back`, whose pages grow as it walks back, starts to skip by *periods*. A period is
+ * a run of revisions with their time range. Loading the periods means consulting all packs, so it is worthwhile only
+ * for a long walk.
  */
 const PERIODS_FROM = 64;
-/** The most attempts of `Revisions.head` on a busy path, where each attempt finds a new, uncommitted operation. */
+/**
+ * How often `Revisions.head` checks a path's operation in progress. On a busy path, each check may find that another
+ * operation has started, so the loop needs a limit.
+ */
 const READS_MAX = 16;
 
 /**
- * Reads the history of paths. A path's baton (its ownership record) names the head, and each record names the one
- * before it. The index only saves walking that chain through the journals, and whatever it lacks is read from there
- * (I8).
+ * Reads the history of paths. A path's baton (its ownership record) names the *head*, which is the path's newest
+ * change. Each change's record names the previous change, so the records form a chain. A *gap* is a range of revisions
+ * that retention has removed.
+ *
+ * The index in Redis is only a shortcut into that chain. Whatever it lacks is found by walking the chain (I8).
  */
 export class Revisions {
   constructor(
@@ -49,9 +55,9 @@ export class Revisions {
     for (let attempts = 1; baton && !isFinished(baton) && !isWaiting(baton) && attempts < READS_MAX; attempts++) {
       const decided = await this.decidedBy(baton.owner, path);
       if (decided) return decided;
-      // "Not committed" may be a false answer. If the owner's process was cleaned up meanwhile, the staged files that
-      // prove a commit are gone. That cleanup renames the baton first, so trust the answer only if the baton is
-      // unchanged.
+      // The operation that owns the baton appears not to have committed. That can be wrong if its replica died and was
+      // cleaned up meanwhile, because the cleanup deletes the files that prove a commit. The cleanup renames the baton
+      // before that, so read the baton again, and trust the result only if the baton is unchanged.
       const now = await this.batons.probe(path);
       if (now && batonName(now) === batonName(baton)) break;
       baton = now;
@@ -72,16 +78,16 @@ export class Revisions {
   }
 
   /**
-   * The heads of many paths, in few round trips. Where the result is undefined, the caller must use `head`. See
-   * `Journals.findAll`.
+   * The batch form of `head`. An undefined item means that the caller must use `head` for that path. Do not keep the
+   * results for long, because their records share large read buffers.
    */
   async headsOf(paths: readonly FilePath[]): Promise<(Head | undefined)[]> {
     const batons = await this.batons.seeFinished(paths);
     const cold = paths.filter((_, at) => batons[at]?.isCold);
     const indexed =
       cold.length > 0 ? await this.index.lookUp("", cold, { msMax: 0 }).catch(() => undefined) : undefined;
-    // A cold path has no baton on disk, because its baton was retired. A path whose baton was lost looks the same. So
-    // trust the head of a cold path only if the index does not name a different one (I18).
+    // For a cold path, which has no baton on disk, `last` is its newest packed change. But a path whose baton was lost
+    // also looks cold, and may have newer changes. So trust `last` only if the index names no other head (I18).
     const isAtRest = (path: FilePath, { last }: Baton): boolean =>
       indexed !== undefined &&
       (indexed.heads.get(path) || last) === last &&
@@ -148,10 +154,12 @@ export class Revisions {
   }
 
   /**
-   * Yields the kept revisions from `head` backwards. Pages start small, since most callers need only a few revisions.
+   * Yields the kept revisions from `head` backwards. It reads them in pages that start small and grow, since most
+   * callers need only a few.
    *
-   * `skips` is a hint about revisions that the caller does not need: all above a number, or the periods that match a
-   * predicate. Such a run of revisions may be skipped, except for its oldest one.
+   * `skips` names revisions that the caller does not need. A number means all revisions above it, and a function
+   * selects periods. This is only a hint: such revisions may still be yielded, and the oldest of a skipped run always
+   * is.
    */
   async *back(
     path: FilePath,
@@ -199,9 +207,9 @@ export class Revisions {
     let from = head;
     let missed = 0;
     for (let at = 0; at < wanted.length; ) {
-      // Read in parallel only if the index names the operations. Otherwise follow the chain one record at a time: each
-      // record names its predecessor, which locates the pack. A lookup by revision number would have to search all
-      // packs.
+      // Read several revisions in parallel only if the index supplies their operation ids. Otherwise read one at a
+      // time, so that each record supplies the id of the next older one. An id leads directly to the right pack,
+      // whereas a lookup by revision number alone would search all packs.
       const some = wanted.slice(at, at + (known?.has(wanted[at] ?? 0) ? READ_PARALLEL : 1));
       at += some.length;
       const reads = some.map((revision) => this.full(path, revision, from, known?.get(revision)).catch(ignoreRemoved));
@@ -280,8 +288,8 @@ export class Revisions {
       const hinted = operation && (await this.madeBy(operation, path, revision));
       if (hinted) return hinted;
     }
-    // Ignore damage here: the damaged pack may not hold this revision. If it does, the walk along the chain meets it
-    // again.
+    // Try to find the revision directly in the packs. If a pack is damaged, walk the chain from `head` instead. The
+    // damaged pack may be unrelated, and the walk reads only the records that it needs.
     const from = (await this.heads.packedAt(path, revision).catch(ignoreDamage)) ?? head;
     for (
       let at: Head | undefined = from;

@@ -1,5 +1,8 @@
 import { type PathScope, TreeGlobs } from "./tree-globs.js";
 
-/** Selects the paths that are part of a snapshot or a capture. */
+/**
+ * Returns a matcher for the paths that a snapshot or a scan of a tree covers: `path` and all below it, except
+ * `exclude`.
+ */
 export const globsOf = ({ path, exclude }: Pick<PathScope, "path" | "exclude">): TreeGlobs =>
   new TreeGlobs({ path, tree: true, include: [], exclude });

@@ -17,19 +17,22 @@ import type { Revisions } from "./revisions.js";
 export interface Point {
   readonly timeMs: number;
   /**
-   * When the restore was requested. This is an upper bound for the true time of existing revisions, so a date well
-   * after it is impossible.
+   * When the restore was requested. A revision that is dated well after this time must have been written by a host with
+   * a wrong clock. This file calls such a date *impossible*.
    */
   readonly askedMs: number;
   /** When given, the paths that this operation changed go back to exactly what it left. */
   readonly operation?: OperationRecord | undefined;
   /** When given, each path has the revision that this snapshot holds, and times are ignored. */
   readonly snapshot?: Snapshot | undefined;
-  /** Without a snapshot: the complete captures before the point, which decide when external changes take effect. */
+  /**
+   * The last complete captures before the point. A capture is a scan that records other programs' changes in the
+   * history. In a captured tree, such a change counts only from when it was recorded. Not used with `snapshot`.
+   */
   readonly captures?: PointCaptures | undefined;
   /**
-   * Whether `timeMs` is the time at which the history was rebuilt in place from the mirror. The point then means the
-   * state in the rebuilt history, regardless of the live files at that time.
+   * Whether `timeMs` is the time at which a lost history was rebuilt from the mirror, its second copy. The point then
+   * means the state that the mirror had, even if the live files already differed from it.
    */
   readonly isRebuild?: boolean;
 }
@@ -78,9 +81,9 @@ export class Timeline {
     try {
       return await this.foundBy(path, point, foundMs);
     } catch (error) {
-      // If a capture was still running at the point, the first attempt asks for the revision of the capture before it.
-      // Retention may have removed that revision, and kept what the running capture had found by the point. So fall
-      // back to the latter.
+      // Suppose that capture A ended before the point, and capture B was still running at the point. The attempt above
+      // looked for the revision as of A, but retention has removed it. Retention may have kept what B had recorded by
+      // the point, so try again, and accept everything that was recorded until then.
       if (!(error instanceof RevisionRemovedError) || (foundMs ?? point.timeMs) >= point.timeMs) throw error;
       return await this.foundBy(path, point, point.timeMs);
     }
@@ -94,8 +97,9 @@ export class Timeline {
     let next: RevisionInfo | undefined;
     let undated: RevisionInfo | undefined;
     const refuseRemoved = async (older: number): Promise<void> => {
-      // Throw if the wanted revision lies in a gap (a range of removed revisions) right after `older`. The gap is
-      // located from `older` and not from `next`, because the walk may have skipped kept revisions.
+      // Throw if the wanted revision has been removed. It would lie in the gap (range of removed revisions) that
+      // contains `older + 1`, which `gapBefore(older + 2)` returns. The gap before `next` may be a different one,
+      // because the walk can skip revisions.
       const gap = next && next.revision > older + 1 && (await this.revisions.gapBefore(path, older + 2));
       if (gap && (named === undefined ? gap.fromMs <= point.timeMs : gap.first <= named))
         throw new RevisionRemovedError(path, gap);
@@ -105,8 +109,9 @@ export class Timeline {
     for await (const revision of this.revisions.back(path, head, named ?? isLater)) {
       await refuseRemoved(revision.revision);
       if (revision.kind === "LOST") {
-        // The time of a lost revision is only a lower bound. If it may have been made by the point, throw: returning an
-        // older revision would be a guess.
+        // This revision's record is lost, so only the earliest time at which it could have been made is known. If that
+        // is not after the point, it may be the wanted revision. Throw, because returning an older one would be a
+        // guess.
         const first = (changeOf(revision.record, path)?.baseRevision ?? 0) + 1;
         const mayBeMade = named === undefined ? revision.timeMs <= point.timeMs : first <= named;
         if (mayBeMade) throw new RevisionLostError(path, revision.revision);
@@ -114,7 +119,8 @@ export class Timeline {
         continue;
       }
       const datedMs = isPossible(revision, point.askedMs) ? revision.timeMs : await this.publishedMs(revision, head);
-      // Without a possible date, only a bound is known: the last write to the journal that holds the revision.
+      // If there is still no usable date, assume the latest time at which the revision can have been made. That is when
+      // its journal was last written.
       const madeMs = datedMs ?? Math.min(point.askedMs, await this.journaledMs(revision));
       const isMade =
         named === undefined ? madeMs <= point.timeMs && isFound(revision, foundMs, point) : revision.revision <= named;
@@ -147,7 +153,10 @@ export class Timeline {
     return timeMs;
   }
 
-  /** When the revision was published, if it is the live file: the file's change time, which programs cannot set. */
+  /**
+   * Estimates when a revision was made from the ctime of the live file, which programs cannot set. Undefined unless the
+   * live file still is that revision.
+   */
   private async publishedMs({ revision }: RevisionInfo, head: Head | undefined): Promise<number | undefined> {
     if (!head?.change.content || head.change.revision !== revision) return undefined;
     const stats = await this.volume?.peek(head.change.path).catch(() => undefined);
@@ -173,8 +182,9 @@ export const isOutside = ({ kind, isCaptured = false }: RevisionInfo): boolean =
   isCaptured || kind.startsWith("EXTERNAL");
 
 /**
- * Whether the revision was known at the point. In a captured tree, an external change takes effect when it was
- * detected. The file's own times prove nothing: files keep them when their directory is renamed into place.
+ * Whether the revision was recorded early enough to count at the point. This restricts only changes by other programs:
+ * in a captured tree, they must have been recorded by `capturedMs`. The file's own timestamps cannot be used instead,
+ * because a file keeps its old ones when it arrives through a rename of its directory.
  */
 export function isFound(info: RevisionInfo, capturedMs: number | undefined, point: Point): boolean {
   const { askedMs, isRebuild } = point;

@@ -49,12 +49,12 @@ function matcherOf(typed: string): Matcher {
 }
 
 /**
- * Builds a matcher for the lines of a `.gitignore`. It differs from git for directory-only patterns: `build/` matches
- * everything inside a directory `build`, but never the path `build` itself.
+ * Builds a matcher for the lines of a `.gitignore`. Unlike in git, the pattern `build/` matches only the contents of
+ * `build`, and never the path `build` itself.
  *
- * To match `build` itself, a caller would have to know whether that path is a directory, and some callers do not. They
- * could then disagree about a regular file named `build`. If a capture (a scan that records the tree) excluded the file
- * but a restore included it, the restore could delete the file, because the history has no record of it.
+ * Git's rule depends on whether `build` is a directory, which some callers do not know. Two callers could then disagree
+ * about a regular file named `build`. If the scan that records the tree skipped that file, but a restore included it,
+ * the restore would find no revision of the file and could delete it.
  */
 function matcherOfLines(text: string): Matcher {
   const lines = new Gitignore(comparable(text.normalize("NFC")));
@@ -115,7 +115,10 @@ export class TreeGlobs {
     return include.length + exclude.length === 0 || this.matches(path, isDirectory ? "directory" : "entry");
   }
 
-  /** Whether a walk can leave out the entries of the directory `path`, which lies below the top. */
+  /**
+   * Whether everything below the directory `path` is excluded, so that a walk need not list it. `path` must lie below
+   * the scope's own path.
+   */
   excludesAllBelow(path: string): boolean | Promise<boolean> {
     return this.scope.exclude.length > 0 && this.some("exclude", path, "below");
   }

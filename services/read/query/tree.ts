@@ -20,8 +20,8 @@ export interface TreeEntry extends WalkedEntry {
 }
 
 /**
- * Yields `top` and all below it, depth first. A directory is yielded before it is listed, and again with `isLeft` after
- * its entries. Only the listings above the present entry are in memory.
+ * Yields `top` and everything below it, depth first. A directory is yielded twice: before its entries, and after them
+ * with `isLeft` set. Only the listings of the current entry's ancestors are in memory.
  */
 export async function* walk<Entry extends { readonly type: EntryType }>(
   top: Entry,
@@ -53,7 +53,10 @@ export async function entriesIn(volume: Volume, directory: FilePath): Promise<Wa
   return await sortedInSlices(entries, (left, right) => byText(left.path, right.path));
 }
 
-/** Collects all entries of a tree, for one ordinary operation that moves or deletes it. */
+/**
+ * Collects all entries of a tree that is to be moved or deleted by an *ordinary* operation, which writes a single
+ * journal record.
+ */
 export class Trees {
   constructor(
     private readonly volume: Volume,
@@ -104,7 +107,7 @@ export class Trees {
 }
 
 /**
- * Stats `path`, bypassing the cache of a network volume; undefined for nothing, also where its directory is missing.
+ * Stats `path`, bypassing the cache of a network volume. Undefined if the path or its parent directory does not exist.
  */
 export async function peekAnew(volume: Volume, path: FilePath): Promise<Stat | undefined> {
   await volume.refresh(path);

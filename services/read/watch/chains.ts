@@ -13,7 +13,10 @@ import type { Revisions } from "../query/revisions.js";
 const READS_MAX = 10;
 const POLL_MS = 50;
 
-/** Looks up on the volume the changes that Redis announced, since Redis may be wrong (I8). */
+/**
+ * Verifies the changes that Redis announces to watches, since Redis may be wrong (I8). On the volume, each change of a
+ * path names the previous one. An announced change is genuine if this chain leads to it from the newest change.
+ */
 export class ChangeChains {
   /** A cache of operations verified to be part of their path's history. They stay part of it, so entries stay valid. */
   private readonly proven = new Cache<string, true>("provenChanges");
@@ -30,7 +33,8 @@ export class ChangeChains {
       // A missing record normally means that the announced change never happened. But if retention has removed the
       // revision, it did happen. Rethrow then, so that the watch reports a missed change.
       if (!(error instanceof MissingRecordError) || gapAt(await this.heads.gapsOf(path), revision)) throw error;
-      // Also rethrow if the operation was once packed: it did happen, and the path's whole history was removed since.
+      // Also rethrow if compaction has already processed the operation. Its record may then be missing only because the
+      // path's whole history was removed later, which leaves no list of removed revisions for the check above.
       if (this.wasPacked(operation)) throw error;
       return undefined;
     });

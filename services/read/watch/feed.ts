@@ -30,13 +30,13 @@ const WAIT_MS = 500;
 const RETRY_MS = 100;
 
 /**
- * Follows the log of changes in Redis once for all watches of this replica.
+ * Tails the change log in Redis, and passes the changes to all watches of this replica. It has four states:
  *
- *     idle       no listeners, no connection; `listen` starts `follow`
- *     starting   `position` is undefined until Redis has named the end of its log; `listen` waits for `begun`
- *     following  `notify` passes on each page; `begin` reports a gap when a rebuild or a restart of Redis made a new
- *                log
- *     failing    `answering` is false; the log is read again until Redis answers
+ * - Idle: there are no listeners, and no connection. The first `listen` starts the loop `follow`.
+ * - Starting: `position` is undefined until Redis has reported the end of its log. `listen` waits for that.
+ * - Following: each batch of changes goes to all listeners. If a restart of Redis or a rebuild of the index replaces
+ *   the log, the listeners are told of a gap.
+ * - Failing: `answering` is false, and the read is retried until Redis answers.
  *
  * When the last listener has left, the feed is idle again.
  */

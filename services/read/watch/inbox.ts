@@ -43,7 +43,8 @@ export class Inbox implements FeedListener {
 
   miss(position: FeedPosition): void {
     this.heard = position;
-    // Drop the queued changes: after a gap the caller lists the files again, and so sees their effects.
+    // Changes were missed, so the client gets a *gap* event, which tells it to list the files again. That listing also
+    // shows the effects of the queued changes, so drop them.
     this.waiting = [{ gap: position }];
     this.wake?.();
   }

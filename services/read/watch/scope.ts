@@ -5,8 +5,8 @@ export interface WatchScope {
   readonly path: FilePath | "";
   readonly recursive: boolean;
   /**
-   * Returns false for paths to hide from the watch. Their changes are ignored entirely: they neither delay a heartbeat
-   * event nor cause a gap event.
+   * Returns false for paths that the client may not see. Their changes are ignored before they are queued, so that the
+   * client cannot infer them from the timing of other events.
    */
   readonly isShown?: (path: FilePath) => boolean;
   /** Paths outside of the scope whose changes are wanted, too. */

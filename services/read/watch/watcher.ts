@@ -26,26 +26,27 @@ export type WatchEvent =
 
 /**
  * Redis may announce a revision whose predecessors the watch has not sent. The watch then reads up to this many of them
- * from the volume. If more are missing, it sends a gap event.
+ * from the volume. If more are missing, it sends a *gap* event, which tells the client to list the files again.
  */
 const FILLED_MAX = 1_000;
 const PAGE_MAX = 500;
 
 /**
- * One watch. Sends each path's revisions in their order, in three steps:
+ * Runs one watch, and sends each path's revisions in order. Changes come from a log in Redis. The *feed* tails that log
+ * for all watches of the replica, and puts new changes into each watch's bounded queue, its *inbox*.
  *
- *     catch up   with a resume token, `catchUp` reads the log in Redis from there to its end
- *     join       the feed begins to fill the inbox, and `pages` reads what lies between the two
- *     follow     `run` takes changes from the inbox, or from the log if that was full, and sends heartbeats while it is
- *                empty
+ * 1. With a resume token, `catchUp` reads the log from the token's position to the end.
+ * 2. The watch subscribes to the feed, and reads from the log what was added between step 1 and the subscription.
+ * 3. `run` sends the changes from the inbox, and heartbeats while the inbox is empty. Changes that did not fit into the
+ *    inbox are read from the log.
  *
- * A gap at any step means that changes may be missing, and that the caller has to list the files again.
+ * If changes may have been missed in any step, the client gets a gap event.
  */
 export class Watcher {
   private readonly inbox: Inbox;
   /**
-   * The last revision sent for each path. The memory budget does not shrink this cache, since an early eviction could
-   * make the watch miss a revision.
+   * The last revision sent for each path. `deliver` needs it to notice revisions that Redis did not announce. So this
+   * is a plain LRU cache, and not one of those that shrink under memory pressure (memory/cache.ts).
    */
   private readonly sent = new LRUCache<FilePath, { readonly revision: number; readonly timeMs: number }>({
     maxSize: PATHS_MAX,
@@ -70,7 +71,8 @@ export class Watcher {
     // the loop below skips.
     let position = at ?? (await this.now());
     if (at) {
-      // Reads what lies between the last page and the start of the feed. Later changes are in the inbox.
+      // Send the changes that were logged after `catchUp` ended, but before the subscription. Later ones are in the
+      // inbox.
       const missing = sameLog(at, heard) ? yield* this.pages(at, signal, heard.sequence) : undefined;
       position = missing ?? { generation: heard.generation, run: heard.run, sequence: heard.sequence };
       if (!missing) yield this.gap(position);
@@ -189,19 +191,22 @@ export class Watcher {
       revisions = [...(before ?? []), head].flatMap((each: Head) => revisionsOf(path, each));
     } catch (error) {
       if (!isDamage(error)) throw error;
-      // A damaged record becomes an incident elsewhere. This caller gets a gap, so that it lists the files itself.
+      // A record is damaged, so the change cannot be sent. Send a gap event instead, which makes the client list the
+      // files again. The damage is reported to operators elsewhere.
       this.onError(error);
       yield this.gap(position);
       return;
     }
     const due = revisions.filter(({ revision }) => revision > (last ?? 0));
     for (const [at, revision] of due.entries()) {
-      // All these revisions belong to one position of the log. The tokens of all but the last point before it, so that
-      // a watch that resumes in the middle gets all of them again and misses none.
+      // One log entry can yield several revisions, but a resume token can name only a whole entry. So only the last
+      // revision gets this entry's position, and the others get the previous one. A client that resumes in the middle
+      // then receives the entry again, instead of missing its remaining revisions.
       const sequence = position.sequence - (at < due.length - 1 ? 1 : 0);
       const timeMs = Math.max(revision.record.timeMs, this.sent.get(path)?.timeMs ?? 0);
       this.sent.set(path, { revision: revision.revision, timeMs });
-      // Skip a change of only a directory's mtime, which follows from the changes of its entries.
+      // Skip a revision that only updates a directory's mtime. It is a side effect of changes to the directory's
+      // entries, which have their own events.
       if (revision.isMinor && !revision.content) continue;
       yield { kind: "change", position: { ...position, sequence }, revision };
     }
