@@ -43,9 +43,9 @@ export class Breaking {
   }
 
   /**
-   * Settles the operations that are in progress on the paths of `entries`: each is either found committed, or aborted.
-   * The first step handles the operations that hold `entries` and have staged a file. The second step handles any other
-   * unfinished operation that owns the baton (ownership record) of an exclusively locked path.
+   * Ends the operations that are in progress on the paths of `entries`. Each is aborted, unless it has already
+   * committed. First, `fence.stop` handles the operations that the entries name as their owners. Then `fence.raise`
+   * takes the baton (ownership record) of each exclusively locked path, which ends any other operation that owns one.
    */
   private async stop(entries: readonly LockEntry[]): Promise<ReadonlyMap<OperationId, Resolution>> {
     const stopped = new Map<OperationId, Resolution>();

@@ -35,7 +35,10 @@ export interface ClientLockRequest {
   readonly signal: AbortSignal;
 }
 
-/** The client locks that a change names. */
+/**
+ * The client locks that a change depends on. It fails unless all of them are still held. `underLock` also lets the
+ * change write to the locked paths, while `fencingLocks` do not.
+ */
 export type NamedLocks = Pick<Operation, "underLock" | "fencingLocks" | "identity">;
 
 const idsOf = ({ underLock, fencingLocks = [] }: NamedLocks): readonly LeaseId[] =>
@@ -56,7 +59,8 @@ export interface HeldLock {
  *
  * Invariant (I3): a change under a lock cannot commit after a conflicting lock has fenced its paths. The change takes
  * its batons and then checks the lock's file. A new lock removes that file and then raises the epochs. So a late change
- * either finds no file (LOCK_LOST), or owns a baton and is resolved by the new lock.
+ * either finds no file (LOCK_LOST), or already owns a baton. In the second case, raising the epoch aborts or completes
+ * the change before the new lock is returned.
  *
  * - waiting: the request is in the queues of the lock servers, like any other.
  * - granted: this replica renews the lease while `establish` fences earlier users of the paths and writes the file.
@@ -247,9 +251,9 @@ export class ClientLocks {
   }
 
   /**
-   * Returns the first lock that a change names. The change's lease joins that lock's client session for deadlock
-   * detection. Throws LOCK_LOST when a named lock is known to have ended. The lock servers check `underLock` when they
-   * grant the lease.
+   * Returns the first lock that a change names, so that deadlock detection can attribute the change's wait to that
+   * lock's owner. Throws LOCK_LOST if a named lock is known to have ended. The expiry of `underLock` is not checked
+   * here, because the lock servers check it when they grant the change's lease.
    */
   async using(named: NamedLocks, path: string): Promise<OuterLock | undefined> {
     const [lockId] = idsOf(named);
@@ -264,7 +268,7 @@ export class ClientLocks {
   /**
    * Throws LOCK_LOST if the file of a named lock is gone. The operation must take its batons before this call. A newer,
    * conflicting lock removes the old lock's file before it takes any baton. So either this check fails, or the newer
-   * lock finds the operation's baton and settles the operation before the path is changed again (I3).
+   * lock finds the operation's baton and aborts or completes the operation before the path is changed again (I3).
    */
   async assertInForce(named: NamedLocks, path: string): Promise<void> {
     for (const lockId of idsOf(named))
@@ -294,9 +298,10 @@ export class ClientLocks {
   }
 
   /**
-   * Removes the files of expired locks. A lock that is missing from Redis may only have been lost in a restart, so the
-   * expiry is proved by acquiring a lease on all its paths. This proof holds because a restarted server grants nothing
-   * until its locks are restored. If `nowMs` is given, old results of BreakLock are removed, too.
+   * Removes the files of expired locks. A lock that is missing from Redis need not have expired, because Redis may have
+   * restarted. So the file is removed only if a lease on all the lock's paths can be acquired. A restarted server
+   * grants nothing until the unexpired locks are restored from their files, so such a lock would block that lease. If
+   * `nowMs` is given, old results of BreakLock are removed, too.
    */
   async clean(nowMs = 0): Promise<number> {
     let removed = 0;

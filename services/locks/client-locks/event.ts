@@ -17,6 +17,9 @@ export interface LockEvent {
   readonly kind: LockEventKind;
   readonly line?: LockRow;
   readonly reason?: string;
-  /** The parties of a deadlock cycle. The first one is the victim, whose wait was aborted. */
+  /**
+   * The callers, such as client sessions, that wait for each other in a deadlock. The first is the victim, whose wait
+   * was aborted.
+   */
   readonly parties?: readonly string[];
 }

@@ -15,7 +15,7 @@ export interface LockFeedLimits {
 
 export interface FeedEvent extends LockEvent {
   readonly token: string;
-  /** The file of a client's lock. */
+  /** The details of a client's lock, from its file on the volume. Undefined if the event is not about such a lock. */
   readonly record: LockRecord | undefined;
 }
 
@@ -62,7 +62,8 @@ export class LockFeed {
     try {
       await this.tracker.begin();
       queue.start(isResumed);
-      // Each watch numbers its own events, so that a token reveals nothing about events that its caller may not see.
+      // Number the events per watch, not globally. Gaps in a global numbering would reveal events that this caller may
+      // not see.
       for (let reported = 1; ; reported++) {
         const event = await queue.next(watchHeartbeatMs, signal);
         if (event === undefined) return;
@@ -108,8 +109,8 @@ class Queue {
     if (!this.isStarted || (event.line && !this.isWanted(event.line))) return;
     this.events.push(event);
     if (event.kind === "GAP") this.events.push(...this.snapshot());
-    // A watcher that is too far behind restarts with a GAP and a list of all held locks. That list does not count
-    // against `sizeMax`.
+    // If the watcher is too far behind, replace its backlog by a GAP event and one HELD event per current lock. The
+    // limit includes room for those HELD events, or they could overflow the queue again at once.
     else if (this.events.length > this.sizeMax + [...this.held()].length)
       this.events = [{ kind: "GAP" }, ...this.snapshot()];
     this.wake?.();

@@ -169,13 +169,14 @@ export class LockRecords {
   }
 
   /**
-   * Puts client locks back on a server that may have forgotten them, each for the longest time that it may still last.
-   * `marginMs` allows for clocks that differ.
+   * Reinstalls the client locks from their files on a Redis lock server that may have lost its data. Each lock gets the
+   * rest of its time to live. `marginMs` is added, because this host's clock may differ from the volume's.
    */
   async restore(server: LockServer, marginMs: number): Promise<void> {
-    // After a failover the server may have missed a release, so remove its client locks that have no file. Skip entries
-    // with at most one lease term left: they may be new locks whose file is not written yet. If such an entry is stale,
-    // it expires before the server may grant leases again.
+    // After a failover the server may have missed a release, so remove its client locks that have no file. But a new
+    // lock is first granted for `leaseMs`, and gets its file only afterwards. So leave entries with at most `leaseMs`
+    // left. A stale entry among them is harmless: it expires during the `leaseMs` for which the server grants nothing
+    // after a failover.
     for (const { entry, state, remainingMs } of await listServer(server)) {
       const isLong = state === "holding" && entry.owner.isClientLock && remainingMs > server.limits.leaseMs;
       if (isLong && !(await this.isThere(entry.id)))

@@ -6,8 +6,8 @@ import { listLeases } from "./lease-queries.js";
 import type { LockRecords } from "./records.js";
 
 /**
- * The time within which grants of different lock servers count toward one majority. An older grant belongs to an
- * attempt that failed to reach a majority and was undone.
+ * A request holds its lease once a majority of the lock servers has granted it. Only grants within this time of each
+ * other are counted together. An older grant belongs to an earlier attempt, which missed the majority and was undone.
  */
 const VOTE_MS = 2_000;
 
@@ -29,8 +29,9 @@ interface Known {
 export class Tracker implements EventListener {
   private readonly known = new Map<LeaseId, Known>();
   /**
-   * The ids of entries that ended in the previous polling interval, and in the current one. Slower servers and a
-   * running poll may still report them, and are ignored. No id is used twice.
+   * The ids of the entries that ended in the previous polling interval, and in the current one. A slow server or a poll
+   * in progress may still report such an entry, and that report is ignored. Ids are never reused, so this hides no new
+   * entry.
    */
   private over: [Set<LeaseId>, Set<LeaseId>] = [new Set(), new Set()];
   private readonly away = new Set<LockServer>();
@@ -153,10 +154,11 @@ export class Tracker implements EventListener {
     const [why, more = ""] = what.split(".", 2);
     const reason = Buffer.from(more, "base64url").toString();
     const { state, line } = known;
-    // If the entry has ended for good, add it to `over`, so that late events for it are ignored. That applies to a
-    // holder that was released or broken, and to a waiter that gave up ("leaves") or was a deadlock victim ("circles").
-    // The reason "ends" is not final, because the request may try again. Nor is the release of an entry that is not yet
-    // known as held, because slower servers may still report its grant.
+    // If the entry has ended for good, add it to `over`, so that late events for it are ignored. A waiter has ended for
+    // good if it gave up ("leaves") or was a deadlock victim ("circles"). A holder has, unless the reason is "ends".
+    // That reason is also sent when a grant by a minority of servers is undone, and the request may then try again.
+    //
+    // A released entry that is not yet known as held is not added, because slower servers may still report its grant.
     if (state === "holding" ? why !== "ends" : why === "circles" || why === "leaves") this.over[1].add(id);
     if (state === "holding") {
       this.known.delete(id);

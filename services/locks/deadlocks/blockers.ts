@@ -54,7 +54,8 @@ export class Blockers {
       for (const queue of this.near(target)) {
         for (const { entry: other, target: theirs } of queue.holders)
           if (isInTheWay(other, entry) && conflict(theirs, target)) yield { entry: other, isHeld: true, target };
-        // An entry that acts under another lease does not queue behind waiters.
+        // `under` names an outer lease that the caller already holds, such as a client's lock. Such a request skips the
+        // queue, because the waiters may be waiting for that very lease.
         if (entry.under === "") yield* ahead(queue.waiters, entry, target, which);
       }
   }
@@ -83,8 +84,9 @@ export class Blockers {
 }
 
 /**
- * Whether a holder can block `entry`, regardless of paths. An entry is not blocked by itself, or by the lease under
- * which it acts. A replica's tree lease and the same replica's path leases do not block each other either.
+ * Whether a holder can block `entry`, regardless of paths. An entry is not blocked by itself, or by the outer lease
+ * that its caller holds (`under`). Nor do a replica's lease on a tree and its leases on single paths block each other,
+ * because the replica orders its own changes locally.
  */
 export const isInTheWay = ({ id }: LockEntry, entry: LockEntry): boolean =>
   id !== entry.id && id !== entry.under && !areCompatible(id, entry.id);

@@ -9,8 +9,8 @@ import type { Target } from "../leases/target.js";
  */
 export interface Party {
   /**
-   * The `owner.party` of the entries. If that is empty, an entry joins the party of the lease under which it acts. An
-   * entry with neither is a party by itself, named by the entry's id.
+   * The `owner.party` that the party's entries share. An entry without one belongs to the party of the outer lease that
+   * its caller holds (`under`). If there is no outer lease either, the entry is a party by itself, with the entry's id.
    */
   readonly id: string;
   /** The owner of its earliest entry. */
@@ -55,8 +55,9 @@ type Waits = Map<string, Map<string, Edge[]>>;
 
 /**
  * Finds the deadlock cycles in one strongly connected component of the wait graph. It takes the shortest cycles first,
- * removes their victims' waits, and searches the remaining graph again, so that no party is aborted needlessly. For
- * each party outside these cycles it then adds a cycle that explains why the party is stuck.
+ * removes their victims' waits, and searches the remaining graph again, so that no party is aborted needlessly. Other
+ * parties of the component are deadlocked, too, but those victims already free them. For reporting, a cycle through
+ * each such party is added, which names one of the same victims.
  *
  * Every cycle includes at least one wait for a held lease. Parties that only queue behind each other are not
  * deadlocked, because the queue serves them in order.

@@ -58,8 +58,9 @@ export function waitGraph(lines: readonly LockRow[]): WaitGraph {
 }
 
 /**
- * Returns a function that maps an entry to its party. An entry that names no party joins the party of the lease under
- * which it acts, because that lease stays held until the entry ends.
+ * Returns a function that maps an entry to its party. An entry may have been requested under an outer lease that its
+ * caller holds (`under`). If it names no party, it joins the party of that lease: whoever waits for the outer lease
+ * also waits for this entry.
  */
 function partiesOf(lines: readonly LockRow[]): (id: LeaseId) => string {
   const byId = new Map(lines.map(({ entry }) => [entry.id, entry]));

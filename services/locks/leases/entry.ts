@@ -34,8 +34,8 @@ export interface LockEntry {
   readonly targets: readonly Target[];
   /**
    * The sort key in the wait queue; the lowest rank is served first. It is the request's arrival time in microseconds
-   * by the lock servers' clock, minus `agingMs` for each point of priority. A rank never changes. So only requests that
-   * arrive shortly after a waiter can overtake it, and no waiter starves.
+   * by the lock servers' clock, minus a head start of `agingMs` for each point of priority. A rank never changes. So a
+   * later request can overtake a waiter only if it arrives within that head start, and no waiter starves.
    */
   readonly rank: number;
   /**

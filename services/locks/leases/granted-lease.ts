@@ -26,7 +26,10 @@ export class GrantedLease implements PathLease {
   private renewing: Promise<void> | undefined;
   private isOver = false;
   private readonly grantedMs = performance.now();
-  /** The last change of the path that was committed under this lease. This replica sends that change to the index. */
+  /**
+   * The last change of the path that was committed under this lease. The next operation that reuses the lease reads it
+   * here instead of asking the Redis index.
+   */
   lastOperation: OperationId | undefined;
   private hasFailed = false;
   /**
@@ -117,8 +120,9 @@ export class GrantedLease implements PathLease {
   }
 
   /**
-   * Whether the lease may pass to this local waiter. A handover to another replica costs more than a small change, so
-   * for `TURN_MS` after the grant small changes go first, whatever their rank.
+   * Whether the lease may pass to this local waiter. Normally it may not if a request at another replica is ahead in
+   * the queue. But moving the lease to another replica takes longer than a small change. So for `TURN_MS` after the
+   * grant, small local changes (`isShortLived`) may go first.
    */
   mayPassTo({ entry, isShortLived }: Waiter): boolean {
     return (isShortLived && this.isInTurn) || (this.remainingMs > 0 && this.wantedRank >= entry.rank);

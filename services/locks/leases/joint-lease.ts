@@ -56,7 +56,8 @@ export async function takeSubleases(
 /** Joins the leases on several paths into one. */
 function jointLease(holds: readonly HeldLease[]): HeldLease {
   const [first] = holds as [HeldLease];
-  // The joint lease does not record its change in each sublease, so their `lastOperation` would become stale. Clear it.
+  // Each sublease caches the last operation on its path. A change under the joint lease does not update these caches,
+  // so clear them.
   for (const hold of holds) hold.lastOperation = undefined;
   return {
     id: first.id,

@@ -12,8 +12,8 @@ import { Sublease } from "./sublease.js";
 
 export interface KeptTreeLimits {
   /**
-   * The term of a lease on a tree: how long others wait when its holder dies. Never longer than `leaseMs`; 0 disables
-   * the lease.
+   * The term (time to live) of a tree lease, and so how long other replicas wait if its holder dies. It is capped at
+   * `leaseMs`. 0 disables tree leases.
    */
   readonly volumeLeaseMs: number;
   /**
@@ -78,7 +78,10 @@ export class KeptTreeLease {
     readonly tree: FilePath | "",
     private readonly quorum: Quorum,
     private readonly limits: KeptTreeLimits,
-    /** Makes the entry for the whole tree or, with `subleased`, for a path whose sublease gets a lease of its own. */
+    /**
+     * Builds the request for the lock servers. It covers the whole tree, or with `subleased` only that path (see
+     * `detach`).
+     */
     private readonly newEntry: (subleased?: { readonly path: FilePath; readonly owner: Owner }) => LockEntry,
     /** Called for each sublease whose underlying lease has expired. */
     private readonly onLost: (sublease: Sublease) => void,
@@ -99,7 +102,10 @@ export class KeptTreeLease {
     return this.held !== undefined || this.asking !== undefined || this.detached.size > 0;
   }
 
-  /** Whether another replica or a client's lock was in the tree lately, so that narrower trees are tried instead. */
+  /**
+   * Whether another replica or a client's lock has recently competed for this tree. `KeptTrees` then tries to lease a
+   * subdirectory instead.
+   */
   get isShared(): boolean {
     return this.hasRival && !this.held && performance.now() < this.nextMs;
   }
@@ -138,11 +144,13 @@ export class KeptTreeLease {
     try {
       const vote = await this.quorum.acquire(entry, 0, termMs);
       if (vote.is === "granted") {
-        // Another request, perhaps of low priority, already waits for the tree. So `hold` gives the lease back at once.
+        // The lease was granted, but another request is already queued behind it. Set the flag that makes `hold`
+        // release the lease at once.
         if (vote.wanted !== undefined) this.isWantedEarly = true;
         this.hold(new GrantedLease(this.quorum, entry, vote.lock, vote.endsMs, termMs, this.tree || "/"));
       } else {
-        // If the blocker is this replica's own lease on several paths, it will end soon, so the backoff does not grow.
+        // The request was not granted, so back off. If one of this replica's own operations has blocked it, that shows
+        // no competition from other replicas, so the backoff is not doubled.
         const blocker = vote.is === "refused" ? vote.blocker?.entry : undefined;
         const isOwn = blocker?.id.split(".")[0] === entry.id.split(".")[0] && !blocker?.owner.isClientLock;
         this.hasRival = vote.is === "refused" && !isOwn;
@@ -276,7 +284,8 @@ export class KeptTreeLease {
   private watch(held: GrantedLease): void {
     const { leaseKeepMs } = this.limits;
     setTimeout(() => {
-      // The message that another replica waits may have been lost. Renewals also set `wantedRank`, so check that.
+      // The lock servers send a message when another replica waits for this lease, but it can be lost. Their replies to
+      // renewals report waiters, too, by making `wantedRank` finite. So end the lease in that case.
       if (this.held === held && held.wantedRank !== Number.POSITIVE_INFINITY) this.end();
       if (this.held !== held) return;
       const isUsed = this.subleases.size > 0 || performance.now() - this.usedMs < leaseKeepMs;

@@ -68,7 +68,8 @@ export class KeptTrees {
   private take(lease: KeptTreeLease): void {
     const inside = this.out.filter(({ tree }) => isBelow(tree, lease.tree));
     // Release this replica's leases on narrower trees first, because they would block the request for the wider tree.
-    // Asking is the only way to learn whether the other replicas have left the wider tree.
+    // The request may still be refused, but there is no other way to learn whether other replicas still write in the
+    // wider tree.
     for (const narrower of inside) narrower.makeWay();
     if (inside.some(({ isOut }) => isOut) || this.out.length >= OUT_MAX) return;
     this.tried.add(lease);

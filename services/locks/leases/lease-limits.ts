@@ -9,9 +9,9 @@ export interface LeaseLimits extends LockServerLimits, KeptTreeLimits {
 }
 
 /**
- * How long the lock servers keep a waiting request queued after its last poll. A dead waiter at the head of a queue
- * blocks the others for this long. A replica with more than 20 queued requests polls less often, and passes a larger
- * `wakeUpMsMax`. The result then grows, up to one lease term.
+ * How long the lock servers keep a waiting request queued after its last poll: three polling intervals plus one command
+ * timeout. If the waiter's replica dies, the request blocks those behind it for this long. A replica with many waiters
+ * polls less often, and passes its actual interval as `wakeUpMsMax`.
  */
 export const queueMs = ({ wakeUpMsMax, commandTimeoutMs }: LeaseLimits): number =>
   Math.ceil(3 * wakeUpMsMax + commandTimeoutMs);

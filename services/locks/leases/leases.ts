@@ -29,16 +29,21 @@ const SETTLE_STEP_MS = 5;
  */
 const ASKERS_MAX = 20;
 /**
- * The minimum wait when another replica's lease on a tree or the volume blocks a request, even if `waitMs` is 0. The
- * holder gives up such a lease on demand, but it learns of the demand only if the request joins the queue.
+ * The minimum wait, even if `waitMs` is 0, when a request is blocked by a tree lease. A replica takes such a lease on a
+ * whole directory tree only to save round trips, and releases it once another request queues for it. Failing at once
+ * would report a conflict although the path may be unused.
  */
 const VOLUME_WAIT_MS = 1_000;
-/** Minimum wait for another replica's lease on the path. If that lease is idle, it is released within milliseconds. */
+/**
+ * The minimum wait when another replica's lease on the same path blocks a request. Replicas keep idle leases for reuse,
+ * and release them within milliseconds once another request queues.
+ */
 const KEPT_WAIT_MS = 50;
 
 /**
  * Acquires leases from N independent lock servers: first come, first served within a priority, over all replicas.
- * Within the replica a lease passes from one operation to the next as long as no waiter elsewhere has a lower rank.
+ * Within the replica a lease passes from one operation to the next as long as no request of another replica is ahead in
+ * the queue.
  *
  * Leases give order, fairness and deadlines, but not safety: a lease can expire while its holder still writes. The
  * commit protocol fences such a writer (docs/internals/commit-protocol.md).
@@ -191,7 +196,7 @@ export class Leases {
       const waitedMs = performance.now() - waiter.sinceMs;
       if (waitedMs >= waitMs && !waiter.handed)
         throw timeoutOf(waiter, path && this.queues.first(path, 1)[0], request.path, waitedMs);
-      // Jitter keeps replicas that lost the same race from meeting again.
+      // Add jitter. Replicas that ask at the same time can split the servers' votes, and must not retry in lockstep.
       const againMs = mayAsk ? this.pollMs * (0.5 + Math.random() / 2) : Number.POSITIVE_INFINITY;
       await waiter.sleep(Math.min(waitMs - waitedMs, againMs), signal);
       waiter.arm();
@@ -348,7 +353,10 @@ export class Leases {
     return this.queues.first(path, count);
   }
 
-  /** Gives back kept leases, then waits until all leases are released and the servers know, or until `signal`. */
+  /**
+   * For shutdown: releases the idle leases, and waits until all other leases are released and the lock servers have
+   * answered the releases. Stops waiting when `signal` is aborted.
+   */
   async quiet(signal: AbortSignal): Promise<void> {
     this.queues.clear();
     while ((this.counts.held > 0 || this.quorum.isReleasing) && !signal.aborted) {

@@ -16,8 +16,9 @@ const CLOCK_STEP_US = 1_000_000;
  */
 export class NewEntries {
   /**
-   * The prefix of the ids of this replica's requests. It is random, since the replica may have no incarnation id yet.
-   * In hex, because people type the ids of locks and a leading dash would read as an option.
+   * The prefix of the ids of this replica's requests. It is random, because the replica may have no incarnation id yet.
+   * It is hex rather than base64url, because users pass lock ids on the command line, where a leading dash would be
+   * parsed as an option.
    */
   private readonly nonce = randomBytes(9).toString("hex");
   private requests = 0;
@@ -41,9 +42,10 @@ export class NewEntries {
   }
 
   /**
-   * Builds the entry for a lease that the replica itself takes on `tree`. With `subleased`, the entry is instead for
-   * one path of the tree that a running change already uses. That entry gets the lowest rank, so that no waiter
-   * precedes it.
+   * Builds the entry for a lease on all of `tree`, under which the replica can run changes without asking the lock
+   * servers. If the replica must give up the tree while a change still runs, it passes `subleased` to get an entry for
+   * that change's path alone. That entry gets the lowest rank, because the change already uses the path and must not
+   * wait.
    */
   ownEntry(
     tree: FilePath | "",
@@ -56,7 +58,10 @@ export class NewEntries {
     return { id, targets, rank: subleased ? 1 : this.arrivalUs(), under: "", owner };
   }
 
-  /** `kind` marks a lease on a single path (`p`) or on a kept tree (`v`), for `areCompatible`. */
+  /**
+   * Returns a new id. `kind` is `p` for a lease on a single path, and `v` for an entry of `ownEntry` on a tree. The
+   * lock servers read this letter, so that a replica's `p` and `v` leases do not block each other (`areCompatible`).
+   */
   private newId(kind: "" | "p" | "v"): LeaseId {
     this.requests += 1;
     return `${this.nonce}.${kind}${this.requests}` as LeaseId;

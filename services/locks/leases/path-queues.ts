@@ -17,9 +17,10 @@ interface PathQueue {
 }
 
 /**
- * How long a contended path keeps its lease after its queue has emptied, although another replica wants it. A group
- * commit answers all its callers at once, and their next changes arrive within this time. Without this wait each group
- * pays for a handover, and two replicas lose a third of their rate.
+ * How long this replica keeps the lease of a contended path after its local queue has emptied, although another replica
+ * wants the lease. Queued changes commit as a group, so their callers are answered together, and send their next
+ * changes within this time. Without the delay, the lease would move between replicas after every group, which costs two
+ * replicas a third of their throughput.
  */
 const LINGER_MS = 5;
 
@@ -72,8 +73,9 @@ export class PathQueues {
   }
 
   /**
-   * Whether another local waiter has a request for `path` queued at the lock servers. They may grant it at any time. So
-   * `waiter` must not take the path from this replica's lease on the enclosing tree, or both would hold it.
+   * Whether another local waiter has a request for `path` queued at the lock servers. If so, `waiter` must not take the
+   * shortcut of using this replica's lease on an enclosing tree. That lease does not block the queued request, so the
+   * servers could grant it, and both waiters would hold the path.
    */
   isAskedFor(path: FilePath, waiter: Waiter): boolean {
     return this.queues.get(path)?.waiters.some((other) => other !== waiter && other.hasAsked) ?? false;
@@ -144,7 +146,7 @@ export class PathQueues {
     }
   }
 
-  /** Returns whether the lease was idle. */
+  /** Stops treating the path's lease as idle. Returns whether it was idle. */
   private endIdle(path: FilePath, queue: PathQueue): boolean {
     clearTimeout(queue.lingering);
     queue.lingering = undefined;

@@ -11,7 +11,10 @@ import { type LockEntry, soloPath } from "./entry.js";
 import { formatEntry, type LockRow, type LockServer, parseRow, type Reply, tuplesOf } from "./server.js";
 import type { Target } from "./target.js";
 
-/** Redlock's own allowance for clocks that run at different speeds: a hundredth of the term and two milliseconds. */
+/**
+ * The allowance for clock drift, as in Redlock. A lease is treated as expired early, by 1 % of its term (time to live)
+ * plus 2 ms.
+ */
 const DRIFT_FACTOR = 0.01;
 const DRIFT_MS = 2;
 const REACHED_STEP_MS = 5;
@@ -43,9 +46,12 @@ export type Vote =
    * some caller, such as a client session, may hold one lease while it waits for another.
    */
   | { readonly is: "refused"; readonly blocker: LockRow | undefined; readonly parties: boolean }
-  /** The lease under which the request acts has ended. */
+  /** The request depends on an outer lease (`entry.under`), such as a client's lock, and that lease has ended. */
   | { readonly is: "lost" }
-  /** A majority is reachable, but too few servers may vote yet, because a server must wait after a restart. */
+  /**
+   * "early": a majority is reachable, but too few servers may vote, because a restarted server must wait until the
+   * leases that it has forgotten have expired. "silent": too many servers are unreachable or answer with errors.
+   */
   | { readonly is: "early"; readonly error: unknown }
   | { readonly is: "silent"; readonly error: unknown };
 
@@ -161,8 +167,8 @@ export class Quorum {
     // now instead of waiting.
     const refusing = failures.filter(({ isReply }) => isReply);
     if (this.servers.length - refusing.length < this.majority) return { is: "silent", error: refusing[0] };
-    // Count the servers that are able to vote, and not the replies. redlock gives up as soon as two of three servers
-    // refuse, so the third reply may still be missing.
+    // Check whether a majority is available by the servers' states, not by the number of replies. redlock returns as
+    // soon as the vote is lost, so the reply of a healthy server may still be on its way.
     const voting = this.servers.filter(({ isVoting }) => isVoting).length;
     if (voting < this.majority) {
       const answering = this.servers.filter(({ isConnected }) => isConnected).length;
@@ -183,7 +189,8 @@ export class Quorum {
     const asking: Asking = { entry, text: "", waitMs: 0, termMs, replies: [], without: new Set(), failures: [] };
     this.asking.set(entry.id, asking);
     try {
-      // Disables redlock's check by the wall clock; `endsMs` goes by the monotonic one.
+      // redlock refuses to extend a lock that has expired by the wall clock, which can jump. Disable that check. The
+      // caller tracks the expiry by the monotonic clock (`endsMs`).
       lock.expiration = Number.POSITIVE_INFINITY;
       const renewed = await this.redlock.extend(lock, termMs, { retryCount: 0 });
       const missing = Promise.all(renewed.attempts).then(() => [...asking.without]);
@@ -231,8 +238,9 @@ export class Quorum {
           : await server.ask("release", ...releaseArgs(id, "ends", entry.targets));
       return result;
     }
-    // `LockServer.ask` sends nothing to a server that may not vote, so mark that server as needing no release. If it is
-    // unresponsive, such releases would pile up in its connection.
+    // `LockServer.ask` does not send `acquire` to a server that may not vote, so that server needs no release if the
+    // vote fails. Note that in `without`. Otherwise needless releases would pile up in the connection of an
+    // unresponsive server.
     if (verb === "acquire" && !server.isVoting) without.add(server);
     const asked =
       verb === "acquire"
@@ -249,7 +257,7 @@ export class Quorum {
 
   /**
    * Removes `id` from all servers, whether it holds or waits. Releases of one turn of the event loop are sent together,
-   * before any other request. Resolves to whether a majority knows.
+   * before any other request. Resolves to whether a majority has confirmed the release.
    */
   release(id: LeaseId, targets: readonly Target[], why: EndReason): Promise<boolean> {
     if (!this.releases) {

@@ -24,8 +24,8 @@ type Acquire = (request: LeaseRequest, rank: number) => Promise<HeldLease>;
 
 /**
  * Acquires `targets` and `read` together. Later requests queue behind a waiting one, so a waiting copy would block all
- * writers of its source, for a caller that may have only the right to read it. The request therefore alternates between
- * two states:
+ * writers of its source. A caller with only read permission must not be able to do that for long. The request therefore
+ * alternates between two states:
  *
  * - queued: it waits for all targets with its original rank, so a stream of short changes cannot starve it.
  * - aside: a client's lock blocks it, or the same entry has done so for `READING_WAIT_MS`. It waits for that blocker to
@@ -63,9 +63,11 @@ async function waitAside(acquire: Acquire, request: LeaseRequest, rank: number, 
   // The blocker is on a path that the request changes. So queue on the changed paths only, with the original rank.
   if (!own || request.targets.some(meeting)) return (await acquire(request, rank)).release();
   const theirs = meeting(own) as Target;
-  // Wait on the path where the two targets overlap, as a subtree target. A single-path target would enter this
-  // replica's local queue, where only the first waiter asks the lock servers. With its very late rank, this request
-  // might then never reach the lock table.
+  // The blocker is on a path that the request only reads. Queue where the two overlap, with `LAST_US` added to the
+  // rank, so that no writer has to wait behind this request.
+  //
+  // Use a subtree target, because those go directly to the lock servers. A request for a single path first waits in a
+  // queue within this replica. Being always last there, it might never reach the lock table.
   const targets = [subtreeTarget(theirs.path.length > own.path.length ? theirs.path : own.path)];
   let first: string | undefined;
   const onBlocked = (now: LockRow): void => {

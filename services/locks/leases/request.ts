@@ -23,8 +23,8 @@ export interface LeaseRequest {
    */
   readonly under?: LeaseId | "";
   /**
-   * Whether the change takes no longer than an fsync. Such a change may run under the replica's lease on an enclosing
-   * tree, without asking the lock servers.
+   * Whether the change will end quickly, because all its new content is already in memory. If the replica holds a lease
+   * on an enclosing tree, such a change may run under that lease without asking the lock servers.
    */
   readonly isShortLived?: boolean;
   /**
@@ -40,8 +40,8 @@ export interface LeaseRequest {
 }
 
 /**
- * A lease as its user sees it. Leases give order and deadlines; safety never depends on them, only on batons (the
- * per-path ownership records on the volume).
+ * A lease (an expiring lock) as its user sees it. Leases only make writers take turns. If one expires while its holder
+ * still writes, the batons (per-path ownership records on the volume) prevent a lost update.
  */
 export interface HeldLease {
   readonly id: LeaseId;

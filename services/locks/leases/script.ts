@@ -1,6 +1,7 @@
 // Leases are granted by a majority vote of Redis lock servers. An *entry* is one request for a lease, held or waiting.
 // Its *rank* is its sort key in the wait queue, lowest first. Its *party* is the client session that it belongs to, if
-// any.
+// any. Its *targets* are the paths or subtrees that it locks, and its *term* is its time to live. A server that may
+// have lost data in a restart must not *vote* (grant leases) until the leases that it had granted have expired.
 
 import { ENTRY_FUNCTIONS } from "./script-entries.js";
 import { QUEUE_FUNCTIONS } from "./script-queues.js";

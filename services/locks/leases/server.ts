@@ -29,8 +29,8 @@ export interface LockServerListener {
   /** Another request waits for the lease `id`. `rank` is that request's sort key in the queue, lowest first. */
   want(id: LeaseId, rank: number): void;
   /**
-   * Another replica asks this replica to read the manifest now. It has written a barrier there, which every replica
-   * must acknowledge.
+   * Another replica has written a request into the manifest that all replicas must acknowledge, for example before a
+   * compaction. This message asks them to read the manifest now, instead of at their next poll.
    */
   wake?(): void;
 }
@@ -136,7 +136,7 @@ export class LockServer {
     };
     if (this.client.status === "ready") begin();
     this.client.on("ready", begin);
-    // No limit of retries: a server that is unreachable at the start must be listened to once it is back.
+    // Retry without limit, so that the subscription below succeeds even if the server is unreachable at startup.
     this.subscriber = connect(url, { maxRetriesPerRequest: null });
     new RedisErrors(this.name, this.subscriber, onError);
     this.subscriber.on("message", (channel: string, message: string) => {
@@ -172,7 +172,10 @@ export class LockServer {
     if (what === "wake") this.listener.wake?.();
   }
 
-  /** Publishes a wake-up for all replicas. Best effort: a replica that misses it polls at its next heartbeat. */
+  /**
+   * Triggers `LockServerListener.wake` on all replicas. Errors are ignored, because each replica also reads the
+   * manifest at its next heartbeat.
+   */
   wakeReplicas(): void {
     if (this.isConnected) this.client.publish(`${this.prefix}c`, "wake").catch(() => undefined);
   }
@@ -319,9 +322,10 @@ export class LockServer {
 }
 
 /**
- * Estimates the offset between a server's clock and this process's monotonic clock. Each answer gives a lower and an
- * upper bound, and the estimate is the middle of their intersection, so a slow answer does no harm. When answers
- * contradict each other, the server's clock was set, and only the last one counts.
+ * Estimates the offset between a server's clock and this process's monotonic clock. The server reads its clock between
+ * the request and the reply, so each reply gives an interval that contains the offset. The estimate is the middle of
+ * the intersection of all intervals, which a slow reply cannot widen. An empty intersection means that the server's
+ * clock was changed, and the estimate restarts from the last reply.
  */
 class Clock {
   private fromUs = Number.NEGATIVE_INFINITY;

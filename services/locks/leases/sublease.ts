@@ -6,7 +6,7 @@ import type { GrantedLease } from "./granted-lease.js";
 import type { PathLease } from "./path-lease.js";
 import type { Waiter } from "./waiter.js";
 
-/** The `KeptTreeLease` that has granted a sublease. */
+/** A replica's lease on a whole directory tree (`KeptTreeLease`), from which it grants subleases on single paths. */
 interface ParentLease {
   lastOperationOf(path: FilePath): OperationId | undefined;
   noteOperation(path: FilePath, operation: OperationId | undefined): void;
@@ -17,7 +17,10 @@ interface ParentLease {
 /** A lease on one path, derived locally from the replica's lease on a tree. Operations use it in turn. */
 export class Sublease implements PathLease {
   user: Owner | undefined;
-  /** A lease on this path alone. A change that still runs gets it when the parent lease must be released. */
+  /**
+   * A lease from the lock servers on this path alone. It replaces the parent lease if that must be released while a
+   * change of this path is still running.
+   */
   own: GrantedLease | undefined;
 
   constructor(
@@ -54,7 +57,7 @@ export class Sublease implements PathLease {
     this.from.noteOperation(this.path, operation);
   }
 
-  /** Never kept when unused, since a new sublease costs nothing. */
+  /** An idle sublease is not kept for reuse, because granting a new one needs no round trip to the lock servers. */
   get mayBeKept(): boolean {
     return false;
   }

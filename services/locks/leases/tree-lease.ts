@@ -5,9 +5,9 @@ import type { Leases } from "./leases.js";
 import { subtreeTarget, type Target } from "./target.js";
 
 /**
- * A client lock that the caller holds while it asks for a lease. Normally the lease is taken under that lock, which
- * then does not block it. `id` is empty if the caller only requires that the lock is still held (a fencing lock). Such
- * a lock blocks the lease like any other.
+ * A client lock that the caller holds while it asks for a lease. If `id` is set, the lease is taken under that lock, so
+ * the lock does not block it. `id` is empty if the lock is only a precondition of the change, and gives no access to
+ * its paths. In both cases, deadlock detection attributes the wait to `owner`.
  */
 export interface OuterLock {
   readonly id: LockEntry["under"];

@@ -7,8 +7,8 @@ import { type LockRow, type LockServer, parseRow } from "./server.js";
 /** How many paths of a lock table one request lists. It is small, because Redis serves no other request meanwhile. */
 const PAGE_PATHS = 200;
 /**
- * How long to wait for the remaining lock servers once a majority has answered. An entry that only two of three servers
- * have would be missed if one of those two were not counted.
+ * How long to wait for the remaining lock servers once a majority has answered. Their answers can matter: if servers A
+ * and B have an entry, the answers of A and C alone show no majority for it.
  */
 const OTHERS_MS = 400;
 

@@ -3,7 +3,10 @@ import type { LockEntry } from "./entry.js";
 import type { PathLease } from "./path-lease.js";
 import type { LockRow, LockServer } from "./server.js";
 
-/** How long a request waits for the wake-up messages of the other lock servers, once the first server has sent one. */
+/**
+ * Each lock server sends a wake-up message when a waiting request can be granted. After the first message, the request
+ * waits at most this long for those of the other servers before it asks again.
+ */
 const OTHERS_MS = 3;
 
 /** A request that waits, as the deadlock detection sees it. */
@@ -28,8 +31,9 @@ export class Waiter {
   /** A lease that another operation of this replica passed on. */
   handed: PathLease | undefined;
   /**
-   * The lowest rank (queue position) among other replicas' requests that wait for this request's lease. Their `want`
-   * messages can arrive before the grant does, so the value is kept here until then.
+   * The best queue position (lowest rank) among other replicas' requests that wait for the lease that this request is
+   * being granted. The lock servers can report such a request before their grant arrives here. So the value is stored
+   * until the lease exists, and then passed to it.
    */
   wantedRank = Number.POSITIVE_INFINITY;
   /** Whether the lock servers have the request in their queues. */
@@ -43,8 +47,9 @@ export class Waiter {
   /** See `WaitingRequest.mayDeadlock`. */
   mayDeadlock = false;
   /**
-   * The minimum wait, which overrides a shorter timeout of the caller. It is set when the blocking lease may be idle,
-   * because its replica then releases it as soon as it learns of this request.
+   * The minimum wait, which overrides a shorter timeout of the caller. It is set if the blocking lease may be one that
+   * another replica only keeps for reuse. That replica releases it on demand, so a short wait avoids a needless
+   * timeout.
    */
   leastWaitMs = 0;
   /** Whether it had to wait at all. */
@@ -84,7 +89,10 @@ export class Waiter {
     this.wake();
   }
 
-  /** Must be called before the waiter retries, so that it misses no wake-up after that. */
+  /**
+   * Clears the wake-ups received so far. Call this before each new attempt, not after it, so that a wake-up that
+   * arrives during the attempt makes the next `sleep` return at once.
+   */
   arm(): void {
     this.isWoken = false;
     this.said = new Set();

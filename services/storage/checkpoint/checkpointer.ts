@@ -10,18 +10,19 @@ import type { JournalEnd } from "../journal/writer.js";
 import type { Checkpoints } from "./checkpoints.js";
 
 export interface CheckpointLimits {
-  /** The longest time that resolved operations wait for a checkpoint. */
+  /** The interval between periodic checkpoints. */
   readonly checkpointMs: number;
-  /** How many bytes of resolved records make a checkpoint due at once. */
+  /** A checkpoint is written early once it could advance by this many bytes of the journal. */
   readonly checkpointBytes: number;
 }
 
 /**
  * Writes periodic checkpoints of this replica's journal, so that a replay after a power cut has little to read.
  *
- * Invariant: every operation up to the checkpoint is durably resolved, which means published, or aborted with its
- * batons (per-path ownership records) released. A replay skips those records, so the file system is synced before the
- * checkpoint is written. Checkpoints are written one at a time, and only if something has changed.
+ * Invariant: every operation up to the checkpoint is durably resolved, which means that it was either applied to the
+ * user-visible files (published) or aborted, and has released its batons (per-path ownership records). A replay skips
+ * those records, so the file system is synced before the checkpoint is written. Checkpoints are written one at a time,
+ * and only if something has changed.
  */
 export class Checkpointer {
   /**
@@ -55,8 +56,9 @@ export class Checkpointer {
   }
 
   /**
-   * Marks the consistent cut `id` of a snapshot at the current end of the journal. Later checkpoints record this
-   * position.
+   * Notes the current end of the journal as this replica's part of the consistent cut `id`. The cut is one position in
+   * each journal, and a snapshot includes the changes before those positions. Later checkpoints store the position, so
+   * that the replica that takes the snapshot can read it.
    */
   markCut(id: number): void {
     if (id !== this.instant?.id) this.instant = { id, sequence: this.writer.end.sequence };

@@ -29,7 +29,10 @@ export class Checkpoints {
     private readonly packed: Packed,
   ) {}
 
-  /** The checkpoint of `incarnation`; undefined if there is none, or none to be trusted. */
+  /**
+   * The checkpoint of `incarnation`; undefined if it has no valid one. The position up to which compaction has packed
+   * the journal (`mark`) also counts as a checkpoint, and the later of the two is returned.
+   */
   async read(incarnation: IncarnationId): Promise<Checkpoint | undefined> {
     if (this.packed.markOf(incarnation)?.isFinal) return this.packed.markOf(incarnation);
     const found = await this.readFile(incarnation);
@@ -73,13 +76,16 @@ export class Checkpoints {
    * durable.
    *
    * The temporary file has a single-use name in this replica's staging directory. A replica that declares this one dead
-   * removes that directory before it writes the final checkpoint, so a late rename fails with ENOENT. This keeps an
-   * older checkpoint from overwriting the final checkpoint. Other replicas forget their aborts of this incarnation's
-   * operations once they see the final checkpoint, and recovery from an older position would need those aborts.
+   * removes that directory before it writes the final checkpoint, so a late rename fails with ENOENT. So an older
+   * checkpoint can never overwrite the final one.
+   *
+   * Such an overwrite would be unsafe. Other replicas may have aborted operations of this incarnation, and they discard
+   * those abort records once they see the final checkpoint. A recovery from an older position would then find the
+   * operations without their aborts, and treat them as committed.
    */
   async write(incarnation: IncarnationId, checkpoint: Checkpoint): Promise<void> {
-    // A checkpoint beyond the end of its journal is the evidence that records are lost. Replacing it with an earlier
-    // one would hide the loss (I19).
+    // If the existing checkpoint points beyond the end of its journal, the journal has lost records. Keep that
+    // checkpoint, because replacing it with an earlier position would hide the loss (I19).
     const found = incarnation === this.own ? undefined : await this.readFile(incarnation);
     if (found && found.at.sequence > checkpoint.at.sequence && !(await this.isReached(incarnation, found.at))) return;
     // Compaction can free only records before the checkpoint. So advancing the checkpoint helps to free space, and on a
@@ -113,7 +119,10 @@ export class Checkpoints {
     await handle.sync();
   }
 
-  /** Makes durable what was done so far, so that a checkpoint may cover it. Throws DurabilityError (I10). */
+  /**
+   * Makes all earlier renames and other directory operations durable. Call this before writing a checkpoint that
+   * declares their operations resolved. Throws DurabilityError (I10).
+   */
   async syncNames(): Promise<void> {
     // A network volume needs no flush here. Its server persists every directory operation that it acknowledges, and
     // file contents were fsynced before they were published.

@@ -66,8 +66,9 @@ export class Followed {
       this.first = this.followedFrom;
       this.reader = this.readerOf(this.first, "following", false);
     }
-    // Damage at the end of a segment looks like the normal end. The reader throws only in the next segment, where it
-    // finds a gap in the sequence numbers. The salvager then has to continue.
+    // `reader` can meet damage in two ways. Within a segment, it stops and sets `isBlocked`. At the end of a segment,
+    // the damage looks like the normal end, and `reader` throws when the next segment skips sequence numbers (`isGap`).
+    // In both cases `salvager` reads the records after the damage.
     const isGap = await this.fill(this.reader).then(() => false, isCorrupt);
     if (!isGap && !this.reader.isBlocked) return;
     this.salvager ??= this.readerOf(this.followedFrom, "salvaging", false);

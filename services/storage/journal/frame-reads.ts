@@ -18,8 +18,8 @@ interface PendingRead {
 }
 
 /**
- * Reads individual journal frames, and coalesces concurrent reads of nearby frames into one. This helps with the
- * records of a directory tree that was written in one go.
+ * Reads individual frames (checksummed records) of a journal, and combines concurrent reads of nearby frames into one
+ * read. A scan of a directory tree benefits, because files that were written together have adjacent records.
  */
 export class FrameReads {
   private wanted: PendingRead[] = [];
@@ -30,8 +30,8 @@ export class FrameReads {
   ) {}
 
   /**
-   * As `readFrameAt`, but the payload is copied into its own buffer. With `mayShare` it may instead be a view into the
-   * shared read buffer, if the requested payloads fill at least half of that buffer.
+   * Reads the frame at `at`. The payload is normally copied, so that it does not keep the whole read buffer in memory.
+   * With `mayShare` the copy is skipped if the requested payloads fill at least half of that buffer.
    */
   at(at: Position, mayShare = false): Promise<Frame> {
     // The first request of a batch schedules the read. When `nextTick` is called from a microtask, its callback runs

@@ -9,8 +9,9 @@
  *    40  u8   type
  *    41       payload
  *
- * The durable sequence lets a reader notice a journal that was cut exactly between two frames: once the writer has
- * acknowledged sequence n, every later frame says that n was durable.
+ * The durable sequence (offset 16) lets a reader tell corruption from an interrupted write. Once frame n has been
+ * fsynced, every frame written afterwards says so. If frame n is unreadable and such a later frame exists, acknowledged
+ * data has been lost.
  */
 import { crc32c } from "@node-rs/crc32";
 

@@ -53,8 +53,9 @@ export class Journals {
   private readonly aborts = new Set<OperationId>();
   private readonly cache: Cache<string, OperationRecord>;
   /**
-   * A separate cache for tree scans, which use each record briefly and would evict the records of busy paths from
-   * `cache`. Eviction is FIFO, because neighbouring records share a buffer.
+   * A separate cache for scans of whole trees. A scan uses each record only briefly, and would otherwise evict the
+   * records of busy paths from `cache`. Records that were read together share one buffer, which is freed only when all
+   * of them are evicted. So eviction is in insertion order.
    */
   private readonly passing: Cache<OperationId, OperationRecord>;
   private readonly scans: Scans;
@@ -92,9 +93,9 @@ export class Journals {
    * none. Rejects as JournalWriter.append does.
    */
   async append(...records: readonly OperationRecord[]): Promise<Appended> {
-    // A snapshot is about to fix its consistent cut, the position in each journal up to which it includes changes. If
-    // the manifest shows that the cut has been fixed, the refresh notes this journal's current end as its position. The
-    // new records then fall after the cut (H17).
+    // A snapshot includes the changes up to one position in each journal, its consistent cut. The moment of the cut is
+    // announced in the manifest, so reload the manifest while a cut is expected. If the cut has been announced,
+    // `refresh` notes the current end of this journal as its position, and the snapshot excludes the new records (H17).
     if (this.packed.isCutPending) await this.packed.refresh();
     const payloads = records.map(encodeInPieces);
     const positions = await Promise.all(payloads.map((payload) => this.writer.append(FrameType.operation, payload)));
@@ -113,8 +114,10 @@ export class Journals {
     // Abort the newest member first, which is the leader. Each member builds on the previous one. If a power cut keeps
     // only the first few aborts, no remaining record then builds on an aborted one.
     const all = [operation, ...followers.toReversed()];
-    // Remember the abort before it is durable, so that every checkpoint past the abort record lists it. This is safe,
-    // because the operation is already fenced and can never commit.
+    // This replica's checkpoints list its aborts of other incarnations' operations, because recovery does not read
+    // abort records before a checkpoint. Add to that list before writing the record, so that no checkpoint can pass the
+    // record without listing it. Listing it early is safe, because the operation is already fenced and can never
+    // commit.
     if (partsOf(operation).incarnation !== this.incarnation) {
       for (const each of all) this.aborts.add(each);
       await this.assertKnown();
@@ -133,8 +136,9 @@ export class Journals {
   }
 
   /**
-   * Rotates to a new segment if records were written since the last call. The new segment starts with a no-op record:
-   * an abort of `unused`, an id that no operation has.
+   * Starts a new segment file, so that compaction can remove the current one. Does nothing if no record was written
+   * since the last call. The writer rotates only when it appends, so a no-op record is appended: an abort of `unused`,
+   * an id that no operation has.
    */
   async seal(unused: OperationId): Promise<void> {
     await this.packed.refresh();
@@ -180,8 +184,9 @@ export class Journals {
         const record = mark?.isFinal ? undefined : await this.findInJournal(operation);
         if (!record && packed) throw packed;
         if (record) return record;
-        // Trust the miss only if the record cannot have reached a pack meanwhile. A capture (a backup of an existing
-        // tree) adds packs without advancing any journal's mark, so `mayHave` is checked again, too.
+        // The record was not found. Retry if it may have reached a pack during the search, which can happen in two
+        // ways. Compaction packs it, and advances the journal's mark (`hasMoved`). Or a capture (a backup of an
+        // existing tree) writes it directly into a pack, which shows only in `mayHave`.
         if (!(await this.scans.hasMoved(incarnation, mark)) && (mayBePacked || !this.packed.mayHave(operation)))
           return undefined;
       } catch (error) {
@@ -236,8 +241,8 @@ export class Journals {
   }
 
   /**
-   * Drops the cached records. Purged records must not be served, and those of a path whose history was dropped must not
-   * be attributed to a new file at that path.
+   * Drops the cached records after history was erased. Otherwise the cache could still serve purged content, or show
+   * the erased revisions of a path as the history of a new file at that path.
    */
   emptyCaches(): void {
     this.emptyings += 1;

@@ -9,8 +9,8 @@ import type { Capability } from "../../old-formats/capabilities.js";
 import type { Checkpoint } from "./record.js";
 
 /**
- * A range of consecutive revisions of a path that retention has removed. The remaining older revisions are all in
- * packs, never only in a journal (H11).
+ * A range of consecutive revisions of a path that retention has removed. Retention removes a revision only after all
+ * earlier ones are packed, so a reader need not search the journals for revisions before a gap (H11).
  */
 export interface Gap {
   readonly first: number;
@@ -47,8 +47,8 @@ export interface PackedHead {
 export interface HeadEntry extends PackedHead {
   readonly path: FilePath;
   /**
-   * What the path holds. "forgotten" is a deletion marker that shadows entries in older tables. It is never returned to
-   * a reader, and its `timeMs` is when the path was dropped.
+   * What the path holds; "nothing" if it was deleted. "forgotten" is a tombstone for a path whose whole history was
+   * dropped, at `timeMs`. It hides the path's entries in older head tables, and is never returned to a reader.
    */
   readonly type: "file" | "directory" | "nothing" | "link" | "forgotten";
   readonly sizeBytes: number;
@@ -60,15 +60,15 @@ export interface HeadEntry extends PackedHead {
   readonly ctimeNs: bigint;
   readonly timeMs: number;
   /**
-   * If this change first saved another program's modification as a revision, the time of that revision. Otherwise
-   * `timeMs`.
+   * A change makes two revisions if another program had modified the file: first a backup of that modification, then
+   * the change itself. This is the time of the first revision. With only one revision it equals `timeMs`.
    */
   readonly firstTimeMs: number;
   /** The earliest time at which retention could remove a revision of this path. */
   readonly dueMs: number;
   /**
-   * `ctimeNs` was recorded by version 0.4.0 or older, so an unchanged ctime does not prove that the system xattrs are
-   * stored.
+   * The entry was recorded by version 0.4.0 or older, which did not store system xattrs. So the file may have xattrs
+   * that the history lacks, even if its ctime still equals `ctimeNs`.
    */
   readonly mayLackXattrs?: true | undefined;
   /** The file was recorded as one of several hard links to an inode (`Content.hardLink`). */
@@ -87,8 +87,9 @@ export interface Packed {
   /** Whether the volume's format supports `capability`, as of the last refresh. */
   allows(capability: Capability): boolean;
   /**
-   * Whether the last refresh found that a snapshot is about to fix its consistent cut across all journals. While this
-   * is true, every journal append must refresh first, to learn whether its record falls after the cut.
+   * Whether the last refresh found that a snapshot is about to choose its consistent cut, the position in each journal
+   * up to which it includes changes. The moment of the cut is announced in the manifest. So while this is true, every
+   * journal append must call `refresh` first, to learn whether its record comes after the cut.
    */
   readonly isCutPending: boolean;
   /** The generation of the manifest at the last refresh. */
@@ -96,8 +97,8 @@ export interface Packed {
   /** Reloads the manifest and returns its generation, which grows when packs or journal marks change. */
   refresh(): Promise<number>;
   /**
-   * The journal's mark: the position up to which it was packed at the last refresh. Reading may begin there as at a
-   * checkpoint.
+   * The journal's mark: the position up to which it was packed, as of the last refresh. The result has the form of a
+   * checkpoint, so that it can be passed as the start of a journal scan.
    */
   markOf(incarnation: IncarnationId): Checkpoint | undefined;
   /** The incarnations that had a mark at the last refresh. */
@@ -117,7 +118,7 @@ export interface Packed {
    * Skips transactions whose request id has expired.
    */
   largeSince(generation: number): AsyncIterable<OperationRecord>;
-  /** The record that made `revision`, reduced to `path`. */
+  /** The packed record that created `revision` of `path`, without its changes of other paths. */
   at(path: FilePath, revision: number): Promise<OperationRecord | undefined>;
   /** The newest packed revision of `path` as of the last refresh; undefined if it has none. */
   headOf(path: FilePath): Promise<HeadEntry | undefined>;
@@ -132,8 +133,9 @@ export interface Packed {
    */
   headsIn(tree: string, after?: string): AsyncIterable<HeadEntry>;
   /**
-   * Searches the undamaged parts of the packs for revisions of `path` below `revision`. `record` is the newest readable
-   * one. `covered` is the highest revision number that the packs' revision ranges list, readable or not.
+   * Searches the undamaged parts of the packs for revisions of `path` below `revision`. `record` is the newest such
+   * revision that can be read. `covered` is the highest such revision number that the packs' indexes list, even if its
+   * record is damaged.
    */
   below(path: FilePath, revision: number): Promise<{ record: OperationRecord | undefined; covered: number }>;
   /**
@@ -157,7 +159,7 @@ export interface Packed {
   records(): AsyncIterable<OperationRecord>;
   /** Yields one record per retained change. Starts with the packs that hold the newest changes. */
   newest(): AsyncIterable<OperationRecord>;
-  /** A record without changes for each request id since `timeMs`. Reads only the packs that have such ids. */
+  /** Yields a record for each request id (idempotency key) used since `timeMs`. The records have empty `changes`. */
   requests(timeMs: number): AsyncIterable<OperationRecord>;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Reads a journal (write-ahead log), which is a series of segment files. Each record is stored as a checksummed frame.
  * The frame header has the record's sequence number, and a durable sequence: the last record that had been fsynced when
- * the frame was written.
+ * the frame was written. A batch is a group of frames that share one fsync.
  */
 import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
@@ -99,7 +99,8 @@ export class JournalReader {
       }
       this.segment += 1;
       this.offset = 0;
-      // The last records of the segment before may be damaged, so the next sequence is unknown.
+      // This mode skips damage, which may have hidden the last records of the previous segment. So accept any sequence
+      // number at the start of the new segment.
       if (this.reading === "salvaging") this.sequence = undefined;
     }
   }
@@ -227,8 +228,9 @@ export class JournalReader {
 }
 
 /**
- * Reads up to `sizeBytes`, and shrinks the buffer to the bytes read. V8 accounts for a buffer's full size, so a few
- * nearly empty windows would trigger a garbage collection and raise the threshold for the next.
+ * Reads up to `sizeBytes`, and shrinks the buffer to the bytes read. V8 schedules garbage collections by the allocated
+ * size of buffers. Large, nearly empty buffers would cause needless collections, and then make V8 tolerate more
+ * garbage.
  */
 async function readUpTo(handle: Pick<Handle, "read">, sizeBytes: number, from: number): Promise<Buffer> {
   const window = Buffer.allocUnsafeSlow(sizeBytes);

@@ -25,7 +25,10 @@ import { decodeDelta, encodeDelta } from "./stored-delta.js";
 
 /** What a checkpoint says of one journal (storage.proto). */
 export interface Checkpoint {
-  /** Every operation up to here is resolved, durably. A replay begins to read here. */
+  /**
+   * The journal position at which crash recovery starts to read. Every operation before it is durably applied or
+   * aborted.
+   */
   readonly at: Mark;
   readonly isFinal: boolean;
   readonly foreignAborts: readonly OperationId[];
@@ -35,8 +38,9 @@ export interface Checkpoint {
    */
   readonly barrier?: number;
   /**
-   * This journal's part of the newest consistent cut of a snapshot. `id` names the cut. `sequence` is the last durable
-   * record when the incarnation saw the cut take effect (history/snapshots/consistent-cuts.ts).
+   * For the newest snapshot: the position up to which the snapshot includes this journal. The positions of all journals
+   * form a consistent cut, which `id` names. `sequence` is the last record that was durable when this incarnation
+   * learned of the cut (history/snapshots/consistent-cuts.ts).
    */
   readonly instant?: { readonly id: number; readonly sequence: number } | undefined;
 }
@@ -103,7 +107,10 @@ export function encodeContent(content: Content): stored.Content {
   };
 }
 
-/** An ACL without entries becomes the shared NO_ACL, so that a record does not keep the buffer it was read into. */
+/**
+ * Decodes an ACL; undefined if none was recorded. An ACL without entries is replaced by the constant NO_ACL, because
+ * `acl` is a view that would keep the whole read buffer in memory.
+ */
 function decodeAcl(acl: Uint8Array): Uint8Array | undefined {
   if (acl.length === 0) return undefined;
   return acl.length === NO_ACL.length ? NO_ACL : acl;

@@ -11,7 +11,7 @@ import { type Checkpoint, decodeAbort, decodeOperation } from "./record.js";
 
 const FINAL_WINDOW_BYTES = 64 * 1024;
 
-/** A record, and where reading goes on after it. */
+/** A record that a scan has read. `next` is the journal position just after it. */
 export type Scanned =
   | { readonly type: "operation"; readonly sequence: number; readonly next: Mark; readonly record: OperationRecord }
   | { readonly type: "abort"; readonly sequence: number; readonly next: Mark; readonly operation: OperationId };
@@ -44,7 +44,7 @@ export class Scans {
   /**
    * Yields the records of one journal that are not yet packed, in write order, starting after the checkpoint `from` if
    * given. Damaged records are skipped, which leaves a gap in the sequence numbers. A final checkpoint means that the
-   * journal's writer has ended. No acknowledged change can follow it, so small reads suffice there.
+   * journal's writer has ended. Usually no record follows it, so a scan from there uses a small read buffer.
    */
   scan(incarnation: IncarnationId, from?: Checkpoint): AsyncGenerator<Scanned> {
     const span = { from: from?.at ?? JOURNAL_START, ...(from?.isFinal ? { windowBytes: FINAL_WINDOW_BYTES } : {}) };

@@ -33,14 +33,18 @@ export class Unpacked {
    * The cached result of the scans so far. The reference is weak, because the result may be large and is rarely needed.
    */
   private survey: WeakRef<Survey> | undefined;
-  /** Concurrent callers share the next scan, not the running one, so each sees all records written before its call. */
+  /**
+   * Brings `survey` up to date. A running scan may already have passed a journal that has grown since. So callers that
+   * arrive during a scan wait for the next scan, and share it.
+   */
   private readonly current = coalesced(() => this.readOn());
 
   constructor(private readonly journals: Scans) {}
 
   /**
-   * The readable changes of `path` that are neither packed nor aborted. Query the packs after this call, so that a
-   * concurrent compaction hides nothing (H6).
+   * The readable changes of `path` that are neither packed nor aborted. A caller that also searches the packs must do
+   * so after this call. In the other order, it would miss a record that compaction moves from a journal to a pack in
+   * between (H6).
    */
   async changesOf(path: FilePath): Promise<UnpackedChange[]> {
     const { paths, aborted } = await this.current();
@@ -71,7 +75,8 @@ export class Unpacked {
         survey = { generation, read: new Map(), paths: new Map(), aborted: new Set() };
       this.survey = new WeakRef(survey);
       for (const incarnation of await journals.incarnations()) await this.read(survey, incarnation);
-      // Retry after a concurrent compaction: it may have removed an abort after this scan read the aborted record.
+      // Start over if compaction has run during the scan. The scan may have read an operation's record, but missed its
+      // abort record because compaction removed that first. The operation would then wrongly appear not to be aborted.
       if ((await journals.packed.refresh()) === generation) return survey;
     }
   }

@@ -8,11 +8,14 @@ import { journalDirectory, type Mark, type Position, segmentName } from "./posit
 import { rescueSegment } from "./rescue.js";
 
 export interface JournalLimits {
-  /** A segment past this size is sealed and the next one begun. */
+  /** The size at which the writer closes a segment (one file of the journal) and starts the next. */
   readonly segmentBytesMax: number;
   /** How much space is preallocated with zeros at a time, so that most flushes need not record a new file size. */
   readonly growBytes: number;
-  /** Preallocated space for records that must be written even on a full volume: aborts and the end frame. */
+  /**
+   * How many preallocated bytes ordinary records must leave unused. They are kept for records that must be written even
+   * on a full volume: aborts, and the end frame that marks a clean shutdown.
+   */
   readonly reserveBytes: number;
   /** Largest payload of one record; a reader trusts no length above it. */
   readonly recordBytesMax: number;
@@ -60,7 +63,8 @@ interface Waiting {
  * any record byte is written (I11). A copy-on-write file system may still run out of space; the partial batch is then
  * truncated. Any other failure may have left records behind, and ends this incarnation (I10).
  *
- * A batch is acknowledged only if the segment's path still leads to the open inode. Otherwise the segment is first
+ * Someone may delete the open segment file, and records written to it would then vanish with the process. So a batch of
+ * records is acknowledged only if the segment's path still leads to the open inode. Otherwise the segment is first
  * recreated from the open file (I19).
  *
  *     not begun   the volume was full or read-only: there is no file, and each batch tries to `begin` one
@@ -291,8 +295,8 @@ export class JournalWriter {
   }
 
   /**
-   * Removes what was written of a batch that found no space and was not flushed. True when none of its records can be
-   * in the journal, also after a power cut.
+   * Undoes the partial write of a batch after the volume ran out of space. Returns true if it is certain that no record
+   * of the batch is in the journal, even after a power cut.
    */
   private async takeBack(): Promise<boolean> {
     try {

@@ -9,8 +9,8 @@ import { baseRange, compose, composeAll, isFromBase, keyOf, type RevisionId, typ
 import { ContentCorruptError } from "./corrupt.js";
 
 /**
- * Short runs are joined into chunks of this size. Otherwise each appended line of a log would cost a write or a
- * message.
+ * Reads join short runs into chunks of this size. A log file has one run per appended line, and yielding each run
+ * separately would cost the consumer one file write or network message per line.
  */
 const CHUNK_BYTES = 256 * 1024;
 /** The largest gap between two needed ranges of the root that are still fetched by one sequential read. */
@@ -38,7 +38,8 @@ interface Link {
 }
 
 /**
- * Resolves delta chains and caches recent results. A new revision's base is usually cached, so only one record is read.
+ * Resolves delta chains and caches recent results. When a file is changed repeatedly, the chain of its previous
+ * revision is usually cached, so resolving the new revision reads only one record.
  */
 export class DeltaChains {
   private readonly known = new Cache<string, DeltaChain>("chains", {

@@ -22,8 +22,8 @@ const CHUNK_BYTES = 256 * 1024;
 export { ContentCorruptError };
 
 /**
- * Reads contents that compaction has moved into packs. It also finds a content by an outdated body that still names the
- * removed object.
+ * Reads contents that compaction has moved into packs. A caller may hold a `Content` from before the move, whose `body`
+ * names an object that is now deleted. Such a content is found, too.
  */
 export interface PackedContents {
   allows(capability: Capability): boolean;
@@ -114,7 +114,8 @@ export class Store {
   }
 
   /**
-   * Durably hard-links `source` into the store, which needs no space for a copy. Only for a file that is being deleted.
+   * Like `put`, but hard-links `source` instead of copying it, so it works on a full volume. Use it only for a file
+   * that is being deleted, because a later write to `source` would also change the object.
    */
   async adopt(operation: OperationId, suffix: string, source: Name): Promise<string> {
     const object = `${operation}.${suffix}`;
@@ -132,9 +133,9 @@ export class Store {
   }
 
   /**
-   * Durably hard-links the object of `body` under a name of `operation`. Each operation needs its own link, because
-   * compaction removes an object together with the record that it is named after (H10). Undefined if the content has to
-   * be copied instead.
+   * Lets `operation` reuse the existing object of `body`, by durably hard-linking it under a new name. The old name
+   * cannot be reused, because compaction deletes it when it packs the record of the operation that created it (H10).
+   * Returns the new name, or undefined if the content has to be copied instead.
    */
   async share(operation: OperationId, suffix: string, body: ObjectBody): Promise<string | undefined> {
     if (body.packed) return undefined;
@@ -194,8 +195,8 @@ export class Store {
   }
 
   /**
-   * All bytes of `content`, for a caller that compares their SHA-256 at their destination. For a packed content the
-   * SHA-256 is not computed here, since the digests of its blocks already keep damage from being served (I9).
+   * Like `read` for a whole content, but skips the SHA-256 check of a packed content, to avoid hashing it twice. The
+   * caller must verify the SHA-256 of the copy that it writes. Each block of a pack is still checked (I9).
    */
   readUndigested(content: Content): AsyncIterable<Uint8Array> {
     const { body, sizeBytes } = content;
@@ -222,8 +223,8 @@ export class Store {
         }
         return;
       } catch (error) {
-        // A root without block checksums fails only after its bytes were yielded, so the read cannot resume from
-        // `position`.
+        // A retry continues from `position`, so it requires that the bytes yielded so far are correct. They may not be
+        // if the damage was detected only by the digest at the end of the root.
         if (error instanceof ContentCorruptError && error.isOfBytesRead) throw error;
         await this.throwUnlessOutdated(error, id, generation);
       }
@@ -330,7 +331,7 @@ export async function* readHandle(handle: Pick<Handle, "read">, from: number, to
       if (chunk.length === 0) return;
       position += chunk.length;
       if (position < to) ahead = readAt(position);
-      // The `await` above reports a failure. Until then it must not count as an unhandled rejection.
+      // The next iteration awaits `ahead` and throws its error. Prevent an unhandled rejection until then.
       ahead?.catch(() => undefined);
       yield chunk;
     }

@@ -60,7 +60,7 @@ export interface AttemptDependencies {
 export class Attempt implements AsyncDisposable {
   /** Parent directories created for the new files. They are removed if the operation does not commit. */
   readonly madeDirectories: FilePath[] = [];
-  /** Objects that the operation has put into the store. They are removed if it does not commit. */
+  /** The backup copies (objects) that the operation has added to the history. Removed if it does not commit. */
   readonly objects: string[] = [];
   /** Progress on the volume. `published`: every live path is changed, and no temporary name is left. */
   private reached: "new" | "staged" | "committed" | "published" = "new";
@@ -72,7 +72,7 @@ export class Attempt implements AsyncDisposable {
   /** The stats of `files` right after publication. Undefined where no stat has been taken. */
   private readonly published: (Stat | undefined)[] = [];
   private readonly owned: OwnedBatons;
-  /** Whether a single file may be published in a read-only directory. */
+  /** Whether the mode of a read-only parent directory may be overridden to publish a single file. */
   private overridesMode = false;
   private pass: Disposable | undefined;
   private readonly volume: Volume;
@@ -219,8 +219,8 @@ export class Attempt implements AsyncDisposable {
         createOnly ? this.create(at, keepsBaton) : this.publish("rename", at, keepsBaton),
       );
     if (this.reached === "published") return;
-    // A create that has committed is recognized by its two hard links. If another program deleted the new file at once,
-    // a competitor may have seen only one link, and have fenced this operation.
+    // A create commits by hard link, so other replicas treat a link count of two as proof of the commit. If another
+    // program deleted the new file at once, a competitor may have seen a count of one, and fenced this operation.
     const isGone = createOnly && !(await succeeded(this.volume.unlink(this.name), ["ENOENT"]));
     if (isGone && (await this.stagedState()) === "STOPPED") throw this.fencedError();
     this.reached = "committed";
@@ -245,7 +245,7 @@ export class Attempt implements AsyncDisposable {
   }
 
   private publish(by: "rename" | "link", live: LiveName, keepsBaton: boolean): Promise<void> {
-    // On a network volume each call is a round trip, so `finish` makes those after the commit point in parallel.
+    // Skip the serial fast path on a network volume: `finish` is faster there, as it makes its calls in parallel.
     if (this.volume.kind === "network") return this.commitAlone(by, this.overridesMode ? live : guarded(live));
     const published = this.publishOnFastPath({ by, live }, keepsBaton);
     if (!this.overridesMode) return published;
@@ -310,7 +310,7 @@ export class Attempt implements AsyncDisposable {
     return stagedStateOf(this.volume, this.operation, this.stagedAt);
   }
 
-  /** Whether to defer the baton's release. Needs a single file that this replica also changed last, `periodMs` ago. */
+  /** Whether `keepBaton` is worthwhile. `periodMs` is the time since the path's previous change. */
   mayKeepBaton(periodMs?: number): boolean {
     if (this.asDirectory || this.checks.length > 0 || !this.shared.batons.kept.isWorthKeeping(periodMs)) return false;
     return this.batonOf(this.path).last.startsWith(partsOf(this.operation).incarnation);
@@ -341,7 +341,7 @@ export class Attempt implements AsyncDisposable {
     return this.published;
   }
 
-  /** Stats the published files. After a failed stat, the path's next operation may have to compare the bytes. */
+  /** Stats the published files. Errors are ignored: the stats only spare the next operation a byte comparison. */
   private async statAll(): Promise<void> {
     const probes = this.files.map((file, part) => this.published[part] ?? file?.stat());
     for (const [part, result] of (await Promise.allSettled(probes)).entries())
@@ -351,7 +351,7 @@ export class Attempt implements AsyncDisposable {
   /** The baton of `path` as this operation leaves it when it has committed. */
   private passedOn(path: FilePath): Baton {
     const baton = this.batonOf(path);
-    // A capture (a backup of existing files) lists all paths as `checks`. Its record shows which got a revision.
+    // A capture (a backup of existing files) adds revisions to paths in `checks`, so consult the record, too.
     const isOnlyChecked = this.checks.includes(path) && !(this.record && changeOf(this.record, path));
     return isOnlyChecked ? passedBack(baton) : { ...baton, last: this.operation };
   }
@@ -366,7 +366,8 @@ export class Attempt implements AsyncDisposable {
     const fenced = this.volume.control(fencedName(this.operation));
     const isOurs = await succeeded(this.volume.rename(this.name, fenced), ["ENOENT"]);
     const found = await this.stagedState();
-    // A create committed by link before the rename above. Remove the fenced name, which would later suggest an abort.
+    // A create commits by link, so the rename above can succeed after the commit. Remove the name in `fenced/`, which
+    // could later be mistaken for proof of an abort.
     if (found === "COMMITTED") await succeeded(this.volume.unlink(fenced), ["ENOENT"]);
     if (this.record && found !== "STOPPED") return found === "COMMITTED" ? "COMMITTED" : "UNKNOWN";
     const followers = this.followers.map(({ operation }) => operation);
@@ -375,7 +376,7 @@ export class Attempt implements AsyncDisposable {
     for (const file of this.files) await file?.truncate(0);
     if (this.asDirectory) await unlinkLinks(this.volume, fencedName(this.operation), this.files);
     for (const baton of this.owned.values()) await this.shared.batons.move(baton, passedBack(baton));
-    // An operation without a record cannot be mistaken for a committed one, so its fenced name can be removed.
+    // The proof is needed only if a record exists, since no operation commits without one. Otherwise remove it.
     if (!this.record && isOurs && this.volume.kind === "local")
       await removeTree(this.volume, fencedName(this.operation));
     return !isOurs && found === "STOPPED" ? "FENCED" : "NOT_COMMITTED";

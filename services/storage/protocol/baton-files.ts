@@ -20,7 +20,10 @@ import {
   shardOf,
 } from "./baton.js";
 
-/** A readdir concurrent with a rename may miss both names, so a lookup lists up to this many times. */
+/**
+ * How often a lookup lists a baton's directory at most. One listing is not enough: a readdir that races with a rename
+ * of the baton may return neither its old nor its new name.
+ */
 export const LISTINGS_MAX = 4;
 /**
  * The error codes that prove that a name is gone. ESTALE is not among them: mistaking it for a missing name could leave
@@ -42,8 +45,9 @@ export interface Warming {
   /** Returns a unique id for a blank baton, the placeholder that reserves a cold path until its real baton exists. */
   blankId(): `${OperationId}.${number}`;
   /**
-   * Returns the path's newest packed operation, or undefined to give up. It is called once a blank baton exists. It
-   * must check the current manifest, because the path could still change before the blank existed.
+   * Returns the path's newest packed operation, or undefined to give up. It is called once the blank baton exists,
+   * which keeps the path from changing. The path may have changed until just before that, so the result must come from
+   * the current manifest, and not from an outdated cached one.
    */
   headNow(): Promise<ColdHead | undefined>;
 }
@@ -53,7 +57,10 @@ export interface Warming {
  * different implementations.
  */
 export interface BatonLayout {
-  /** False if a format upgrade will discard these batons. They must then hold no state that the packs cannot supply. */
+  /**
+   * False in format 2, because the upgrade to format 3 discards all batons. Callers must then not use a baton as the
+   * only record of something, such as a change that still has to be applied to its file.
+   */
   readonly isLasting: boolean;
   locationOf(hash: PathHash): BatonLocation;
   take(
@@ -71,8 +78,8 @@ export interface BatonLayout {
   inList(hash: PathHash, names: readonly string[], path: FilePath): Promise<Baton | "none" | undefined>;
   below(shard: string): AsyncIterable<Baton>;
   /**
-   * Returns a stand-in baton for a path that has journal records but for which `probe` finds nothing. Undefined if this
-   * layout requires a baton file for such a path, so that the baton must have been lost.
+   * For crash recovery, when a path has journal records but `probe` finds no baton. Returns an in-memory baton from
+   * which recovery can start. Undefined if this layout needs a baton file, which `repair` must then recreate.
    */
   absent(hash: PathHash): Baton | undefined;
   /** Recreates the baton files of a path that a power cut has lost. */
@@ -84,9 +91,9 @@ export function claimed({ isCold: _, ...seen }: Baton, { owner, last, aboveEpoch
 }
 
 /**
- * File operations on batons, the per-path ownership records (baton.ts). Changes, client locks and redos all acquire a
- * baton here, by `take` or `takeSeen`. The class is stateless, so it also runs on the volume's I/O thread. `Batons`
- * adds caching.
+ * File operations on batons, the per-path ownership records (baton.ts). Changes, client locks and crash recovery all
+ * acquire a baton here, by `take` or `takeSeen`. The class is stateless, so it also runs on the volume's I/O thread.
+ * `Batons` adds caching.
  */
 export class BatonFiles {
   constructor(private readonly disk: Disk) {}
@@ -115,7 +122,7 @@ export class BatonFiles {
     return (await this.rename(`${batonDirectory(first)}/${blank}`, batonName(first))) ? first : undefined;
   }
 
-  /** Takes a baton that was seen or guessed, and raises its epoch. Undefined when it has moved since. */
+  /** Takes the baton by renaming it from the state `seen`, and raises its epoch. Undefined if `seen` is outdated. */
   async takeSeen(seen: Baton, claim: Claim): Promise<Baton | undefined> {
     const next = claimed(seen, claim);
     return (await this.move(seen, next)) ? next : undefined;
@@ -155,9 +162,12 @@ export class BatonFiles {
    * Creates the path's directory with a blank baton, and returns the blank's name; undefined if a competitor wins.
    *
    * A path must never have two batons. So each creator makes a single-use file in `births/`, unlinks its competitors'
-   * files, creates the directory, and renames its file into it. Of two creators, one lists after the other has made its
-   * file, so it either removes that file or finds the directory taken. Renaming a whole directory into place would be
-   * simpler, but on distributed GlusterFS the loser of that race no longer sees the winner's directory.
+   * files, creates the directory, and renames its file into it. If two creators race, at least one of them lists
+   * `births/` after the other has made its file. If that file is still there, it is unlinked, and its rename fails. If
+   * it was already renamed, the directory exists, and the second mkdir fails.
+   *
+   * Renaming a whole directory into place would be simpler, but on distributed GlusterFS the loser of that race no
+   * longer sees the winner's directory.
    */
   private async makeBlank(hash: PathHash, id: `${OperationId}.${number}`): Promise<string | undefined> {
     const { disk } = this;

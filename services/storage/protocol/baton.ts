@@ -43,8 +43,9 @@ export interface ColdHead {
 }
 
 /**
- * Returns an operation known to have changed the path, from the index or a record. Called only for a path without a
- * baton file, to detect a lost baton.
+ * Returns an operation that is known to have changed the path, from the Redis index or a journal record. It is called
+ * only for a path without a baton file. If the operation is missing from the compacted history, the path should still
+ * have a baton, so the baton file must have been lost.
  */
 export type Hint = () => OperationId | undefined | Promise<OperationId | undefined>;
 
@@ -58,8 +59,9 @@ export const isFinished = (baton: Baton): boolean => baton.owner === baton.last;
 export const isWaiting = (baton: Baton): boolean => baton.owner === `${baton.last}r`;
 
 /**
- * Returns `taken` in the state "waiting". The suffix `r` otherwise marks a redo, by which crash recovery rewrites a
- * file. Versions that predate this state see an unfinished redo, so they too treat the live file as outdated.
+ * Returns `taken` in the state "waiting". The state reuses the owner suffix `r`, which otherwise means that crash
+ * recovery is rewriting the file. Older versions do not know "waiting", but they conclude from the suffix that the
+ * user-visible file is outdated, which is correct here, too.
  */
 export const waitingBaton = (taken: Baton): Baton => ({
   ...taken,

@@ -61,8 +61,8 @@ export class Batons {
   }
 
   /**
-   * The cached baton, whose owner has committed. It may be stale, so use it only as the source of a rename. The rename
-   * fails harmlessly if the guess is wrong.
+   * The cached baton of a path. Only batons whose owner has committed are cached. The result may be stale, so use it
+   * only as the source of a rename, which fails harmlessly if the baton has another name by now.
    */
   guess(hash: PathHash): Baton | undefined {
     const guessed = this.kept.get(hash) ?? this.left.get(hash);
@@ -86,8 +86,9 @@ export class Batons {
   }
 
   /**
-   * Returns a function that names each path's last known operation, which is used to detect a lost baton. It prefers
-   * the cached baton's owner to `indexed`, the answer of the Redis index, because the index may lag.
+   * Returns a function that names each path's last known operation. If a path has no baton although that operation is
+   * not compacted yet, its baton was lost (see `seemsLost`). The function prefers the cached baton's owner to
+   * `indexed`, the answer of the Redis index, because the index may lag.
    */
   hintsFor(paths: readonly FilePath[], indexed: Hints): Hints {
     const guessed = new Map(paths.map((path) => [path, this.guess(pathHash(path))?.owner]));
@@ -95,8 +96,8 @@ export class Batons {
   }
 
   /**
-   * For each path, the guessed baton or else its location. The fast path, which batches file calls, takes the batons
-   * from these.
+   * Prepares the input of the fast path, which takes the batons in one batch of file calls. For each path, returns the
+   * cached baton. If none is cached, returns the location at which the fast path must search for it.
    */
   async forFastPath(paths: readonly FilePath[], hintOf: Hints): Promise<(Baton | Unseen)[]> {
     const known: (Baton | Unseen)[] = [];
@@ -130,7 +131,7 @@ export class Batons {
     return taken;
   }
 
-  /** Takes a baton of the volume that was seen or guessed, and raises its epoch. Undefined when it has moved since. */
+  /** Takes the baton by renaming it from the state `seen`, and raises its epoch. Undefined if `seen` is outdated. */
   async takeSeen(seen: Baton, claim: Claim): Promise<Baton | undefined> {
     this.left.delete(seen.hash);
     const taken = await this.files.takeSeen(seen, claim);
@@ -155,8 +156,9 @@ export class Batons {
   async probe(path: FilePath, hint?: Hint): Promise<Baton | undefined> {
     const location = this.locationOf(path);
     const { hash } = location;
-    // Releasing a baton that this replica still holds saves the caller from resolving its owner. Errors are ignored, so
-    // that reads work on a read-only volume.
+    // This replica may have deferred the baton's release after a commit (`KeptBatons`). Release it now, or the caller
+    // would see an operation in progress and have to find out whether it has committed. Errors are ignored, so that
+    // reads work on a read-only volume.
     if (this.kept.get(hash)) await this.kept.passOn(hash).catch(() => undefined);
     const baton = await this.layoutOf(location).probe(hash, path, hint);
     return (await this.counts(location)) ? baton : await this.probe(path, hint);
@@ -206,7 +208,7 @@ export class Batons {
     return await Promise.all(found);
   }
 
-  /** Notes a baton that this replica has taken or moved. */
+  /** Updates the caches after this replica has renamed a baton to the state `baton`. */
   note(baton: Baton): void {
     this.remember(baton.hash, baton);
     this.kept.overtake(baton);

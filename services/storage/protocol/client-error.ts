@@ -48,7 +48,8 @@ function heldUpBy(error: UnpublishedError): SafeOperationError {
   const [path] = error.paths;
   const sentence = `An earlier change is committed, but cannot be published at ${JSON.stringify(path)}. ${obstacleAndRemedyOf(error)} Nothing was changed; try again when that is corrected.`;
   const metadata = { ...facts.metadata, path, unpublished_operation_id: error.record.operation };
-  // Jobs retry errors that have `retryAfterMs`, so omit it if the failure needs an operator.
+  // `remedy` is set if an operator must fix the cause. Then omit `retryAfterMs`, because background jobs retry every
+  // error that has this field, and would do so in vain.
   const { retryAfterMs: _, ...lasting } = facts;
   return new SafeOperationError(reason, status, sentence, {
     ...(error.remedy ? lasting : facts),

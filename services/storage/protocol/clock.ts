@@ -63,8 +63,9 @@ export class Clock {
     if (isDue) await this.check();
     const { seen } = this;
     if (this.isRight() || !seen) return Date.now();
-    // Read the volume's time again: the extrapolated time lags by the last comparison's latency, and could date a
-    // change before its request.
+    // This process's clock is wrong, so use the volume's time. `expectedMs` extrapolates it from the last comparison,
+    // but runs behind by that comparison's latency, and could date a change before its request. So also read the
+    // volume's clock again.
     const volumeMs = this.volume.kind === "local" ? await this.volumeMs().catch(() => undefined) : undefined;
     return Math.max(this.expectedMs(seen), volumeMs ?? 0);
   }

@@ -28,7 +28,7 @@ export interface TreeClaims {
   isPublishing(path: FilePath): boolean;
   /** Publishes such a pending revision at `path`. */
   publishAt(path: FilePath): Promise<void>;
-  /** The error from this replica's last attempt to publish the transaction. */
+  /** The error from this replica's last attempt to apply the transaction to the user-visible files, if that failed. */
   obstacleOf(operation: OperationId): UnpublishedError | undefined;
   /** Retries the transactions that any replica has failed to publish. Returns the remaining errors. */
   retryObstructed(): Promise<UnpublishedError[]>;
@@ -52,15 +52,19 @@ export interface ColdPaths {
    * The number of the newest barrier, which asks all replicas to finish and checkpoint the work that they have begun.
    */
   readonly barrier: number;
-  /** Undefined if batons may be taken now. Otherwise await the promise, and call again. */
+  /**
+   * Returns a promise while a format upgrade pauses all changes. The caller must await it, and then call again.
+   * Undefined if batons may be taken now.
+   */
   waiting(): Promise<void> | undefined;
   /** Reloads the manifest. */
   refresh(): Promise<unknown>;
   /** The path's newest packed operation, for a reader. */
   headOf(path: FilePath): Promise<ColdHead>;
   /**
-   * As `headOf`, for a writer that is creating the path's baton and has seen its placeholder file. Reads the current
-   * manifest instead of the cached one, and makes sure that this manifest is durable.
+   * As `headOf`, for a writer that is creating the path's baton. The writer calls this after a placeholder baton has
+   * reserved the path. The new revision will build on the result, so this reads the current manifest instead of the
+   * cached one, and makes sure that it is durable.
    */
   headForWriter(path: FilePath): Promise<ColdHead>;
   /** What `headForWriter` will answer if the manifest stays the same; undefined where that is not known. */

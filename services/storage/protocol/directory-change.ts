@@ -16,8 +16,8 @@ export const locksOwnerOut = ({ directoryBefore, directoryMode }: PathChange): b
  * the change is pending, and is removed afterwards. Returns false if the live directory is gone. The caller can then
  * rename `leaf` into its place, since `leaf` has the new permissions.
  *
- * Unlike a rename, chmod and chown cannot be fenced. A replica that stalls right after checking `leaf` may apply the
- * permissions late.
+ * Known limit: the check that `leaf` exists and the chmod or chown are not atomic. A replica that stalls between them
+ * may apply the permissions late, after another replica has finished this change.
  */
 export async function changeInPlace(volume: Volume, leaf: string, change: PathChange): Promise<boolean> {
   const { path, directoryMode, directoryRights } = change;

@@ -28,9 +28,9 @@ export interface Raised {
 /** Raises the epochs of paths, which are the fencing tokens, and resolves the operations in progress there. */
 export class Fence {
   /**
-   * Paths whose baton directory is known to be durable, so that its parents need no further fsync. The value is the
-   * number of the compaction barrier at that time. Compaction announces a new barrier before it removes baton
-   * directories, so an entry is valid while the number is unchanged.
+   * Paths whose baton directory is known to be durable, so that its parent directories need no further fsync. That
+   * knowledge ends when compaction removes idle baton directories. Before it does so, compaction increments a counter
+   * in the manifest, `barrier`. So each entry stores the counter's value, and is valid only while that is unchanged.
    */
   private readonly durable = new LRUCache<PathHash, number>(entriesAtMost(DURABLE_MAX));
 
@@ -55,7 +55,10 @@ export class Fence {
     return { tokens: tokens.map(() => highest) };
   }
 
-  /** Raises the epoch of each path. All are durable when it returns, so no token is given twice, whatever fails. */
+  /**
+   * Raises the epoch of each path. The new epochs are durable on return, so no token is issued twice even after a
+   * crash.
+   */
   async raise(paths: readonly (FilePath | "")[], aboveEpoch = 0): Promise<Raised> {
     using _pass = await this.batons.gate.enter();
     const { barrier } = this.batons.cold;
@@ -86,7 +89,10 @@ export class Fence {
     return true;
   }
 
-  /** Resolves an operation that has staged a file and not committed. Returns undefined when nothing is staged. */
+  /**
+   * Aborts `operation` if its temporary (staged) file still exists, or completes it if it commits first. Returns the
+   * outcome, or undefined if the operation has no such file.
+   */
   async stop(operation: OperationId, path: FilePath): Promise<Resolution | undefined> {
     if (!(await isStaged(this.volume, operation))) return undefined;
     return await this.resolver.resolve(operation, path);
@@ -97,8 +103,8 @@ export class Fence {
       hint: () => this.hintOf(path),
       aboveEpoch,
       maker: this.nextOperation,
-      // Setting the owner to the last committed operation leaves the path free. An earlier operation still cannot
-      // rename the baton, because the name that it knows has the old epoch.
+      // Only the epoch is to change, so leave the path free: a baton is free when its owner equals its last committed
+      // operation. The epoch is part of the baton's file name, so a rename by an earlier owner now fails.
       ownerAfter: (last) => last,
       meet: async (seen) => {
         if (!isFinished(seen)) stopped.set(seen.owner, await this.resolver.resolve(seen.owner, path));

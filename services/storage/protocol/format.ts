@@ -72,7 +72,7 @@ async function hasTraces(volume: Volume): Promise<boolean> {
   return false;
 }
 
-/** Whether the directory is a volume already, also one that has lost its format. */
+/** Whether the directory has been used as a volume, even if its file `format` has been lost since. */
 export const wasServed = async (volume: Volume): Promise<boolean> =>
   (await volume.stat(volume.control("format"))) !== undefined || (await hasTraces(volume));
 
@@ -121,8 +121,8 @@ export async function createFormat(volume: Volume, version: number, more: readon
   const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), ...more];
   const format: Format = { volumeId: ulid(), version, features };
   if (volume.roots) {
-    // Write the history root's marker file first: a `format` without the marker means that the history root is not
-    // mounted.
+    // Write the history root's marker file before `format`. A replica that finds `format` but no marker concludes that
+    // the history root is not mounted, so a crash must not leave that state.
     format.volumeId = await createHistoryMark(volume.roots, format.volumeId);
     features.push(HISTORY_ROOT);
   }
@@ -173,7 +173,7 @@ export async function layoutOf(volume: Volume): Promise<StagingLayout> {
   return volume.kind === "network" && (await openFormat(volume)).features.includes(SPREAD_STAGING) ? "spread" : "flat";
 }
 
-/** Throws FormatDamagedError. */
+/** Parses the text of the file `format`. Throws FormatDamagedError. */
 export function parseFormat(text: string): Format {
   try {
     return Format.parse(JSON.parse(text));
@@ -182,7 +182,7 @@ export function parseFormat(text: string): Format {
   }
 }
 
-/** Undefined if the file is missing or damaged. */
+/** Reads the file `format` without checking that this version supports it. Undefined if it is missing or damaged. */
 export async function formatLeft(volume: Volume): Promise<Format | undefined> {
   const name = volume.control("format");
   // A network client may report a file as missing just after another host has replaced it. `isThere` bypasses the
@@ -195,7 +195,7 @@ export async function formatLeft(volume: Volume): Promise<Format | undefined> {
   }
 }
 
-/** Throws FormatError. */
+/** Parses the text of the file `format`. Throws FormatError if this version must not serve the volume. */
 export function checkFormat(text: string): Format {
   const format = parseFormat(text);
   if (format.features.includes(MOVING_HISTORY))

@@ -38,10 +38,13 @@ export interface Head {
 /** The cached result of comparing a live file with what `operation` published, and the file's stat at that time. */
 interface Seen {
   readonly operation: OperationId;
-  /** The inode is needed besides the ctime, because a rename gives the same ctime to the new and the replaced file. */
+  /**
+   * The ctime alone does not identify the file: a rename gives the same ctime to the new and the replaced file. So the
+   * inode is compared, too.
+   */
   readonly inode: bigint;
   readonly ctimeNs: bigint;
-  /** Tells files apart where the file system reuses inode numbers at once and its clock is coarse. */
+  /** Compared as well, because a new file may reuse the inode number and, with a coarse clock, get the same ctime. */
   readonly mtimeNs: bigint;
   /** Whether the file matched the revision. Mismatches are cached, too, because they are as expensive to determine. */
   readonly matches: boolean;
@@ -78,9 +81,9 @@ export class Heads {
   }
 
   /**
-   * As `headAt`, for the last committed operation named in the path's baton (ownership record). Returns a placeholder
-   * if the record is lost. Writers set `isBinding`: they derive the next revision number from the placeholder, so the
-   * call must fail if the index cannot be asked for that number.
+   * As `headAt`, for the last committed operation named in the path's baton (ownership record). If the record is lost,
+   * returns a placeholder whose revision number is estimated, in part from the Redis index. Writers set `isBinding`,
+   * which makes the call fail if the index is unreachable. With too low an estimate they would reuse a revision number.
    */
   async lastOf(path: FilePath, operation: OperationId, isBinding = false): Promise<Head | undefined> {
     try {
@@ -132,11 +135,12 @@ export class Heads {
       damage ??= error;
     };
     const base = await this.headAt(path, baseOperation, baseRevision).catch(note);
-    // The numbers can differ. If the base record was lost when `change` was made, `baseRevision` was an estimate, and
-    // the record may have been restored since.
+    // Use the base record only if it has the expected revision number. It may not: if the record was lost when `change`
+    // was made, `baseRevision` was an estimate, and the record may have been restored since.
     if (base?.change.revision === baseRevision) return base;
     let revision = baseRevision;
-    // Retention may widen the gap between `gapsOf` and `packedAt`, hence the loop.
+    // A gap is a range of revisions that retention has removed. Load the revision just before the gap. Retention may
+    // remove that one, too, between `gapsOf` and `packedAt`, so repeat until a revision is found.
     for (let gap = gapAt(await this.gapsOf(path), revision); gap; gap = gapAt(await this.gapsOf(path), revision)) {
       revision = gap.first - 1;
       if (revision === 0) return undefined;
@@ -182,7 +186,8 @@ export class Heads {
     if (record.timeMs + CACHED_MS_MAX < Date.now()) return false;
     const baseOf = (of: PathChange) => this.headAt(of.path, of.baseOperation).catch(ignoreDamage);
     let before = await baseOf(change);
-    // Skip the followers of a group commit: only the leader's revision was ever a live file.
+    // A group commit makes several revisions, but writes only the last one (the leader's) to the live path. No cache
+    // can show the others, so go back to the revision before the group.
     while (before !== undefined && before.record.leader === record.operation) before = await baseOf(before.change);
     const content = before?.change.content;
     if (!stats || !content) return !stats && !content;
@@ -213,7 +218,8 @@ export class Heads {
    */
   async isLive(head: Head | undefined, live: Name, stats: Stat | undefined, needsProof = false): Promise<boolean> {
     const content = head?.change.content;
-    // Parents are made and removed along with files, without a revision, so a directory here is no external change.
+    // The service creates and removes parent directories implicitly, without recording revisions for them. So a
+    // directory at a path whose head has no content does not count as an external change.
     if (!content && stats?.type === "directory") return true;
     if (!head || !content) return stats === undefined && (!head || leavesNothing(head.change));
     if (content.link)
@@ -225,8 +231,8 @@ export class Heads {
     if (stats?.type !== "file" || stats.sizeBytes !== content.sizeBytes || !sameStatFields(content, stats))
       return false;
     if (this.hasSeen(head, stats) && !(needsProof && this.seen.get(head.change.path)?.isPresumed)) return true;
-    // An unreadable file cannot be shown to be the head. Returning false keeps it from being replaced, and does not
-    // fail listings.
+    // If the service may not read the file, report a mismatch instead of throwing, so that listings still work. A
+    // writer then tries to back the file up as an external change and fails, so the file is not replaced.
     return (await unless(["EACCES"], this.hasContentOf(head, content, live, stats, needsProof))) ?? false;
   }
 
@@ -235,7 +241,8 @@ export class Heads {
     const { operation } = head.record;
     const seen = this.seen.get(path);
     if (seen && isOf(seen, operation, stats) && !seen.matches) return false;
-    // Read and compare the xattrs and ACL. A stat reveals their change only by the ctime, which is not known here.
+    // Compare the xattrs and the ACL, which a stat does not include. An unchanged ctime would prove them unchanged, but
+    // the cache has no verified ctime for this file.
     if (!sameMetadata(content, metadataOf(stats, await this.volume.extended(live)))) return false;
     const isOther = seen?.operation === operation || inode !== stats.inode || mtimeNs !== stats.mtimeNs;
     const isTouched = isOther || (await this.isTouched(head, stats));
@@ -287,8 +294,8 @@ export class Heads {
 const headIn = (record: OperationRecord): Head => ({ record, change: record.changes[0] as PathChange });
 
 /**
- * The head's record for the index, with `before` as its base revision, so that the index skips revisions that retention
- * has removed.
+ * Prepares the head's record for the Redis index. It drops the content bytes, and names `before` as the previous
+ * revision. If retention has removed revisions between the two, the index then still sees an unbroken chain.
  */
 export const bridged = ({ record, change }: Head, before: Head | undefined): OperationRecord =>
   withoutBytes({ ...record, changes: [{ ...change, baseRevision: before?.change.revision ?? 0 }] });

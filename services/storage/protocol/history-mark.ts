@@ -22,7 +22,7 @@ export type HistoryMark = z.infer<typeof HistoryMark>;
 export const isMarkOf = (mark: HistoryMark | undefined, volumeId: string): boolean =>
   mark?.volumeId === volumeId || mark?.formerId === volumeId;
 
-/** Undefined if it is missing or damaged. */
+/** Reads the marker file. Undefined if it is missing or damaged. */
 export async function readHistoryMark({ history }: Pick<Roots, "history">): Promise<HistoryMark | undefined> {
   const text = await history.readSmall(history.control(HISTORY_MARK));
   try {

@@ -33,8 +33,8 @@ export class HotBatons implements BatonLayout {
       blankId: () => `${maker()}.${++this.blanks}` as const,
       headNow: async () => {
         const head = await this.cold.headForWriter(path);
-        // A repair consumes the placeholder. The caller's own rename of the placeholder then fails, and the caller
-        // retries.
+        // If the path's baton was lost, the repair recreates it by renaming the placeholder. The rename of the same
+        // placeholder in `files.take` then fails, so the outdated `head` is never used, and the caller retries.
         await this.repairIfLost(path, head.last, hint);
         return head;
       },
@@ -45,7 +45,8 @@ export class HotBatons implements BatonLayout {
   async probe(hash: PathHash, path: FilePath, hint?: Hint): Promise<Baton | undefined> {
     const baton = await this.files.probe(hash);
     if (baton) return baton;
-    // Read the manifest after the baton: a baton is removed only once the manifest has the path's newest revision.
+    // The path has no baton, so reload the manifest. Compaction adds a path's newest revision to the manifest before it
+    // removes the baton. So a manifest that is read now has that revision, while the cached one may not.
     await this.cold.refresh();
     const cold = await this.coldOf(hash, path);
     return (await this.repairIfLost(path, cold?.last ?? NO_OPERATION, hint)) ? await this.probe(hash, path) : cold;

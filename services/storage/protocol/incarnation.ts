@@ -61,7 +61,10 @@ export class Incarnation {
     readonly layout: StagingLayout,
   ) {}
 
-  /** On a full or read-only volume the replica serves reads alone until `enter` succeeds. */
+  /**
+   * Starts an incarnation, and tries to register it. On a full or read-only volume, the replica serves only reads until
+   * a later `enter` succeeds.
+   */
   static async begin(volume: Volume, host: Host, layout: StagingLayout = "flat"): Promise<Incarnation> {
     const incarnation = new Incarnation(volume, ulid() as IncarnationId, host, layout);
     await incarnation.enter().catch(ignoreRefusal);
@@ -124,7 +127,10 @@ export class Incarnation {
     }
   }
 
-  /** Throws until `enter` has succeeded: other replicas could not attribute the operation's files to a process. */
+  /**
+   * Returns a new operation id. Throws until `enter` has succeeded: without the member file, other replicas could not
+   * tell whether the process behind the operation is alive.
+   */
   nextOperation(): OperationId {
     this.assertEntered();
     this.sequence += 1;
@@ -170,7 +176,8 @@ export class Incarnation {
 
   /**
    * Probes whether the volume accepts writes, by making a hard link. A read would not do: a network file system may
-   * serve it from a cache while the server is down.
+   * serve it from a cache while the server is down. The caller counts the silence of other replicas only while this
+   * probe succeeds, because they cannot write heartbeats otherwise.
    */
   async reachesVolume(): Promise<boolean> {
     const probe = this.volume.control(probeName(this.id));

@@ -15,7 +15,8 @@ interface Kept {
 
 /**
  * Batons (per-path ownership records) whose release this replica has deferred after a commit. The path's next change
- * releases and retakes the baton by a single rename, which saves a third of its renames.
+ * releases and retakes the baton by a single rename, so it needs two renames in total, including the commit, instead of
+ * three.
  *
  * This is safe. To another replica, the operation that owns the baton merely looks slow: that replica finds it
  * committed, and takes the baton over. No journal checkpoint passes the operation's record until the baton has been
@@ -38,7 +39,10 @@ export class KeptBatons {
     return Math.abs(periodMs) < this.keepMs && this.kept.size < KEPT_MAX[this.kind];
   }
 
-  /** Keeps the baton of a published operation. False if the operation has to release the baton itself. */
+  /**
+   * Defers the release of a committed operation's baton. `onMoved` is called once the baton has been released or taken
+   * over. Returns false if the baton is not kept, so that the operation must release it now.
+   */
   keep(baton: Baton, onMoved: () => void): boolean {
     if (!this.isWorthKeeping() || this.kept.has(baton.hash)) return false;
     const kept = { baton, onMoved };

@@ -23,8 +23,9 @@ const NOTHING_BELOW: Below = { operation: NO_OPERATION, revision: 0, timeMs: 0 }
 
 /**
  * Makes placeholder records for changes whose records are damaged or missing (I18), so that a walk along a path's
- * history can continue. A placeholder has no content, covers all revisions between two readable ones, and has the older
- * of them as its base. Placeholders are never stored, so a record that is restored from a backup is used again.
+ * history can continue. A placeholder has no content, and stands for a whole range of lost revisions. For example, if
+ * revisions 4 to 6 are lost, one placeholder has the number 6 and names revision 3 as its predecessor. Placeholders are
+ * never stored, so a record that is restored from a backup is used again.
  */
 export class LostChanges {
   constructor(
@@ -45,8 +46,9 @@ export class LostChanges {
   }
 
   /**
-   * The placeholder for the newest change of a path, with the highest revision number that any source reports.
-   * `isBinding` means that a new revision will be numbered after it; an unreachable index is then an error.
+   * The placeholder for the newest change of a path. Its revision number is the highest that the journals, the packs or
+   * the index suggest. Writers set `isBinding`, which makes an unreachable index an error, because with too low a
+   * number they would reuse a revision number.
    */
   async last(path: FilePath, operation: OperationId, isBinding: boolean): Promise<OperationRecord> {
     const unpacked = await this.journals.unpacked.changesOf(path);
@@ -80,7 +82,8 @@ export class LostChanges {
     if (gap && gap.last > below.revision)
       below = { operation: UNKNOWN_OPERATION, revision: gap.last, timeMs: gap.fromMs };
     const floor = below.revision;
-    // Choose the record with the highest epoch (fencing token) that is not known to be uncommitted. Crash recovery uses
+    // The journals may have a newer readable change than the packs. They also hold records that never committed, so
+    // take the record with the highest epoch (fencing token) that is not known to be uncommitted. Crash recovery uses
     // the same rule.
     const between = unpacked.filter((each) => each.baseRevision >= floor && each.revision < revision);
     for (const each of between.sort(byEpoch).reverse())
@@ -107,7 +110,7 @@ function standIn(path: FilePath, operation: OperationId, revision: number, below
     ...{ operation, changes: [change], identity: "", requestSha256: new Uint8Array(), labels: {}, traceId: "" },
     // Cannot collide with a real request id, which never contains a space.
     requestId: "was lost",
-    // The earliest time at which the first of its revisions can have been made.
+    // The real time is unknown. Use the earliest possible one, just after the previous known revision.
     timeMs: below.timeMs + 1,
   };
 }

@@ -22,9 +22,9 @@ export class OutsideFiles {
   ) {}
 
   /**
-   * Renames `staged` to `live`. A file that another program wrote there is first hard-linked into `found/`. A link is
-   * used because a rename by a delayed replica could take a newer revision away from the path (I3). If the kernel
-   * refuses the link, publication fails until an operator changes the file's owner.
+   * Renames `staged` to `live`. A file that another program wrote there is first hard-linked into `found/`. The file is
+   * not moved there, because this replica could stall before the move, and then remove a newer revision from the path
+   * (I3). If the kernel refuses the link, publication fails until an operator changes the file's owner.
    */
   async replace(operation: OperationId, change: PathChange, staged: Name, live: Name): Promise<void> {
     const { volume } = this;
@@ -33,7 +33,7 @@ export class OutsideFiles {
     if (!(await this.isOutside(change, live)) || !(await volume.isThere(staged)))
       return await volume.rename(staged, live);
     await makeFound(volume);
-    // Each attempt uses a unique name, because it unlinks that name after a failure.
+    // Use a unique name. A failed attempt unlinks its name below, and must not remove the link of a concurrent attempt.
     const kept = `${FOUND}/${ulid()}.${pathHash(change.path)}`;
     if (!(await succeeded(volume.link(live, volume.control(kept)), ["ENOENT"])))
       return await volume.rename(staged, live);
@@ -70,7 +70,8 @@ export class OutsideFiles {
     if (!content) return true;
     if (stat.type === "symlink") return !sameTarget(await volume.readLink(name), content.link);
     if (content.link || stat.sizeBytes !== content.sizeBytes) return true;
-    // Comparing the mtime first avoids reading the file on every retry of a blocked publication.
+    // Treat a file with the expected size and mtime as unchanged, without hashing it. A blocked change is retried
+    // often, and would otherwise read the whole file each time.
     return stat.mtimeNs !== mtimeNs && !(await this.hasDigest(name, stat, content.sha256));
   }
 

@@ -39,8 +39,9 @@ const PARALLEL = 16;
 
 /**
  * The outcome of another operation. `STOPPED`: it has not committed, and never can. `CLOSED`: its process has ended,
- * and its temporary files have been cleaned up. The path's next writer treats a `CLOSED` operation as not committed,
- * but that outcome is never reported to a client.
+ * and its temporary files have been cleaned up. Those files were the evidence of the outcome, so `CLOSED` is never
+ * reported to a client. A writer that finds its path still owned by a `CLOSED` operation treats it as not committed,
+ * because the cleanup releases the paths of all committed operations.
  */
 export type Resolution = "COMMITTED" | "STOPPED" | "CLOSED";
 
@@ -119,8 +120,8 @@ export class Resolver {
     await fenceStaged(this.volume, operation);
     const stats = await this.volume.stat(fenced);
     if (stats) {
-      // A create commits by link, so its staged name can still be fenced afterwards. Two links show that it has
-      // committed.
+      // A name in `fenced/` normally proves an abort. But a create commits by hard link, which leaves its staged name
+      // in place, so the name can be fenced after the commit. A link count of two reveals that case.
       if (stats.type !== "file" || stats.links < 2) return "STOPPED";
       await succeeded(this.volume.unlink(fenced), ["ENOENT"]);
       return "COMMITTED";
@@ -131,9 +132,9 @@ export class Resolver {
   }
 
   /**
-   * Publishes the entries that a committed operation still has in `committed/`. Each entry can be renamed only once, so
-   * any replica may call this at any time. Throws UnpublishedError if a path cannot be published. With `only`, failures
-   * at other paths are ignored.
+   * An operation with several files commits by renaming its staged directory into `committed/`. This method publishes
+   * the entries that are still in that directory. Each entry can be renamed only once, so any replica may call this at
+   * any time. Throws UnpublishedError if a path cannot be published. With `only`, failures at other paths are ignored.
    */
   async finish(operation: OperationId, only?: FilePath): Promise<void> {
     const left = await this.publishAll(operation);
@@ -153,7 +154,8 @@ export class Resolver {
     const steps = await this.stepsOf(record);
     const goThrough = (some: Iterable<Step>, parallel: number, take: (step: Step) => Promise<void>): Promise<void> =>
       eachOf(some, parallel, (step) => take(step).catch((error: unknown) => failures.set(step.path, error)));
-    // New directories come before what is in them: publishing a file would create them with default permission bits.
+    // Publish new directories before their files. Otherwise publishing a file would create its missing parent with
+    // default permissions.
     const directories = Map.groupBy(steps.filter(makesDirectory), locksOwnerOut);
     await goThrough(directories.get(false) ?? [], 1, (step) => this.publishDirectory(directory, step, isFresh));
     const files = steps.filter((step) => !makesDirectory(step) && !removesDirectory(step));
@@ -208,8 +210,8 @@ export class Resolver {
   }
 
   /**
-   * Makes a delayed publication durable. Call this before its baton is released: a checkpoint may already cover the
-   * record, so a replay would not repeat the publication.
+   * Makes a delayed publication durable. Call this before releasing the path's baton. Crash recovery redoes only
+   * records after the journal's checkpoint, and the checkpoint may have passed this record during the delay.
    */
   async syncPublished(): Promise<void> {
     if (this.volume.kind === "local") await this.volume.syncAll();
@@ -299,9 +301,10 @@ export class Resolver {
   }
 
   /**
-   * Removes a live directory by renaming it to `gone`, below `committed/`. The parent of `gone` disappears when the
-   * operation is finished, so a delayed replica cannot remove a newer directory. Falls back to rmdir if the service may
-   * not rename the directory, or if it is in a lower layer of overlayfs.
+   * Removes a live directory by renaming it to `gone`, below `committed/`. Unlike rmdir, this rename fails once the
+   * operation is finished, because the parent of `gone` no longer exists. So a delayed replica cannot remove a newer
+   * directory at the same path. Falls back to rmdir if the service may not rename the directory, or if it is in a lower
+   * layer of overlayfs.
    */
   private async takeAway(held: Name, gone: Name): Promise<void> {
     try {
@@ -329,12 +332,13 @@ export class Resolver {
       const stats = await this.volume.stat(held);
       if (stats && stats.type !== "directory") await succeeded(this.volume.rename(held, name), ["ENOENT"]);
     }
-    // A directory took the place of the file after the stat, and is not this operation's to delete.
+    // If a directory replaced the file between the stat and the rename, it was moved by mistake. Move it back.
     if ((await this.volume.stat(name))?.type === "directory") await this.putBack(`${operation}.${index}`, gone, path);
     const { volume, journals } = this;
     if ((!isFresh || followsCopy(step)) && !(await deliver({ volume, journals }, operation, step, name)))
       await this.outside.keepDeleted(operation, step, gone);
-    // NFS silly-renames an open file on unlink, which would block the rmdir below. So move the file out first.
+    // If an unlinked file is still open, NFS keeps it under a hidden name in its directory, and the rmdir below would
+    // fail. So move the file out of that directory first.
     const last = this.volume.kind === "network" ? this.volume.control(deletedName(operation, index)) : name;
     if (last !== name) await succeeded(this.volume.rename(name, last), ["ENOENT"]);
     await succeeded(this.volume.unlink(last), ["ENOENT"]);
@@ -360,7 +364,7 @@ export class Resolver {
     const { live } = await this.volume.locateWithParents(path);
     await using held = live;
     if (!isDirectory) {
-      // A link never replaces a file: what is at the path is newer.
+      // Use a link, which unlike a rename fails if the path exists. A file at the path is newer, and must stay.
       if (await succeeded(this.volume.link(source, held), ["ENOENT", "EEXIST"]))
         await succeeded(this.volume.unlink(source), ["ENOENT"]);
       return;

@@ -60,10 +60,11 @@ export async function unlinkLinks(
 
 async function stageUpload(volume: Volume, uploadId: string, leaf: Name): Promise<Handle> {
   const upload = volume.control(uploadName(uploadId));
-  // Only this operation uses the name. If it exists, the link was made and its reply was lost.
+  // Ignore EEXIST. Only this operation uses `leaf`, so the error means that a network file system retransmitted a call
+  // that had already succeeded.
   await succeeded(volume.link(upload, leaf), ["EEXIST"]);
-  // Drop the upload's own name now. Once the operation owns its path, other replicas interpret a second hard link to
-  // the staged file as proof that it has committed.
+  // Unlink the upload's name now, so that the staged file has a link count of one. A create commits by hard-linking its
+  // staged file, so other replicas would mistake a count of two for a commit.
   await volume.unlink(upload);
   return volume.openWrite(leaf);
 }

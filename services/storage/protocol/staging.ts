@@ -53,9 +53,12 @@ export async function fenceStaged(volume: Volume, operation: OperationId): Promi
 export const notStaged = (error: unknown): unknown => (codeOf(error) === "ENOENT" ? new DrainingError(error) : error);
 
 /**
- * Derives the state of one of this replica's operations from its files. If neither the staged nor the fenced name
- * exists, the operation has normally committed. But both names are also removed after this replica is declared dead.
- * That cleanup removes the staging directory first, so the directory is checked last.
+ * Derives the state of one of this replica's operations from its files. A commit renames the staged name to its target,
+ * and an abort renames it into `fenced/`. So if neither name exists, the operation has normally committed.
+ *
+ * The exception is that this replica was declared dead, and another replica has cleaned up its files. That cleanup
+ * removes the staging directory before the fenced names. So if the directory still exists after the other two checks,
+ * the operation has committed. Otherwise its outcome is unknown.
  */
 export async function stagedStateOf(
   volume: Volume,

@@ -12,7 +12,10 @@ export interface Taker {
   readonly hint: Hint;
   /** A lower bound, exclusive, for the baton's new epoch (its fencing token). */
   readonly aboveEpoch?: number;
-  /** Returns the operation id after which a newly created baton file is named. */
+  /**
+   * Returns an operation id of this process. If the path has no baton yet, the id gives the temporary file from which
+   * the baton is created a unique name.
+   */
   maker(): OperationId;
   /** The new owner, given the path's last committed operation. */
   ownerAfter(last: OperationId): OperationId;

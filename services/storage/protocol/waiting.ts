@@ -14,10 +14,11 @@ import type { UnpublishedError } from "./unpublished.js";
 const PARALLEL = 16;
 
 /**
- * Committed operations that cannot be published yet, for example because of an immutable file or a full volume. The
- * baton (ownership record) of each blocked path is put into the state "waiting". The batons then track the pending
- * work, so journal checkpoints, compaction and shutdown need not wait for it. Its files stay in `committed/`, and any
- * replica may publish them (docs/internals/commit-protocol.md).
+ * Committed operations that cannot be published (applied to the user-visible files) yet, for example because of an
+ * immutable file or a full volume. The baton (ownership record) of each blocked path is put into the state "waiting".
+ * That state tells the path's next writer to publish the operation first. So the pending work is recorded on the
+ * volume, and journal checkpoints, compaction and shutdown need not wait for it. The operation's files stay in
+ * `committed/`, and any replica may publish them (docs/internals/commit-protocol.md).
  */
 export class WaitingOperations {
   private readonly resolver: Resolver;

@@ -18,8 +18,8 @@ export class Boots {
   constructor(private readonly volume: Volume) {}
 
   /**
-   * The incarnations of earlier boots. An incarnation that is just starting and has no identity file yet is not
-   * included.
+   * The incarnations of earlier boots that still have files on the volume. An incarnation that is just starting and has
+   * no identity file yet is not included.
    */
   async before(): Promise<Set<IncarnationId>> {
     const names = new Set<string>(await membersOf(this.volume));
@@ -34,8 +34,9 @@ export class Boots {
   async isCurrent(incarnation: IncarnationId): Promise<boolean> {
     const known = this.bootIds.get(incarnation);
     if (known !== undefined) return known === this.volume.bootId;
-    // Look for the journal before reading the identity. In the other order, an incarnation that starts in between would
-    // show a journal but no identity, and would be attributed to an earlier boot.
+    // An incarnation creates its identity file first and its journal second, so check them in the opposite order.
+    // Otherwise an incarnation that starts between the two checks would show a journal but no identity, and would be
+    // attributed to an earlier boot.
     const hasBegun = await this.hasBegun(incarnation);
     const identity = await identityOf(this.volume, incarnation);
     // An incarnation with neither identity nor journal is just starting, so it belongs to this boot.

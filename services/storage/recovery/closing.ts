@@ -6,8 +6,8 @@ import { closedName, namesIn, removeTree, stagingOf } from "../protocol/names.js
 import { isInnerDirectory } from "../protocol/staging.js";
 
 /**
- * Marks an incarnation (one run of a replica process) as closed and removes its temporary files, once all its
- * operations are resolved.
+ * Marks an incarnation (one run of a replica process) as closed and removes its temporary files, once each of its
+ * operations is either applied or aborted.
  */
 export class Closing {
   constructor(

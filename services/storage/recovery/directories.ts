@@ -9,8 +9,9 @@ import { TOP_DIRECTORIES } from "../protocol/names.js";
  * The required directories that are missing below `.safefile/`, as after a copy by a tool that drops empty directories.
  */
 export async function missingDirectories(volume: Volume, format: Format): Promise<string[]> {
-  // Format upgrades replace these two directories. They must not be recreated, since their absence locks older versions
-  // out.
+  // Format upgrades replace these two directories by successors with other names. Older versions fail without the old
+  // names, which keeps them from using an upgraded volume. So on such a volume (`isDue`), report the successor as
+  // missing instead of the old name.
   const successors: Readonly<Record<string, readonly [name: string, isDue: boolean]>> = {
     generations: ["starts", format.features.includes(UPGRADED)],
     incarnations: ["members", formatAllows(format, "members")],
@@ -19,7 +20,8 @@ export async function missingDirectories(volume: Volume, format: Format): Promis
   const missing: string[] = [];
   for (const name of TOP_DIRECTORIES) {
     const [successor, isDue] = successors[name] ?? [];
-    // Check the old name before the new one, so that a concurrent upgrade cannot hide both.
+    // Check the old name first. In the other order, an upgrade that moves the directory between the two checks would
+    // make both names seem missing.
     if ((await isThere(name)) || (successor && (await isThere(successor)))) continue;
     missing.push(successor && isDue ? successor : name);
   }

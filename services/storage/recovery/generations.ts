@@ -37,8 +37,8 @@ export class Generations {
     const { directory, newest, isCurrent } = await this.read();
     const name = this.volume.control(`${directory}/${newest + 1}.${this.volume.bootId}`);
     if (!isCurrent) await succeeded(this.volume.createWith(name, "", true), ["EEXIST"]);
-    // Fsync even if the file existed: its creator may have died before the fsync, and without the file a power cut
-    // could go unnoticed.
+    // Fsync even if the marker existed, because its creator may have died before the fsync. If a power cut lost the
+    // only marker, the next boot could take the volume for a new one and skip the replay.
     await this.volume.syncDirectory(this.volume.control(directory));
   }
 

@@ -20,7 +20,8 @@ export interface Recorded {
     readonly baseRevision?: number;
   }[];
   /**
-   * The record precedes a checkpoint, and is known to have committed. It was read only as evidence about other records.
+   * The record is known to have committed. It lies before its journal's checkpoint, the position at which recovery
+   * starts, and was read only as evidence about other records.
    */
   readonly isResolved?: boolean;
 }
@@ -141,7 +142,8 @@ function leftOutOf(list: Step[], witness: BatonWitness | undefined): OperationId
   for (const step of all.toSorted((left, right) => byEpoch(right, left))) {
     const isWitness = step.operation === NO_OPERATION;
     if (allowed && !allowed.has(step.operation) && !isWitness) out.push(step.operation);
-    // Skip an allowed step: it is an ancestor of all later records, so its own ancestors add no constraint.
+    // The step is in `allowed`, so all later records descend from it. Their older ancestors are then exactly its
+    // ancestors, and intersecting with those would not change `allowed`.
     else if (allowed && !isWitness) continue;
     const ancestors = new Set<OperationId>();
     for (let at = byOperation.get(step.base); at && !ancestors.has(at.operation); at = byOperation.get(at.base))
@@ -158,7 +160,7 @@ function intersection(
   epoch: number,
   byOperation: ReadonlyMap<OperationId, Step>,
 ): Set<OperationId> {
-  // Every allowed operation was found in `byOperation`.
+  // The cast is safe, because `allowed` holds only operations that were found in `byOperation`.
   const isAbove = (operation: OperationId) => (byOperation.get(operation) as Step).epoch > epoch;
   return new Set([...allowed].filter((operation) => isAbove(operation) || ancestors.has(operation)));
 }
@@ -167,7 +169,8 @@ function chainOf(path: FilePath, list: Step[], out: ReadonlySet<OperationId>, kn
   const chain: OperationId[] = [];
   for (const step of list.toSorted(byEpoch)) {
     if (out.has(step.operation)) continue;
-    // The oldest record that was read may be built on one before a checkpoint, which was not read.
+    // Each committed record must build on the previous one. The first must either have no base, or a base in the part
+    // of the journals that was not read.
     const isOn =
       chain.length > 0 ? step.base === chain.at(-1) : step.base === NO_OPERATION || known.isUnread(step.base);
     if (!isOn)

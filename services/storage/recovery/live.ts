@@ -112,7 +112,11 @@ export class Live {
     return sha256 !== undefined && sameBytes(sha256, content.sha256);
   }
 
-  /** Whether the head moved this file here, and another program has only appended to it since. Such a file is kept. */
+  /**
+   * Whether the head is a move, and another program has only appended to the file since. A move keeps the inode, so a
+   * program that has the file open may go on writing, as after a log rotation. Recovery keeps such a file, because
+   * rewriting it would drop the appended data.
+   */
   async hasGrown(path: FilePath, known: PathHistory, { kind, content }: Left): Promise<boolean> {
     if (kind !== "MOVE" || !content || content.link) return false;
     const found = await unless(["ENOENT", "EACCES"], this.volume.find(path)).catch(ignoreNotPlain);

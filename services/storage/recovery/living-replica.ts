@@ -24,14 +24,15 @@ export async function livingReplica(volume: Volume, watchMs: number): Promise<st
   const firstBeats = new Map<IncarnationId, bigint | undefined>();
   for (const id of await membersLeft(volume)) {
     const identity = await identityOf(volume, id);
-    // Watch the heartbeat even if the process is known to run. This volume may be a copy, while the process serves the
-    // original.
+    // Skip only processes that are certainly dead. A running process does not prove that this volume is in use: the
+    // volume may be a copy, while the process serves the original. Only a changing heartbeat proves it.
     if (!identity || !host.isProvenDead(identity)) firstBeats.set(id, (await statMember(volume, id))?.mtimeNs);
   }
   for (const untilMs = performance.now() + watchMs; firstBeats.size > 0 && performance.now() < untilMs; ) {
     await sleep(POLL_MS);
     for (const [id, first] of firstBeats) {
-      // Read the heartbeat file before the stat. Opening it makes a network file system refresh its cached attributes.
+      // `identityOf` opens the heartbeat file, which makes a network file system refresh its cached attributes. So call
+      // it before the stat.
       const identity = await identityOf(volume, id);
       if (((await statMember(volume, id))?.mtimeNs ?? first) === first) continue;
       return identity ? `process ${identity.pid} on ${identity.host}` : `replica ${id}`;

@@ -42,8 +42,9 @@ export class LostBatons {
   }
 
   /**
-   * Recreates the baton of `path` if it is lost. Called when a path without a baton is said to have been changed by
-   * `operation`, which is not its newest packed change. That hint may also be outdated or wrong.
+   * Recreates the baton of `path` if it is lost. Called when the path has no baton, but a cache or the Redis index
+   * names `operation` as its last change, and the packs name another. If `operation` is packed, too, that hint was
+   * merely outdated.
    */
   async check(path: FilePath, operation: OperationId): Promise<void> {
     const { packed } = this.journals;
@@ -71,8 +72,8 @@ export class LostBatons {
   }
 
   /**
-   * The baton is lost if the same record is unpacked both before and after the baton is found missing. That rules out a
-   * concurrent removal by compaction.
+   * Whether the path has lost its baton. Compaction may pack the path's records and remove its baton during this check.
+   * To rule that out, the same record must be unpacked both before and after the baton is found missing.
    */
   private async isLost(path: FilePath): Promise<boolean> {
     if (await this.isHot(path)) return false;
@@ -102,8 +103,9 @@ export class LostBatons {
     if (!newest) return undefined;
     const first = changes.find(({ decider }) => decider === newest.decider) ?? newest;
     const isStopped = (await this.resolver.resolve(newest.decider, path)) === "STOPPED";
-    // Check the journals again for an abort. The cleanup after a dead replica removes the files by which `resolve`
-    // recognizes a stopped operation, but it writes the abort records first.
+    // `resolve` recognizes an aborted operation by its temporary files, which the cleanup after a dead replica may just
+    // have removed. That cleanup first writes an abort record, which hides the operation from `newest`. So read the
+    // journals again, and let the caller retry if the result has changed.
     if ((await this.newest(path))?.operation !== newest.operation) return undefined;
     const packed = await this.journals.packed.headOf(path);
     const own = isStopped ? { operation: first.baseOperation, revision: first.baseRevision } : newest;

@@ -6,9 +6,9 @@ const NAME = /^rebuilt\.([0-7][0-9A-HJKMNP-TV-Z]{25})$/;
 /**
  * The marker file `rebuilt.<ulid>` records when `.safefile` was rebuilt under the volume's old id.
  *
- * Normally, if Redis lists an incarnation (one run of a replica process) that the volume does not know, the Redis keys
- * belong to another copy of the volume. A rebuild forgets earlier incarnations, so those older than the marker are
- * exempt from that check.
+ * The marker prevents a false alarm. If Redis lists an incarnation (one run of a replica process) that the volume does
+ * not know, a replica concludes that another copy of the volume uses the same Redis keys. But a rebuilt volume does not
+ * know its own earlier incarnations either. So that check ignores incarnations that are older than the marker.
  */
 export class RebuildMark {
   constructor(private readonly volume: Volume) {}

@@ -34,9 +34,11 @@ interface PathRedo {
  * (ownership record), so several replicas may run it at once (I7).
  *
  * A redo's operation id ends in `r`. While a redo owns the baton, the baton's `last` (the last committed operation) may
- * be stale. So any operation that finds an unfinished redo must repeat it. The baton's epoch (fencing token) is raised
- * to at least the highest in any record, aborted ones included. A path whose baton names an operation from after the
- * power cut is left alone.
+ * be stale. So an operation that finds such an owner must repeat the redo before it builds on `last`.
+ *
+ * The power cut may also have rolled back the baton's epoch (fencing token). To avoid reusing an epoch, a redo raises
+ * it to at least the highest in any record, aborted ones included. A path that has been changed since the power cut is
+ * already recovered, and is left alone.
  */
 export class Redoer {
   private readonly synced: SharedSync;
@@ -90,7 +92,8 @@ export class Redoer {
       if (await this.isFromAfterPowerCut(seen)) return false;
       const operation = known.head;
       const left = await leftOf();
-      // A capture only records a file that another program wrote, so there is no publication to redo.
+      // `isLive` means that the file needs no rewrite. That includes a head made by a capture, which only backs up
+      // another program's file: the service never wrote that file, so it has no write to redo.
       const isLive =
         !left ||
         left.captured !== undefined ||
@@ -99,7 +102,8 @@ export class Redoer {
       const isBatonRight = isFinished(seen) && seen.last === operation && seen.epoch >= known.epoch;
       if (isLive && isBatonRight) return false;
       if (this.obstacle) throw this.obstacle;
-      // Another replica that redoes this path must be fenced before the baton is moved, or it could publish later.
+      // The baton's owner may be another replica's redo. Fence it by renaming its temporary (staged) file away.
+      // Otherwise it could still rename that file to the live path, over a later change.
       if (!isFinished(seen)) await fenceStaged(this.volume, seen.owner);
       const isDone = isLive
         ? this.take(path, seen, { owner: operation, last: operation, aboveEpoch: known.epoch })
@@ -121,8 +125,8 @@ export class Redoer {
   }
 
   /**
-   * Frees the space of a failed redo's staged files, unless they include an entry that it has moved out of the live
-   * tree.
+   * Removes the staged files of a failed redo. They stay if the redo has already moved a live entry in among them,
+   * because that entry may hold data that exists nowhere else.
    */
   private async discard(operation: OperationId): Promise<void> {
     const staged = stagedName(operation);
@@ -275,9 +279,9 @@ export class Redoer {
   }
 
   /**
-   * Takes the baton. A missing baton is created with the fields of `claim` in one step. Creating it from the compacted
-   * history first would be unsafe: a concurrent recovery could see that baton, and conclude that the later journal
-   * records had not committed.
+   * Takes the baton. If the path has no baton file, the file is created directly in the state `claim`. It must not
+   * first be created from the compacted history, which may lack the newest changes. A concurrent recovery would trust
+   * that baton's `last`, and conclude that the newer journal records had not committed.
    */
   private take(path: FilePath, seen: Baton, claim: Claim): Promise<Baton | undefined> {
     if (!seen.isCold) return this.batons.takeSeen(seen, claim);

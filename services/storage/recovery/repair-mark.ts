@@ -43,7 +43,7 @@ export class RepairMark {
     await this.sync();
   }
 
-  /** Throws UnfinishedRepairError. */
+  /** Throws UnfinishedRepairError if a repair is running or was interrupted. */
   async assertNotBegun(): Promise<void> {
     if (await this.volume.isThere(this.volume.control(BEGUN))) throw new UnfinishedRepairError();
   }

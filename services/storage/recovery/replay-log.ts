@@ -85,9 +85,11 @@ function leftBy(change: PathChange): Left | undefined {
 
 /**
  * Collects the evidence from which `commitHistoryOf` decides which operations are committed. It reads all records after
- * the checkpoints. A record before one journal's checkpoint may still be newer than an unresolved change of the same
- * path in another journal. Such records are read, too. They are found through base pointers and batons (per-path
- * ownership records).
+ * the checkpoints.
+ *
+ * It also needs some records before a checkpoint. Suppose that replica A journals a change and stalls, and replica B
+ * then changes the same path and writes a checkpoint. Only B's record shows whether B built on A's change. Such records
+ * are found by following bases backwards, from later records and from the path's baton (ownership record).
  */
 export class ReplayLog {
   private readonly readings = new Map<IncarnationId, Reading>();
@@ -135,7 +137,8 @@ export class ReplayLog {
 
   /** Throws HistoryError when the journals contradict each other. */
   history(): CommitHistory {
-    // A base that was not read lies before a checkpoint, or is lost.
+    // Tells `commitHistoryOf` which bases may be absent from a path's records without a contradiction. These are
+    // operations that were not read at all, and those whose journal was read only from a checkpoint on.
     const isUnread = (operation: OperationId): boolean =>
       !this.records.has(operation) || (this.readings.get(partsOf(operation).incarnation)?.from?.at.sequence ?? 0) > 0;
     return commitHistoryOf([...this.records.values()], this.aborted, { witnesses: this.witnesses, isUnread });
@@ -152,7 +155,7 @@ export class ReplayLog {
     return this.steps.get(path)?.get(operation)?.wave;
   }
 
-  /** What `operation` left at `path`; undefined where its record has to be read for that. */
+  /** The cached state that `operation` left at `path`. If undefined, the caller must read the operation's record. */
   leftAt(path: FilePath, operation: OperationId): Left | undefined {
     const newest = this.newest.get(path);
     return newest?.operation === operation ? newest.left : undefined;
@@ -185,9 +188,10 @@ export class ReplayLog {
   }
 
   /**
-   * Whether to ignore a record that follows its journal's final checkpoint, because it continues an aborted group
-   * commit. A slow replica can write such a record after it was declared dead. The record's base is an earlier member
-   * of the group, which compaction may already have dropped.
+   * Whether to ignore a record that follows its journal's final checkpoint. A slow replica can write such a record
+   * after other replicas have declared it dead and aborted its work. The record is ignored if it continues a group
+   * commit whose earlier members precede that checkpoint. Its base is then either a member of the same group, or
+   * missing because compaction has dropped it as aborted.
    */
   private async isCutOff({ leader, changes: [change] }: OperationRecord): Promise<boolean> {
     if (!leader || !change || change.baseOperation === NO_OPERATION || this.records.has(change.baseOperation))
@@ -219,7 +223,10 @@ export class ReplayLog {
     return steps;
   }
 
-  /** Reads only new aborts. New operations can be ignored, since they ran after their paths were redone. */
+  /**
+   * Reads the aborts that were appended since `readJournal`. New operation records are ignored: a replica changes a
+   * path only after it has recovered that path, so they need no replay.
+   */
   private async readAborts(incarnation: IncarnationId): Promise<void> {
     const reading = this.readings.get(incarnation);
     if (reading?.from?.isFinal) return;
@@ -235,8 +242,9 @@ export class ReplayLog {
    */
   private async readBaton(path: FilePath, read: Map<OperationId, Change>): Promise<void> {
     const lowest = [...read.values()].reduce((least, { epoch }) => Math.min(least, epoch), Infinity);
-    // `removed` is the newest revision that retention has deleted. Do not follow base pointers to it or below. All
-    // committed revisions up to it have left the journals, so a journal record in that range did not commit (H11).
+    // `removed` is the newest revision that retention has deleted. Do not follow bases to it or below, because its
+    // missing record would look like damage. Nothing there needs a replay: retention deletes a revision only after it
+    // and all earlier ones are packed (H11).
     const removed = (await this.journals.packed.gapsOf(path, "known")).at(-1)?.last ?? -1;
     const [, ...others] = [...read.values()].sort(byEpoch);
     for (const { baseOperation, epoch } of others.filter(({ baseRevision }) => baseRevision > removed))
@@ -311,8 +319,8 @@ export class ReplayLog {
  * What a baton proves: among the operations below the returned epoch, `last` is the newest committed one. A finished
  * (released) baton proves this for its own epoch, too.
  *
- * A baton that an unfinished recovery step (a redo) owns proves nothing, since its epoch is new while its `last` is
- * stale. Neither does a missing baton file (`isCold`), because the power cut may have lost it.
+ * Returns undefined in two cases. If a replay is still restoring the path (`isRedo`), it has raised the epoch but may
+ * not have corrected `last` yet. If the path has no baton file (`isCold`), the power cut may have lost the file.
  */
 function witnessOf(baton: Baton): BatonWitness | undefined {
   const { epoch, owner, last } = baton;

@@ -49,8 +49,8 @@ interface ReplayProgress {
   /** Operations found not to have committed, which still need an abort record. */
   readonly notAborted: OperationId[];
   /**
-   * Paths that remain to be checked or redone. A retry touches only these, so other programs' changes to the rest
-   * survive.
+   * The paths that remain to be checked or redone. A further attempt handles only these. Other programs may have
+   * changed the finished paths meanwhile, and a second redo would overwrite those changes.
    */
   readonly open: Set<FilePath>;
   readonly refused: FilePath[];
@@ -151,8 +151,10 @@ export class Replay {
     const { paths, leftOut } = this.history;
     const open = new Set(paths.keys());
     const kept = new Set<OperationId>();
-    // Some committed operations were already waiting for the file system to allow their publication. If a checkpoint
-    // covers such an operation, its files and batons are durable. So keep them, and do not redo its paths.
+    // Before the power cut, the file system may have refused to apply a committed operation, for example to an
+    // immutable file. Such an operation keeps its new files in `committed/`, and its batons are in the state "waiting".
+    // If its record precedes a checkpoint, all that is durable. So keep its files for a later retry, and do not redo
+    // its paths.
     for await (const [operation, batons] of this.parts.waiting.all()) {
       if (log.isUnresolved(operation)) continue;
       kept.add(operation);
@@ -187,9 +189,9 @@ export class Replay {
     await this.redoAll(progress, parallel);
     if (this.redoer.obstacle) throw this.redoer.obstacle;
     await this.parts.checkpoints.syncNames();
-    // Write a final checkpoint for each old journal. It keeps the full list of other incarnations' operations that the
-    // journal aborted. The list is still needed if the power fails again before those incarnations have their own final
-    // checkpoints.
+    // Write a final checkpoint for each old journal, so that later replays skip it. A journal may hold aborts of other
+    // incarnations' operations, and the checkpoint lists all of those. If the power fails again during this loop, the
+    // next replay may still read the aborted operations, and must know that they were aborted.
     for (const incarnation of before) {
       const final = log.finalOf(incarnation);
       if (final) await this.parts.checkpoints.write(incarnation, final);
@@ -214,8 +216,9 @@ export class Replay {
   }
 
   /**
-   * Stops or publishes the large transactions of earlier boots. They have no journal records: their staged data is
-   * durable before they commit.
+   * Aborts or completes the large transactions (changes of whole trees) of earlier boots. They commit through the
+   * manifest and have no journal records, so the redos do not cover them. Their new files were made durable before the
+   * commit, and only need to be moved into place.
    */
   private async endClaims({ refused }: ReplayProgress): Promise<void> {
     const isOver = async (operation: OperationId) => !(await this.boots.isCurrent(partsOf(operation).incarnation));
@@ -255,7 +258,8 @@ export class Replay {
     };
     const redo = (path: FilePath) => redoOrPutOff(path).catch((error: unknown) => this.meet(error));
     const known = (path: FilePath) => history.paths.get(path) as PathHistory;
-    // If the target of a move could not be written, defer the deletion of its source (I2).
+    // Defer a deletion if the same operation has a file that could not be written. The operation may be a move, and the
+    // file would then exist at neither path (I2).
     const remove = async (path: FilePath): Promise<void> => {
       if (!unwritten.has(known(path).head)) return await redo(path);
       await this.redoer.putOff(path, known(path));
@@ -271,7 +275,7 @@ export class Replay {
       await eachOf(bySize, parallel, redo);
       for (const path of refused.slice(before)) unwritten.add(known(path).head);
       await eachOf(gone, parallel, (path) => remove(path).catch((error: unknown) => this.meet(error)));
-      // The deepest first.
+      // Remove the deepest directories first, so that each parent is empty when its turn comes.
       await eachOf(removed.sort().reverse(), 1, redo);
     }
   }
@@ -283,8 +287,9 @@ export class Replay {
   }
 
   /**
-   * The history of a path; undefined if it has none. It is cached during a replay. Repeating a dead replica's
-   * unfinished redo later may require reading the whole journals, because checkpoints cover the records by then.
+   * The committed operations of a path; undefined if it has none. During a replay, the records after the checkpoints
+   * suffice. But an unfinished redo may be repeated much later, when the checkpoints have passed the path's records. So
+   * the search falls back to the whole journals, and then to the packs.
    */
   private async historyOf(path: FilePath): Promise<PathHistory | undefined> {
     this.history ??= (await this.readLog("unresolved")).history();
@@ -295,8 +300,8 @@ export class Replay {
   }
 
   /**
-   * The history of a path whose records have all been compacted into packs. Compaction takes only records that are
-   * reachable from the baton, so the baton's last operation is the head.
+   * The history of a path whose records have all been compacted into packs. The baton's `last` cannot be stale here:
+   * compaction packs only that operation and its ancestors, so a newer record would still be in a journal.
    */
   private async packedHistoryOf(path: FilePath): Promise<PathHistory | undefined> {
     const baton = await this.parts.batons.probe(path);
@@ -317,7 +322,7 @@ export class Replay {
 
   /**
    * Makes the live file and baton of `path` match its newest committed revision. True if the live file had to change.
-   * Also repeats another replica's unfinished redo, whose baton may have a stale `last`.
+   * Writers also call this after the replay, when the path's baton shows that a redo was begun and not finished.
    */
   async redo(path: FilePath): Promise<boolean> {
     const known = await this.historyOf(path);
@@ -333,7 +338,8 @@ export class Replay {
           await remedyOf(this.parts.volume, path, error),
         );
       if (!(error instanceof ContentCorruptError) && !isDamage(error)) throw error;
-      // The content of the head is lost. What lies at the path stays, and counts as an external change (I18).
+      // The head's stored content is damaged, so the file cannot be rewritten. Report that, and repair only the baton.
+      // The file at the path stays, and is later treated as written by another program (I18).
       const revision = (await this.parts.heads.headAt(path, known.head).catch(ignoreDamage))?.change.revision ?? 0;
       this.parts.journals.onDamage(
         new RevisionCorruptError({ path, revision, where: (error as Error).message }, error),

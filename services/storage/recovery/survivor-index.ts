@@ -14,8 +14,8 @@ export interface SurvivorIndex {
   /** The sequence number up to which the incarnation's journal is indexed. */
   watermark(incarnation: IncarnationId): Promise<number>;
   /**
-   * Raises the watermark to `sequence`. Does nothing if `connection` is outdated, since Redis may have lost the
-   * entries.
+   * Records that the journal is indexed up to `sequence`. `connection` is the value from before the caller began to
+   * index. If Redis has reconnected since, the new entries may be lost, so the call does nothing.
    */
   account(incarnation: IncarnationId, sequence: number, connection: number): Promise<void>;
 }

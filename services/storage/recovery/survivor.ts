@@ -36,8 +36,9 @@ const POLLS_MIN = 3;
  * changed for `deadMs` of the observer's monotonic clock. Time in which the observer could not write to the volume does
  * not count, since the others could not either.
  *
- * Safety does not depend on this detector, because recovery first fences every staged operation. A replica that is
- * wrongly declared dead loses its in-flight work, never data: it finds its files gone, and exits.
+ * Safety does not depend on this detector, because recovery first renames the temporary files of the incarnation's
+ * operations away, after which they cannot commit. A replica that is wrongly declared dead loses its in-flight work,
+ * never data: it finds its files gone, and exits.
  */
 export class Survivor {
   private readonly watched = new Map<IncarnationId, Watched>();
@@ -70,8 +71,8 @@ export class Survivor {
     for (const incarnation of await this.others()) {
       try {
         if (!(await this.isDead(incarnation, heardMs))) continue;
-        // May use reserved space on a full volume: the tail of the journal cannot be compacted until the incarnation is
-        // closed.
+        // On a full volume, this may use the space that is reserved for work that frees space. It qualifies because
+        // compaction cannot remove the rest of the dead incarnation's journal until the incarnation is closed.
         await orFromReserve(() => this.end(incarnation));
         this.watched.delete(incarnation);
         ended.push(incarnation);
@@ -155,7 +156,8 @@ export class Survivor {
    */
   private async emptyStaging(staging: string): Promise<void> {
     for (let attempt = 0; attempt < REMOVE_ATTEMPTS_MAX; attempt++) {
-      // Sorted, so that the subdirectory that `Incarnation.beat` checks is removed first.
+      // Sort the names, so that the subdirectory `0` is removed first. `Incarnation.beat` checks that subdirectory, so
+      // a replica that was wrongly declared dead notices as early as possible.
       for (const name of (await this.volume.list(this.volume.control(staging)))?.sort() ?? [])
         if (isOperationId(name)) await this.resolver.fence(name);
         else if (isInnerDirectory(name)) await this.emptyStaging(`${staging}/${name}`);
@@ -183,7 +185,8 @@ export class Survivor {
     const { connection } = this.index;
     const indexed = await this.index.watermark(incarnation).catch(() => 0);
     const last = await this.checkpoints.read(incarnation);
-    // Records before the checkpoint are resolved, but may still have to be indexed.
+    // Start at the last checkpoint only if Redis has indexed the journal that far. Otherwise read the earlier records,
+    // too: they need no recovery, but must still be indexed.
     const from = last && last.at.sequence <= indexed ? last : undefined;
     const foreignAborts = new Set(last?.foreignAborts);
     let at = last?.at ?? JOURNAL_START;
@@ -206,8 +209,9 @@ export class Survivor {
           paths.set(path, { recorded: scanned.record.operation, isOpen: scanned.sequence > indexed });
       }
     }
-    // Group the records by leader. The process may have died while writing a group commit, so followers may need aborts
-    // although their leader has no record.
+    // In a group commit only the leader has a temporary file, so only leaders appear in `fenced/`. Group the records by
+    // leader, to abort all members with it. The leader's record is written last, and may be missing while the others
+    // exist.
     const decided = Map.groupBy(journaled.keys(), (operation) => journaled.get(operation));
     for (const operation of await this.fencedOf(incarnation)) {
       const followers = decided.get(operation)?.filter((each) => each !== operation);

@@ -49,7 +49,8 @@ export class UnfinishedReplayError extends Error {
 
 /** The errno by which a volume says that it is full or read-only; undefined for any other error. */
 export function refusalIn(error: unknown): string | undefined {
-  // Unwrap a client error: a replica that could not register on the volume at startup reports the errno as its cause.
+  // Look inside a client error, too. If a full or read-only volume kept the replica from registering at startup,
+  // `Incarnation` throws a client error whose `cause` has the errno.
   const code = codeOf(error instanceof SafeOperationError ? error.cause : error);
   return isRefusal(code) ? code : undefined;
 }

@@ -25,13 +25,14 @@ export class ContentRules {
     private readonly checkers: Checkers,
   ) {}
 
-  /** Undefined for a replica without rules. Throws NamedFileError. */
+  /** Loads the rules. Undefined if no `contentRulesFile` is configured. Throws NamedFileError. */
   static async open(settings: ContentSettings, files: NamedFiles): Promise<ContentRules | undefined> {
     const { contentRulesFile, parseBytesMax } = settings;
     if (contentRulesFile === undefined) return undefined;
     const rules = await files.open(SETTING, async (read) => {
-      // Compile the schemas in a separate parser process, not in the pool. All configuration files are reloaded
-      // together, so waiting behind content checks would also delay new certificates.
+      // Compile the schemas in a dedicated process, instead of waiting for the pool that checks file contents. This
+      // callback runs whenever the configuration files are reloaded, and they are reloaded together. So a wait here
+      // would also delay new TLS certificates.
       using parser = new ParserProcess(settings);
       return await readContentRules(contentRulesFile, read, parser);
     });
@@ -39,7 +40,11 @@ export class ContentRules {
     return new ContentRules(rules, { parsers, parseBytesMax, results: new LRUCache(entriesAtMost(RESULTS_MAX)) });
   }
 
-  /** Undefined when no rule applies to `path`. */
+  /**
+   * The rules that apply to `path`; undefined if there are none. A deployment stores its files in a release directory,
+   * and makes them visible through a symlink at the deployed path. So a file in a release directory also gets the rules
+   * of the path under which it will be visible (`shownOf`).
+   */
   at(path: string): PathRules | undefined {
     const shown = shownOf(path);
     const also = shown?.from === "releases" ? undefined : shown?.path;

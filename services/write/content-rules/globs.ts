@@ -70,9 +70,9 @@ export class Globs {
   }
 
   /**
-   * True only if each relative path that is selected below `directory` is also selected below `other`. If `other` is
-   * unknown, the include globs are compared with the volume's root instead. That succeeds for globs that match at any
-   * depth.
+   * True only if each relative path that is selected below `directory` is also selected below `other`. Callers use this
+   * for a symlink at `directory` that leads to `other`. If the destination is unknown, the volume's root stands in for
+   * `other`, so that globs which match in every directory pass.
    */
   holdAlsoIn(directory: string, other?: string): boolean {
     return (

@@ -64,7 +64,10 @@ export class ParserProcess implements Disposable {
     });
   }
 
-  /** Undefined when the process ends for a reason that is not known. */
+  /**
+   * Sends the job to the child process once. Undefined if the process ends without an answer, for a reason other than
+   * the time or memory limit.
+   */
   private async attempt(job: ParseJob): Promise<ParseResult | undefined> {
     const child = this.child?.connected ? this.child : this.start();
     const { promise, resolve } = Promise.withResolvers<ParseResult | undefined>();

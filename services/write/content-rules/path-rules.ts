@@ -14,7 +14,7 @@ export interface ContentToCheck {
    * Whether `read` is certain to yield the bytes that have `sha256`. Only then are results cached under that digest.
    */
   readonly isStable: boolean;
-  /** May be called more than once. */
+  /** Streams the content from its start. May be called more than once. */
   read(): AsyncIterable<Uint8Array>;
 }
 

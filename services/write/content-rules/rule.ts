@@ -27,7 +27,7 @@ export interface Rule {
   readonly schema?: Schema | undefined;
   readonly digestRequired: boolean;
   readonly linksAllowed?: boolean | undefined;
-  /** In lower-case hex. */
+  /** The SHA-256 digests that a file may have, in lower-case hex. */
   readonly sha256?: readonly string[] | undefined;
 }
 

@@ -50,8 +50,8 @@ export interface BackupLimits {
   /** On a network volume, how long to wait for a stale client cache to show the newest committed revision. */
   readonly baseSettleMs: number;
   /**
-   * How many changes of a path the index may lag behind. Beyond that, new changes of the path fail until the index
-   * catches up.
+   * The most changes of one path that may be missing from the Redis index. Each new change must read all of those
+   * records. So beyond this limit, new changes of the path fail until the index catches up.
    */
   readonly notIndexedMax: number;
 }
@@ -110,7 +110,8 @@ export class Backup {
     await eachOf([...intents, ...checks], PARALLEL, async ({ path }) => {
       const head = await this.heads.lastOf(path, locked.attempt.batonOf(path).last, true);
       heads.set(path, head && alone(head));
-      // Index each record only for this path. Its other paths may have earlier changes that must be indexed first.
+      // Collect the records that the index lacks, so that the commit can send them to Redis. Reduce each to this path.
+      // The index needs each path's changes in order, and may lack earlier changes of the record's other paths.
       for (const record of await this.chainNotIndexed(path, head, plan, known))
         notIndexed.set(`${record.operation} ${path}`, onlyPath(record, path));
       await locked.group?.keep((follower) => this.isNew(follower, path, head));
@@ -124,8 +125,8 @@ export class Backup {
   }
 
   /**
-   * Whether the request id of a group commit's follower is unused. A retried request leaves the group, and gets its
-   * original outcome separately (I5).
+   * Whether `follower`, a queued change that would commit together with this operation, has an unused request id. If
+   * not, it is a retry. It then leaves the group, and gets its original outcome separately (I5).
    */
   private async isNew(follower: GroupFollower, path: FilePath, head: Head | undefined): Promise<boolean> {
     const known = await follower.known;
@@ -169,8 +170,9 @@ export class Backup {
         if (earlier !== "expired") throw new EarlierOutcome(earlier ?? at.record);
       }
       if (chain.push(withoutBytes(at.record)) > this.limits.notIndexedMax) {
-        // The walk should have ended at `indexed`. If that operation's record is lost, the walk has skipped it. The
-        // index is then not lagging, so there is nothing to add.
+        // The walk back through the path's records has not met `indexed`, the last operation that the index knows.
+        // Normally the index is then too far behind. But if the record of `indexed` is lost, the walk may have passed
+        // it unnoticed, so do not fail the change.
         if (indexed !== NO_OPERATION && !(await this.journals.find(indexed, path).catch(ignoreDamage))) return [];
         throw new IndexUnavailableError();
       }
@@ -216,14 +218,16 @@ export class Backup {
       const base = await this.baseAt(intent, part, live, seen, head, locked, prepared);
       return isOnly ? base : { ...base, live: undefined };
     } finally {
-      // A transaction may have too many files to keep them open. Publishing locates them again.
+      // With several paths, close each parent directory now, to avoid running out of file descriptors. The commit opens
+      // them again.
       if (!isOnly) await live?.[Symbol.asyncDispose]();
     }
   }
 
   /**
-   * Before a create, evicts a name that exists only in this host's stale cache, so that the create is not refused. True
-   * if there was one.
+   * On GlusterFS (`keepsOldNames`), this host's cache may still show a file that another host has renamed away. A
+   * create would then fail with "already exists". This evicts such a name from the cache, and returns whether there was
+   * one.
    */
   private async dropsOldName(intent: Intent, probe: PreparedPath["probe"]): Promise<boolean> {
     const { volume } = this;
@@ -280,12 +284,14 @@ export class Backup {
       await this.volume.dryRun(path, directionOf(intent), dryRunOptionsOf(intent, locked.plan.operation));
     let external: ExternalChange | undefined;
     let content: Content | undefined = head?.change.content;
-    // Where the store has lost the bytes of the head, those of the live file are kept like an external change (I18).
+    // The live file needs no backup if it matches the head and the store still has the head's bytes. If the store has
+    // lost them, save the live file as if it were an external change (I18).
     const isStored = seen.isHead && (!content || (await this.store.holds(content).catch(ignoreDamage)) === true);
     const revision = (head?.change.revision ?? 0) + (isStored ? 0 : 1);
     if (!isStored) {
-      // Dissolve a group commit, so that its members run alone. The saved object would be named after the leader but
-      // belong to the first follower's record, and compaction requires the two to match (H10).
+      // A group commit cannot save an external change, so dissolve the group, and let its members run alone. The backup
+      // object would be named after this operation, the group's last member, but be referenced by the first member's
+      // record. Compaction requires that a record references only objects of its own operation (H10).
       if (locked.group) throw new NotGroupedError();
       const { id, intents } = locked.plan.operation;
       const options = {
@@ -330,8 +336,9 @@ export class Backup {
   }
 
   /**
-   * Compares the live file with the head. A difference may come from a competing operation, but that would have fenced
-   * this operation first. So if this operation is not fenced, the difference is an external change.
+   * Compares the live file with the head. Another operation of the service can change the path only after it has fenced
+   * this one, by renaming its temporary (staged) file away. So if the live file differs and the staged file still
+   * exists, the difference is an external change.
    *
    * A network volume's cache may still show the revision before the head. The comparison is then repeated for up to
    * `baseSettleMs`.

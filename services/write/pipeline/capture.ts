@@ -71,7 +71,8 @@ async function adopt(
       throw new VolumeFullError(undefined, what, {}, "stop that program or free some space, then try again");
     }
     // If the metadata changed during hashing, omit setuid bits and capabilities from the backup. The kernel clears them
-    // on a write, so the bytes may have changed although size and mtime are the same.
+    // on a write, so the change may reveal a write that preserved size and mtime. A restore must not give the old
+    // privileges to those new bytes.
     const isSame = sameMetadata(metadata, metadataOf(after, await volume.extended(live)));
     const attributes = isSame ? metadata : withoutPrivileges(metadata);
     return { content: { sha256, sizeBytes, ...attributes, body: { object } }, mtimeNs };

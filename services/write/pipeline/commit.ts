@@ -53,8 +53,9 @@ export class Commit {
 
     const announcement = this.announcer.begin([...base.notIndexed, ...followers, record]);
     locked.announcement = announcement;
-    // Under a client lock, always release the baton at once. Otherwise the BreakLock call would find it still held, and
-    // report this operation as unfinished.
+    // Decide whether to defer the baton's release (see `keepsBaton`). Never defer it for a change under a client's
+    // lock. If that lock were broken, the BreakLock call would find the baton held, and report this operation as still
+    // in progress.
     const keepsBaton = operation.underLock === undefined && this.keepsBaton(locked, base, record);
     this.journaling += 1;
     try {
@@ -94,8 +95,9 @@ export class Commit {
   }
 
   /**
-   * Caches the stat of the published file, unless another program has already changed it: that change must still be
-   * detected.
+   * Caches the published file's stat, so that the next operation can recognize the file as unchanged without reading
+   * it. If the size or mtime is not what was written, another program has already modified the file. Caching that stat
+   * would hide the modification.
    */
   private remember({ base, content, mtimeNs }: StagedFile, operation: OperationId, published?: Stat): void {
     if (published?.mtimeNs === mtimeNs && published.sizeBytes === content.sizeBytes)
@@ -172,7 +174,11 @@ export class Commit {
   }
 }
 
-/** The receipt's warnings about lost owners, dropped attributes and widened modes. Usually empty. */
+/**
+ * The warnings for the response, usually none. `unowned` lists paths that could not get their intended owner, and
+ * `stripped` those that lost other attributes. `modesWidened` counts files that got more permissions than the files
+ * that they replaced.
+ */
 function caveatsOf({ paths }: Base, { files, directories }: Verified): Partial<Receipt> {
   const pathsThat = (flag: "isUnowned" | "isStripped") =>
     paths.flatMap(({ intent }, part) => ((files[part] ?? directories[part])?.[flag] ? intent.path : []));

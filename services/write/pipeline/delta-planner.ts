@@ -11,8 +11,9 @@ import type { PathBase } from "./base.js";
 import type { ResolvedSource } from "./resolved-source.js";
 
 /**
- * A chain may have one delta per this many bytes of content, within `LINKS_MIN` and `LINKS_MAX`. Following one delta
- * costs a busy replica about as much as reading that many bytes.
+ * Limits the number of deltas in a chain to the content's size divided by `LINK_BYTES`, clamped between `LINKS_MIN` and
+ * `LINKS_MAX`. Following one delta takes about as long as reading `LINK_BYTES`. So resolving a chain costs roughly as
+ * much as reading the content.
  */
 const LINK_BYTES = 1024;
 const LINKS_MIN = 64;
@@ -28,15 +29,16 @@ const RUN_BYTES = 12;
 export interface DeltaPlan {
   readonly delta: Delta;
   /**
-   * The literal bytes for the journal record. Undefined if a full copy is stored for now, and only compaction applies
-   * the delta.
+   * The delta's literal bytes, which go into the journal record. If undefined, the caller stores a full copy of the
+   * content, and compaction may later replace that copy by the delta.
    */
   readonly own: Uint8Array | undefined;
 }
 
 /**
- * Decides whether a new content is stored as a delta. A delta in the journal may reference only the revision that it
- * replaces or moves: retention keeps that revision until the record is packed (H11), and it is already durable (I4).
+ * Decides whether a new content is stored as a delta. A delta is readable only while its base exists. So the full copy
+ * is omitted only if the base is the revision that the change replaces or moves. That revision is already durable (I4),
+ * and retention keeps it until the new record is packed (H11).
  */
 export class DeltaPlanner {
   constructor(

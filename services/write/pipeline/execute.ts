@@ -47,7 +47,8 @@ interface Written {
   readonly held: Uint8Array | undefined;
   readonly prefixes?: StagedFile["prefixes"];
   /**
-   * Set if the source was read without damage. A revision that it came from is then verified, and can be a delta base.
+   * Set if the source was read without a checksum error. Only then may the new content be stored as a delta against the
+   * source.
    */
   readonly from?: Pick<ResolvedSource, "known">;
 }
@@ -95,8 +96,9 @@ export class Execute {
   }
 
   /**
-   * Applies the content rules to each follower of a group commit, and drops those that fail. Returns `base` with the
-   * combined intent of the rest.
+   * In a group commit, this operation also carries out queued changes of the same path, its followers. This checks each
+   * follower's resulting content against the configured content rules, and drops the followers that fail. Returns
+   * `base` with the combined change of the remaining members.
    */
   private async admit(group: Group, base: PathBase): Promise<PathBase> {
     const { contents, store } = this;
@@ -116,7 +118,7 @@ export class Execute {
     return { ...base, intent: group.intent };
   }
 
-  /** The rights of a directory that is removed. The record keeps them for a restore. */
+  /** The mode, owner and ACLs of a directory that is being removed. The record stores them for a later restore. */
   private async removed({ path, mode = 0 }: Intent): Promise<NewDirectory | undefined> {
     const rights = await this.volume.rights(path);
     return rights && { mode, rights };
@@ -130,13 +132,16 @@ export class Execute {
     const { mode, rights } = await this.rights.ofDirectory({ ...intent, ...kept });
     const name = this.volume.control(`${attempt.stagedAt}/${directoryLeaf(part)}`);
     const owner = intent.owner ?? rights.owner;
-    // An existing directory keeps its group, even one that the service could not assign.
+    // The rights are first set on a staged directory, to learn which of them the service may set. An existing directory
+    // is then changed in place. If it already has the wanted group, record that group even if it could not be set on
+    // the staged directory.
     const hasGroup = before?.rights.owner.gid === owner.gid;
     const isGroupBound = !hasGroup && (intent.rights ?? intent.like) !== undefined;
     const got = await this.rights.setOnStaged(name, mode, { ...rights, owner }, isGroupBound);
     const given = hasGroup ? { ...got.rights, owner: { ...got.rights.owner, gid: owner.gid } } : got.rights;
     const made = { mode: got.mode, before, isUnowned: isUnowned(owner, given.owner) };
-    // An existing directory keeps the system attributes that the service may not set.
+    // Likewise, record the wanted system xattrs for an existing directory. It does not lose those that could not be set
+    // on the staged directory.
     if (before) return { ...made, rights: { ...given, systemXattrs: rights.systemXattrs } };
     return { ...made, rights: given, isStripped: lacksAttributes(given, rights) };
   }
@@ -174,8 +179,8 @@ export class Execute {
     } else if (written.body && "object" in written.body) {
       const object = await this.store.share(id, String(part), written.body);
       if (object) locked.attempt.objects.push(object);
-      // Reuse the source's block checksums only in a record with few paths. With more paths, compute coarser ones that
-      // fit into the record.
+      // The paths of a record share a fixed amount of space for block checksums. With one or two paths, the source's
+      // checksums fit and are reused. With more paths, compute new ones, over larger blocks if necessary.
       const sums = bases.length <= 2 && written.body.sums;
       const body = object && {
         object,
@@ -190,15 +195,17 @@ export class Execute {
     const { mode } = rights;
     const wanted = { ...rights, mtimeNs, isNow: intent.mtimeNs === undefined };
     const filled = held && (await prefill.fill(held, wanted));
-    // The store opens the staged file by name to copy it, so a mode without read permission for the owner is applied
-    // afterwards.
+    // `keep` reopens the staged file to copy it into the store, which needs read permission. If the wanted mode denies
+    // that to the owner (`isShut`), add the permission for now, and set the exact mode after the copy.
     const isShut = !written.body && !(mode & OWNER_READS);
     if (!held) await handle.setAttributes(isShut ? { ...wanted, mode: mode | OWNER_READS } : wanted);
-    // The staged file needs an fsync (I1), unless recovery can rewrite it from inline bytes in the journal. Only local
-    // volumes have such a recovery. On a network volume, a small file's fsync overlaps with the journal write.
+    // Make the staged file durable (I1). If `body` is unset, `keep` does that below. Inline bytes need no fsync on a
+    // local volume, because crash recovery rewrites the file from the journal. Network volumes have no such recovery,
+    // so there the fsync starts now and runs during the journal write.
     if (written.body && !("inline" in written.body)) await handle.sync();
     else if (written.body && this.volume.kind === "network") handle.beginSync();
-    // Write the data back now. The commit would otherwise wait for it on the I/O thread, and block other operations.
+    // The commit writes the file's dirty pages to the disk before its rename, on a thread that all operations share.
+    // Write them now, so that the commit does not block that thread.
     else if (written.body && !held) await handle.writeBack();
     const { body: kept, inspected: readBack } = written.body
       ? { body: written.body, inspected: filled }
@@ -264,8 +271,8 @@ export class Execute {
     if (stored?.link) return { target: stored.link, source: stored };
     const held =
       stored && stored.sizeBytes <= Math.min(inlineBytesMax, this.limits.uploadBytesMax) && prefill.holding(stored);
-    // The prefill already holds this revision. Skipping `writeChunks` is safe, since `verify` applies the content
-    // rules.
+    // The staged file was already prefilled with this revision, so skip `writeChunks`. That also skips its check of the
+    // content rules' size limit, which the stage `verify` repeats.
     if (held)
       return { sha256: stored.sha256, sizeBytes: held.length, body: { inline: held }, attributes: stored, held };
     const given = await resolveSource(source, base, bases, this.store);

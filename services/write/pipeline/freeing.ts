@@ -12,8 +12,9 @@ export const isFreeing = ({ intents, large }: Pick<Submission, "intents" | "larg
     : intents.length > 0 && intents.every(isRemoval);
 
 /**
- * Wraps `submit` so that deletes may use the reserved space of a full volume, and other changes may not (I20). Deletes
- * write metadata, too, and can exhaust the reserve. `compact` is then called to reclaim that space.
+ * Wraps `submit` so that only deletes may use the reserve, the space that is set aside to keep a full volume usable
+ * (I20). A delete needs space for its journal record, so many deletes can use up the reserve. In that case `compact` is
+ * called to free space, and the delete is retried once.
  */
 export function withReserve(reserve: Reserve, submit: Submit, compact: () => Promise<void>): Submit {
   const compacting = new SingleFlight();

@@ -65,8 +65,8 @@ function appended(
 ): Content["body"] {
   const own = payloadOf(member);
   if ("inline" in body) return { inline: body.inline.subarray(0, baseBytes + own.length) };
-  // The content is too large to be inline, and has no delta base. Each revision would need a full copy, so dissolve the
-  // group and let its members run alone.
+  // The content is too large to be stored inside the record, and cannot be stored as a delta. Each member would then
+  // need its own full copy, but the group has made only one. So dissolve the group, and let its members run alone.
   if (!deltaBase) throw new NotGroupedError();
   const runs: Run<"own">[] = baseRange(0, baseBytes);
   addRun(runs, { source: "own", offset: 0, length: own.length });

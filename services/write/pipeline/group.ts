@@ -56,13 +56,14 @@ export class GroupFollower {
  * holds the last write, or the old content plus all appends. So appends to a large file share one copy and one hashing
  * pass.
  *
- * Invariant: the rename of the leader's staged file commits all members, and fencing it stops all. No member is
- * acknowledged before the publication. A group never rejects a change: one that cannot take part is retried alone, and
- * gets its own result there. docs/internals/groups.md covers torn records.
+ * Invariant: the rename of the leader's staged file commits all members, and a competitor that aborts the leader aborts
+ * them all. No member is acknowledged before that rename. A group never rejects a change: one that cannot take part is
+ * retried alone, and gets its own result there. docs/internals/groups.md covers a crash that leaves only some of the
+ * group's journal records.
  */
 export class Group {
   constructor(
-    /** In the order of their revisions. */
+    /** The other members of the group, in the order of their revisions. */
     public followers: readonly GroupFollower[],
     readonly leader: Operation,
   ) {}
@@ -118,8 +119,9 @@ export class Group {
         isUnknown ? new OutcomeUnknownError({ path, operationId, requestId }, error) : new NotGroupedError(),
       );
     }
-    // The leader keeps an unknown outcome, an internal error or the result of its earlier attempt. Any other error may
-    // have been caused by the followers' bytes, so the leader is retried alone.
+    // Three errors are passed on to the leader's caller: an unknown outcome, an internal error, and EarlierOutcome,
+    // which answers a retried request. Any other error, such as an exceeded size limit, may have been caused by the
+    // followers' bytes. So the leader is then retried alone.
     const isOwn = isUnknown || failure?.reason === "INTERNAL" || error instanceof EarlierOutcome;
     return isOwn ? error : new NotGroupedError();
   }

@@ -125,8 +125,9 @@ export class Grouping {
 const GROUP_BYTES_MAX = 480 * 1024;
 
 /**
- * Whether `operation` may join `members`. All must give the file the same attributes. A duplicate request stays out, so
- * that it later finds the original's outcome (I5).
+ * Whether `operation` may join `members`. The members share one new file, so they must agree on the kind of change and
+ * on the mode. A retry of a member's request must not join, or the change would be applied twice. It runs after the
+ * group, and then gets the original's outcome (I5).
  */
 function fits(operation: Operation, members: readonly Candidate[]): boolean {
   const first = (members[0] as Candidate).operation;

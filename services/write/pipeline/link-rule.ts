@@ -55,7 +55,9 @@ function leadsAsBefore(
   const ups = Buffer.from(target).toString("latin1").match(CLIMB)?.[0].match(/\.\./g)?.length ?? 0;
   if (locationAbove(origin, ups + 1) === locationAbove(path, ups + 1)) return true;
   const depth = movedFrom?.depth ?? 0;
-  // If a directory is renamed within its parent, relative links that lead out of it keep their destinations.
+  // `depth` is how many levels the link lies below the directory that is being moved. If that directory is only renamed
+  // within its parent, links that lead out of it keep their destinations. Links that stay inside it are safe if the
+  // caller may read the whole directory.
   const isRenamed = locationAbove(origin, depth + 1) === locationAbove(path, depth + 1);
   if (isRenamed && rights?.mayReadAll(locationAbove(path, depth))) return true;
   const before = destinationOf(origin, target);

@@ -39,7 +39,8 @@ export class Lock {
 
   /** Acquires the lease. A change that has to wait may join a group commit, as a follower or as its leader. */
   runOrJoin(plan: Plan): Promise<LockedOperation | GroupFollower> {
-    // While the index moves to another Redis server, wait without a lease, which could not be renewed meanwhile.
+    // If the index is being migrated to another Redis server, `acrossMove` waits for the migration and tries again. It
+    // wraps the whole attempt, so that no lease is held during the wait, when the lease could not be renewed.
     const { operation } = plan;
     const locking = acrossMove(operation.lockWaitMs, operation.signal, (waitMs) => this.attempt(plan, waitMs));
     return namesLocks(operation) ? locking.catch((error: unknown) => this.replayWithoutLock(plan, error)) : locking;
@@ -72,12 +73,13 @@ export class Lock {
     if (turn instanceof GroupFollower) return turn;
     const { lease, group }: Turn = turn;
     try {
-      // `early` was sent along with the lease request, so it misses operations that committed before the lease was
-      // granted. The stage `backup` finds those by walking each path's records. After a wait that walk could be long,
-      // so ask the index again.
+      // `early` is the index lookup that was sent together with the lease request. It misses operations that committed
+      // between that request and the grant. That is safe, because the stage `backup` finds them by reading each path's
+      // newest records. But after a wait there may be many, so ask the index again.
       const lookingUp = early && !lease.hasWaited && !lease.isKept ? early : this.lookUp(operation, lease);
-      // Await the lookup, so that an unavailable index fails the change before it touches the volume. With a lease
-      // cached from an earlier change, the lookup runs concurrently instead, unless the last one failed.
+      // Await the lookup, so that an unavailable index fails the change before it touches the volume. If the replica
+      // already had the lease (`isKept`), this would be the only wait for Redis. The lookup then overlaps with the next
+      // stage instead, unless the previous lookup has failed (`isInDoubt`).
       const known = lease.isKept && !this.index.isInDoubt ? undefined : await lookingUp;
       return new LockedOperation(plan, lease, this.begin(operation), lookingUp, known?.earlier !== undefined, group);
     } catch (error) {
@@ -92,7 +94,8 @@ export class Lock {
     const { underLock } = operation;
     const lock = namesLocks(operation) ? await this.clientLocks.using(operation, path) : undefined;
     const owner = {
-      // The client lock stays held while the operation waits, so deadlock detection must treat both as one party.
+      // A party is one node in the wait graph of deadlock detection. The client holds its lock while this operation
+      // waits, so the operation must belong to the same party as the lock.
       party: lock?.owner.party ?? "",
       name: lock?.owner.name ?? "",
       operation: operation.id,

@@ -56,7 +56,8 @@ export class LockedOperation implements AsyncDisposable {
   }
 
   /**
-   * Stores this operation's id in the lease. The next operation that reuses the lease can then skip its index lookup.
+   * Stores this operation's id in the lease, as the path's last operation. The next operation that reuses the lease
+   * then need not ask the Redis index for that id.
    */
   committed(): void {
     const { id, intents, checks } = this.plan.operation;

@@ -62,7 +62,8 @@ export class Moving {
       // A retransmitted rename on a network volume reports ENOENT although it has succeeded.
       if (codeOf(error) !== "ENOENT" || !(await volume.isThere(name))) throw error;
     });
-    // A network volume has no journal replay after a power cut, so the link itself must be durable (I1).
+    // Fsync the directory, so that the new link survives a power cut (I1). A local volume does not need this, because
+    // crash recovery there recreates the entry from the journal.
     if (volume.kind === "network") await volume.syncDirectory(volume.control(attempt.stagedAt));
     return true;
   }
@@ -82,7 +83,8 @@ export class Moving {
     if (!isSmall && (content.sizeBytes <= this.limits.inlineBytesMax || !this.store.allows("loans"))) return undefined;
     const chunks: Uint8Array[] = [];
     try {
-      // A large content is read, too, to verify it: a delta must never reference a corrupt base.
+      // Read the stored content even if it is large and its bytes are not needed. The read verifies its checksum, so
+      // that the delta does not reference a corrupt base.
       for await (const chunk of this.store.read(content)) if (isSmall) chunks.push(chunk);
     } catch (error) {
       if (error instanceof ContentCorruptError) return undefined;

@@ -35,7 +35,8 @@ async function run(operation: Operation, on: Stages, stage: Stage): Promise<Rece
   if (operation.validateOnly)
     return { operation: operation.id, requestId: operation.requestId, record: undefined, replayed: false };
   const turn = await stage("lock", () => on.lock(plan).catch(untouched));
-  // A follower of a group commit only waits for its leader. The wait is reported as its stage `commit`.
+  // The change has joined a group commit, in which another operation (the leader) runs the remaining stages for it. So
+  // it only waits for the result. Metrics and traces show the wait as its stage `commit`.
   if (turn instanceof GroupFollower) return await stage("commit", () => turn.receipt);
   await using locked = turn;
   const changing = change(plan, locked, on, stage);

@@ -51,8 +51,8 @@ export class Prefilled {
   }
 
   /**
-   * Discards a wrong prefill: truncates the file, and resets owner and mode, since setting xattrs requires write
-   * permission.
+   * Discards a wrong prefill by truncating the file. Also makes the file writable by the service again. The predicted
+   * owner or mode may deny that, and setting the real xattrs requires write permission.
    */
   async discard(): Promise<void> {
     if (!this.prefill) return;

@@ -15,9 +15,9 @@ const bytesOf = (content: Content | undefined): Uint8Array | undefined =>
 
 /**
  * Predicts the new files of an operation (prefills) from the last known revisions of their paths. The stage `prepare`
- * writes them speculatively to temporary files. That saves a round trip to the I/O thread, because it shares the job
- * that takes the batons (per-path ownership records). Correctness never depends on a prediction: the stage `execute`
- * computes the real content and attributes, and rewrites the file if they differ.
+ * writes them speculatively to temporary files. It sends these writes to the I/O thread together with the calls that
+ * take the batons (per-path ownership records), which saves a round trip. Correctness never depends on a prediction:
+ * the stage `execute` computes the real content and attributes, and rewrites the file if they differ.
  */
 export class Prefills {
   constructor(

@@ -50,7 +50,8 @@ export class Prepare {
     if (locked.isRepeated) return { paths: [], areProbesProven: false };
     const { intents, checks } = operation;
     const prefills = await this.prefills.of(locked.group ? [locked.group.intent] : intents, locked.timeMs);
-    // The index only supplies a hint here, so ignore its errors. The stage `backup` reports them.
+    // Looks up a path's last operation in the answer of the Redis index. It serves only to detect a lost baton file, so
+    // ignore an error of the index here. The stage `backup` reports it.
     const indexed = (path: FilePath) =>
       locked.known.then(
         ({ heads }) => heads.get(path),

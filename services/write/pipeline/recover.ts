@@ -47,7 +47,8 @@ export class Recover {
         this.resolveLater(locked, reason, error);
         throw new OutcomeUnknownError(names, new AggregateError([failure, error]));
       }
-      // An operation without a journal record cannot have committed. The path's next writer fences its temporary file.
+      // The operation has no journal record, so it cannot have committed, although the abort has failed. If it still
+      // owns a path, the next writer of that path completes the abort.
       this.onError(error);
       outcome = "NOT_COMMITTED";
     }
@@ -65,13 +66,15 @@ export class Recover {
     locked.announcement?.stopped();
     await this.cleanUp(locked).catch(this.onError);
     if (failure instanceof EarlierOutcome) throw failure;
-    // Prefer the fencing error: it is more informative than the original failure, which is often an expired lease.
+    // "FENCED" means that a competing writer had already aborted this operation. Report that, because it says more than
+    // the original failure, which is often just an expired lease.
     throw outcome === "FENCED" ? attempt.fencedError() : toClientError(failure);
   }
 
   /**
-   * Retries in the background until the outcome is known, because an in-doubt operation blocks the checkpoints of its
-   * journal, and so compaction. After a failed fsync the process exits instead.
+   * Retries the abort in the background until the outcome is known. Until then the journal's checkpoint cannot pass the
+   * operation's record, so compaction cannot free the journal. There is no retry after a failed fsync, because the
+   * process then exits.
    */
   private resolveLater(locked: LockedOperation, reason: string, cause: unknown, waitMs = RESOLVE_RETRY_MS): void {
     if (cause instanceof DurabilityError) return;
@@ -97,8 +100,8 @@ export class Recover {
       return undefined;
     } catch (error) {
       if (error instanceof UnpublishedError && (await this.waiting.begin(error).catch(this.onError))) {
-        // The blocked paths are now marked as waiting on the volume. Recovery no longer needs to replay the record, so
-        // report the operation as finished, which lets the journal's checkpoint advance.
+        // `waiting.begin` has recorded on the volume which paths still have to be published, so any replica can do that
+        // later. Report the operation as finished, so that it no longer holds back the journal's checkpoint.
         locked.announcement?.finished();
         this.publishLater(locked.attempt.operation);
         return error;

@@ -3,7 +3,8 @@ import type { Check, Intent, Precondition, Source } from "../../model/operation-
 
 /**
  * Hashes the parameters of a request. A repeated request id with the same digest is a retry; with another digest it is
- * an error (I5). `intents` and `checks` must be sorted by path. If `asked` is given, it is hashed instead of them.
+ * an error (I5). `intents` and `checks` must be sorted by path. `asked` is the request in its original form, and is
+ * hashed instead of them if given. Callers pass it if a retry may produce other intents, as a recursive delete does.
  */
 export function requestSha256(intents: readonly Intent[], checks: readonly Check[] = [], asked?: unknown): Uint8Array {
   const checked = checks.map(({ path, precondition }) => [path, ...conditions(precondition)]);

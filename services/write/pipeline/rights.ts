@@ -85,7 +85,8 @@ export class FilePermissions {
   ): Promise<FileRights> {
     const bits = mode ?? source?.mode;
     const known = source && (await this.completed(intent, source));
-    // Drop privileges if the mode changes: it could let anyone run or overwrite a setuid program.
+    // Keep setuid bits and capabilities only if the mode is unchanged, too. Otherwise a caller could make a privileged
+    // program executable or writable for everyone.
     const kept = known && (bits === known.mode && isSameFile(intent) ? known : withoutPrivileges(known));
     const placed =
       kept?.acl && bits !== undefined
@@ -93,8 +94,9 @@ export class FilePermissions {
         : await this.inheritedBy(intent.path, bits, inheritsNothing);
     const xattrs = { ...source?.xattrs, ...intent.xattrs?.set };
     for (const name of intent.xattrs?.remove ?? []) delete xattrs[name];
-    // `isGroupBound` means that the group permissions are reduced if the source's group cannot be assigned. That does
-    // not apply if the caller chose the mode or owner. The mode of a restored revision is no such choice.
+    // If the service cannot assign the source's group, the file gets the service's group, which must not gain access by
+    // that. `isGroupBound` reduces the group permissions in this case. It is not set if the caller chose the mode or
+    // owner explicitly. In a restore, `mode` comes from the revision, so it does not count as chosen.
     const isChosen = intent.owner !== undefined || (mode !== undefined && intent.source?.from !== "revision");
     const isGroupBound = kept && !isChosen && favoursGroup(placed) && kept.owner.gid !== volumeUser().gid;
     return {
@@ -105,8 +107,8 @@ export class FilePermissions {
       xattrs,
       acl: placed.acl,
       systemXattrs: kept?.systemXattrs ?? NO_XATTRS,
-      // Whether the change fails if the file system refuses the xattrs. A write does not, since its xattrs only come
-      // from an archive.
+      // Fail if the file system refuses xattrs that the caller has set explicitly. A WRITE has xattrs only when it
+      // extracts a file from an archive, and those are set on a best-effort basis.
       demandsXattrs: intent.xattrs !== undefined && intent.kind !== "WRITE",
       isStripped: !!known && !!kept && !hasOnlyModeAndOwner(known) && lacksAttributes(kept, known),
     };
@@ -141,7 +143,8 @@ export class FilePermissions {
   /** Completes `source` from the live file, because records of older versions lack some attributes. */
   private async completed({ path, source: from }: IntentTarget, source: FileMetadata): Promise<FileMetadata> {
     const isOfLive = from?.from !== "revision" && from?.from !== "copy";
-    // A change of only the SELinux level makes no new revision, so take the label from the live file to preserve it.
+    // The recorded security label may be outdated. Container runtimes change the level part of SELinux labels, and the
+    // service records no revision for that. So read the current label from the live file.
     const mayBeRelabelled = isOfLive && Object.keys(source.systemXattrs ?? NO_XATTRS).some(isLabel);
     if (isWhollyRecorded(source) && !mayBeRelabelled) return source;
     const live = await this.extendedAt(from && "path" in from ? from.path : path);
@@ -195,8 +198,8 @@ export class FilePermissions {
   }
 
   /**
-   * The mode and rights of an existing directory. Reapplies them as a test, so that missing permission fails before the
-   * commit.
+   * Returns the mode and rights of an existing directory. It also sets them again unchanged, to test that the service
+   * may change this directory. The real change happens after the commit, when it is too late to fail.
    */
   async ofExisting(path: FilePath): Promise<NewDirectory> {
     const stat = await this.volume.peek(path);

@@ -40,7 +40,8 @@ export async function stageHardLink(
   }
   // A retransmitted rename on a network volume reports ENOENT although it has succeeded.
   await succeeded(volume.rename(trial, name), ["ENOENT"]);
-  // A network volume has no journal replay after a power cut, so the link itself must be durable (I1).
+  // Fsync the directory, so that the new link survives a power cut (I1). A local volume does not need this, because
+  // crash recovery there recreates the entry from the journal.
   if (volume.kind === "network") await volume.syncDirectory(volume.control(attempt.stagedAt));
   const handle = locked.held.use(await volume.openRead(name));
   const { inode, mtimeNs, owner: given } = inspected.stat;
@@ -49,9 +50,9 @@ export async function stageHardLink(
 }
 
 /**
- * The content and attributes to expect of the existing file. If the service could not give the copy its intended group,
- * it has reduced the copy's group permissions. An existing file in another group than the copy's is expected to have
- * the original mode and ACL instead.
+ * The content and attributes that the existing file, whose group is `gid`, must have to be linked. Normally they are
+ * those of the copy. But with `isGroupBound`, a copy that could not get its intended group has reduced group
+ * permissions. So if the two groups differ, expect the wanted mode and ACL instead of the copy's.
  */
 const contentFor = ({ gid }: FileOwner, { content }: StagedFile, { isGroupBound, mode, acl }: FileRights) =>
   isGroupBound && gid !== content.owner.gid ? { ...content, mode, acl } : content;

@@ -27,7 +27,8 @@ export async function stageLink(
   const name = await attempt.vacate(part);
   if (!name) throw new LinkMetError(intent.path, "directory");
   const made = await new FilePermissions(volume).makeLink(intent, name, target, source, mtimeNs);
-  // A network volume has no journal replay after a power cut, so the link itself must be durable (I1).
+  // Fsync the directory, so that the new link survives a power cut (I1). A local volume does not need this, because
+  // crash recovery there recreates the entry from the journal.
   if (volume.kind === "network") await volume.syncDirectory(volume.control(attempt.stagedAt));
   const readBack = await volume.readLink(name);
   return { base, live: undefined, handle: undefined, inspected: undefined, readBack, ...made };

@@ -26,8 +26,9 @@ export async function stagedMetadataOf(
   const isRead = volume.assignsXattrs || hasExtendedAttributes(wanted);
   // The file's mode may forbid reading its `user.` xattrs. In that case, assume that it has the wanted ones.
   const found = (isRead && (await unless(["EACCES"], volume.extended(name)))) || wanted;
-  // If the file system has refused the ACL, the file has a different mode, so adjust the mode that the caller will
-  // verify. Require the mode to differ, too: an ACL also reads as missing if a competitor has renamed the file away.
+  // With an ACL, the mode's group bits hold the ACL's mask. If the file system has refused the ACL, the file got other
+  // group bits, which `modeUnder` computes. A missing ACL alone does not prove a refusal: it also reads as missing if a
+  // competing operation has renamed the file away. So check that the mode differs, too.
   const hasLostAcl = found.acl && !hasEntries(found.acl) && stat.mode !== wanted.mode;
   const mode = hasLostAcl ? modeUnder(wanted.mode, wanted.acl, undefined) : wanted.mode;
   const metadata = metadataOf({ mode, owner: stat.owner, specialBits: stat.specialBits }, found);

@@ -19,14 +19,16 @@ export interface StagedFile {
    */
   readonly readable?: Content;
   /**
-   * For a move whose source cannot be hard-linked: the inode of the staged copy, which the source replaces after the
-   * commit.
+   * Set for a move whose source cannot be hard-linked, so that a copy was staged instead. It is the inode of that copy.
+   * After the commit, the source file is renamed over the copy.
    */
   readonly copyInode?: bigint;
-  /** The target of a symbolic link, as it read back. */
+  /** For a symbolic link: the target that readlink returned after its creation. The stage `verify` checks it. */
   readonly readBack?: Uint8Array | undefined;
   readonly content: Content;
-  /** For a group commit of appends: the digest of the file after each follower's append. */
+  /**
+   * Set if several appends commit together in this file: the SHA-256 of the content after each append except the last.
+   */
   readonly prefixes?: readonly Uint8Array[] | undefined;
   /** The file could not be given the intended owner or group. */
   readonly isUnowned: boolean;

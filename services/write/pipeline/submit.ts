@@ -69,8 +69,9 @@ export const submitTo =
   };
 
 /**
- * Whether the change failed because the index is moving to another Redis server. The stage `lock` normally waits for
- * such a move. With a cached lease it does not await the index, so a later stage fails instead. The retry then waits.
+ * Whether a stage after `lock` failed because the index is being migrated to another Redis server. The stage `lock`
+ * normally notices a migration and waits for it. It misses one if it reuses a lease, because it then does not await its
+ * index lookup. A retry helps, because after a failed lookup `lock` does await the next one.
  */
 const hasMetMove = (error: unknown): boolean =>
   error instanceof IndexUnavailableError && error.stage !== "lock" && isRefusedByMove(error);

@@ -33,8 +33,9 @@ export class Validate {
     await eachOf(operation.intents, PARALLEL, (intent) => this.checkLive(intent, operation));
     const { contents } = this;
     if (contents) await eachOf(operation.intents, PARALLEL, (intent) => contents.checkSent(intent, operation));
-    // Check symlinks here only for a dry run. A real change checks them in the stage `verify`, so that the retry of a
-    // committed request gets its original outcome before this check can fail (I5).
+    // Authorize new symlinks here only for a dry run. A real change does so in the stage `verify`, after its request id
+    // has been looked up. Otherwise the retry of a committed request could be refused here, instead of getting its
+    // original outcome (I5).
     if (operation.validateOnly)
       await eachOf(operation.intents, PARALLEL, (intent) =>
         checkExpectedLink(this.volume, intent, operation.linkRights),
@@ -46,9 +47,10 @@ export class Validate {
    * Refuses a path that leads through a symlink, mount or special file, or whose entry has the wrong type for the
    * change. Such entries are never followed or opened (I12).
    *
-   * The entry may stem from an earlier attempt of the same request, whose retry must get the original outcome (I5). So
-   * for a path with a history, the error is left to the stage `backup`, which looks up the request id first. A
-   * `validate_only` request has no later stages, so it gets all errors here, including those for missing files.
+   * This request may be a retry, and its first attempt may have created the offending entry. A retry must get the
+   * original outcome instead of an error (I5). So for a path with a history, the error is left to the stage `backup`,
+   * which looks up the request id first. A `validate_only` request has no later stages, so it gets all errors here,
+   * including those for missing files.
    */
   private async checkLive(intent: Intent, operation: Operation): Promise<void> {
     const { path } = intent;

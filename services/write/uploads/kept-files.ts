@@ -47,7 +47,10 @@ export class KeptFiles {
     this.shares = new Shares("uploads", { uploadsKeptMax });
   }
 
-  /** Returns a name higher than all others of `key`. Throws when a new upload would exceed the limit. */
+  /**
+   * Returns the file name for a new stream of the upload `key`, with a higher generation than all its existing files.
+   * Throws if the upload is new and would exceed `uploadsKeptMax`, or the caller's share of it.
+   */
   async next(key: string, operation: OperationId, permit: Permit): Promise<KeptName> {
     const all = await this.all();
     const own = all.filter((name) => name.key === key);

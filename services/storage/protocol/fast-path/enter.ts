@@ -73,8 +73,9 @@ async function probeAndFill(
     }
     if (!holdsNames) entered.isStillStaged = (await disk.stat(disk.control(directory))) !== undefined;
   } catch {
-    // Ignore the error. This may be the retry of a committed request, which must get its original outcome (I5). A later
-    // pipeline stage repeats the failed call if it needs the result.
+    // Ignore the error, because these calls only do work ahead of time. A later pipeline stage repeats a failed call if
+    // it needs the result. Failing here would be wrong for the retry of a committed request, which must get its
+    // original outcome (I5).
   }
 }
 
@@ -83,7 +84,9 @@ async function take(disk: Disk, owner: OperationId, known: Baton | Unseen): Prom
   const batons = new BatonFiles(disk);
   const guessed = "owner" in known && (await batons.takeSeen(known, { owner, last: known.owner }));
   if (guessed) return guessed;
-  // On a network volume the previous owner usually still holds the baton, so a listing would be a wasted round trip.
+  // No cached baton name has worked, so the baton's directory would have to be listed. Skip that on a network volume.
+  // Replicas delay the release of batons there, so the listing would usually show an unreleased baton, which only the
+  // slow path can take.
   if (disk.kind === "network") return undefined;
   const claim = (seen: Baton) => (isFinished(seen) ? { owner, last: seen.last } : undefined);
   if (known.isFormat2) return await new Format2Batons(disk).take(known.hash, () => owner, claim);

@@ -16,7 +16,8 @@ import type { Baton, BatonLocation } from "../baton.js";
 import type { ColdGuess } from "../cold-paths.js";
 
 /**
- * Limits on the paths per operation and the bytes per content, because a job blocks all other calls to the I/O thread.
+ * The most paths per operation, and the most bytes per content, that the fast path accepts. A job runs on the volume's
+ * I/O thread and blocks all other file calls meanwhile, so it must be short.
  */
 export const FAST_PATH_PATHS_MAX = 16;
 export const FAST_PATH_BYTES_MAX = SLOT_BYTES;
@@ -62,7 +63,10 @@ export interface PathProbe<Live = LiveName> {
   filled: Inspected | undefined;
 }
 
-/** Whether the fast path attempts to write a prefill, given this probe. */
+/**
+ * Whether the fast path writes the prefill. It does not for a new file that may inherit a group or an ACL from its
+ * directory, because the predicted attributes would be wrong.
+ */
 export const takesPrefill = ({ stat, inheritsNothing }: Omit<PathProbe, "live">): boolean =>
   stat !== undefined || inheritsNothing;
 

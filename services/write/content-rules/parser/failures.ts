@@ -1,4 +1,4 @@
-/** Finds out why a document does not fit its schema, in words. */
+/** One reason why a document violates its JSON Schema. `pointer` is the JSON pointer of the offending value. */
 import type { EvaluationPlugin, ValidationContext } from "@hyperjump/json-schema/experimental";
 import { type JsonNode, value } from "@hyperjump/json-schema/instance/experimental";
 
@@ -14,7 +14,7 @@ const KEPT_MAX = 20;
 interface Context extends ValidationContext {
   /** One list of failures for each failed keyword in the subschemas. */
   failed?: Failure[][];
-  /** How many subschemas fit. */
+  /** How many subschemas the value satisfies. It shows whether a `oneOf` failed with no match or with several. */
   fitting?: number;
 }
 
@@ -73,7 +73,7 @@ const UNITS: Readonly<Record<string, string>> = { Length: "characters", Items: "
 function demandOf(keyword: string, compiled: unknown, found: unknown): string {
   const list = [compiled].flat();
   const lacks = (name: unknown): boolean => !Object.hasOwn(found as object, String(name));
-  // In draft 4 a bound comes with a flag that makes it exclusive.
+  // In JSON Schema draft 4, `compiled` is `[limit, isExclusive]`. An exclusive limit drops the `=` of the operator.
   if (BOUNDS[keyword]) return `must be ${list[1] === true ? BOUNDS[keyword][0] : BOUNDS[keyword]} ${list[0]}`;
   const [, end, unit = ""] = /^(min|max)(.+)$/.exec(keyword) ?? [];
   if (UNITS[unit]) return `must NOT have ${end === "min" ? "fewer" : "more"} than ${compiled} ${UNITS[unit]}`;

@@ -5,7 +5,7 @@ export interface TextPosition {
 
 /** One well-formed document. */
 export interface Parsed {
-  /** Its data in the types of JSON. */
+  /** The document's data, converted to JSON types for schema validation. */
   value(): unknown;
   /**
    * The source position of the value at the path `keys`. If that value cannot be located, the position of an ancestor.

@@ -21,7 +21,10 @@ const SUBSCHEMAS = words(
   "additionalItems additionalProperties allOf anyOf contains else if items not oneOf prefixItems propertyNames then unevaluatedItems unevaluatedProperties",
 );
 const VALUES = words("const dependentRequired enum required type");
-/** Keywords to drop. They assert nothing, and the validator would interpret an `id` or `$ref` inside their values. */
+/**
+ * Keywords to drop. They do not affect validation. Their values are arbitrary data, in which the validator would
+ * mistake a key named `id` or `$ref` for a schema keyword.
+ */
 const DROPPED = words("$vocabulary default examples");
 
 type Fields = Record<string, unknown>;
