@@ -22,5 +22,8 @@ export function modeWithoutAcl(mode: number, acl: string): number {
   return mode & (0o700 | (group << 3) | others);
 }
 
-/** Limits the group bits to the bits for others. For a copy that gets another group, or loses an unreadable ACL. */
+/**
+ * Removes from the group every permission that "other" lacks. This is a safe mode for a copy that belongs to a
+ * different group than the original. It is also used if the original has an ACL that cannot be read.
+ */
 export const modeWithoutGroup = (mode: number): number => mode & ~((~mode & 0o7) << 3);

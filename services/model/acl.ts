@@ -1,8 +1,10 @@
 /**
  * POSIX ACLs in the kernel's binary form, as in the extended attributes `system.posix_acl_access` and
  * `system.posix_acl_default`: a version, then entries of tag, permissions and id, all little endian
- * (linux/posix_acl_xattr.h). The service stages new files elsewhere, so it must compute which rights they would inherit
- * in their final directory.
+ * (linux/posix_acl_xattr.h).
+ *
+ * The service creates each new file in a staging directory, and then renames it into place. A rename does not apply the
+ * default ACL of the final directory, so these functions compute what the file would have inherited there.
  */
 import type { Xattrs } from "./xattrs.js";
 
@@ -20,21 +22,27 @@ export const NO_ACL: Uint8Array = new Uint8Array([2, 0, 0, 0]);
 /** Whether an ACL grants anything beyond the permission bits. */
 export const hasEntries = (acl: Uint8Array): boolean => acl.length > NO_ACL.length;
 
-/** The mode to request in a directory with a default ACL. It asks for all usual rights, so that the ACL decides. */
+/**
+ * The initial mode of a new entry in a directory with a default ACL. The entry gets only the permissions that both this
+ * mode and the ACL allow. The mode is permissive, so that the ACL alone decides.
+ */
 const ASKED = { file: 0o666, directory: 0o777 };
 /** The mode in a directory without a default ACL, when the request gives none. */
 const PLAIN = { file: 0o644, directory: 0o755 };
 
 /**
- * Maps the ACL tags of owner and others to the position of their bits in the mode. The group's tag depends on the ACL,
- * so `changed` handles it.
+ * Maps the ACL tags of owner and others to the position of their bits in the mode. The group bits belong to MASK or to
+ * GROUP_OBJ, depending on the ACL, so the function `changed` handles them separately.
  */
 const SHIFTS = new Map([
   [USER_OBJ, 6],
   [OTHER, 0],
 ]);
 
-/** Replaces the permissions of the three entries that correspond to the mode's bits by what `change` returns. */
+/**
+ * Returns a copy of `acl` with new permissions in the entries for owner, group and others. For each of them, `change`
+ * gets the old permissions and the position of the corresponding bits in a mode.
+ */
 function changed(acl: Uint8Array, change: (permissions: number, shift: number) => number): Uint8Array {
   const bytes = Buffer.from(acl);
   const at = entriesOf(bytes);
@@ -88,7 +96,7 @@ function inherited(defaultAcl: Uint8Array, mode: number): Permissions {
   return { mode: allowed, acl: isPlain ? NO_ACL : acl };
 }
 
-/** The rights to a directory beyond its permission bits. */
+/** A directory's owner, special bits, ACLs and extended attributes. */
 export interface DirectoryRights {
   readonly owner: { readonly uid: number; readonly gid: number };
   /** Whether new entries get the directory's group. */

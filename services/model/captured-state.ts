@@ -7,11 +7,11 @@ import type { OperationId } from "./operation.js";
 /** The parts of its tree that a capture has not recorded. */
 export interface Lacking {
   /**
-   * The files and subtrees that were not captured, so their state on disk may have differed from their revisions. Any
-   * other path that has no revision is known not to have existed.
+   * The files and subtrees that the capture has skipped. Their state on disk may have differed from their history. The
+   * capture has seen the rest of the tree, so a path there that has no revision did not exist.
    */
   readonly uncaptured: readonly string[];
-  /** The number of entries that were left out. */
+  /** The number of entries that the capture could not record, such as unreadable files. */
   readonly leftOut: number;
 }
 
@@ -45,8 +45,8 @@ export interface CapturedTree {
 }
 
 /**
- * Returns `trees` without the states that ended after `timeMs`. The revisions of those states may exist only in a
- * journal, and not yet in packs.
+ * Returns `trees` with only the states whose first capture had ended by `timeMs`. Trees without such a state are
+ * dropped. The mirror, for example, uses this so that it lists no state whose revisions it may lack.
  */
 export const capturedUntil = (trees: readonly CapturedTree[] | undefined, timeMs: number): CapturedTree[] | undefined =>
   trees

@@ -1,4 +1,7 @@
-/** Text preceded by a line with its SHA-256: the format of the manifest, of job files and of plan pages. */
+/**
+ * The length of a checksum line: a SHA-256 in hex, and a newline. The manifest and the files of jobs are stored as such
+ * a line, followed by the text that it protects.
+ */
 import { hash } from "node:crypto";
 
 const LINE_BYTES = 65;

@@ -17,7 +17,10 @@ export const GEAR = Int32Array.from({ length: 256 }, (_, byte) =>
  */
 export const chunkBitsOf = (sizeBytes: number): number => (sizeBytes > LARGE_BYTES ? 16 : 13);
 
-/** Yields the chunks of `bytes`. Unless `isEnd`, it leaves a tail whose boundaries depend on later bytes. */
+/**
+ * Yields the chunks of `bytes`, with an average size of 2^`bits`. `isEnd` says that no more input follows. Otherwise a
+ * remainder below the maximum chunk size is not yielded, because its boundary may lie in the next input.
+ */
 export function* chunksIn(bytes: Uint8Array, bits: number, isEnd: boolean): Generator<Uint8Array> {
   for (let start = 0; bytes.length - start >= (isEnd ? 1 : 4 << bits); ) {
     const end = endOfChunk(bytes, start, bits);

@@ -9,7 +9,7 @@ export interface ChunkList {
   readonly lengths: Uint32Array;
   /** The SHA-256 digests of the chunks, concatenated. */
   readonly digests: Uint8Array;
-  /** CRC-32C of the content. It shows whether a second read has the same bytes. */
+  /** The CRC-32C of the whole content. Code that reads the file again uses it to check that the list still applies. */
   readonly crc: number;
 }
 

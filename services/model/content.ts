@@ -28,8 +28,8 @@ export interface Content extends FileMetadata {
   /** The inode number, if the file had more than one hard link. */
   readonly hardLink?: bigint | undefined;
   /**
-   * Where the bytes are: inline, in an object file, or in a delta against an earlier revision. In a delta, `own` has
-   * the literal bytes, and `of` names the revision that this content belongs to.
+   * Where the bytes are. They are stored inline, in an object file, or as a delta against an earlier revision. For a
+   * delta, the field `own` has the literal bytes. The field `of` is this content's own revision, not the delta base.
    */
   readonly body:
     | { readonly inline: Uint8Array }
@@ -61,8 +61,8 @@ export const sameBytes = (left: Uint8Array, right: Uint8Array): boolean =>
 export const UNSTEADY = "kept changing while it was read, so its content may mix several states";
 
 /**
- * Carries the `isUnsteady` flag over to a new content with the digest `sha256`. Returns the field, for spreading, if
- * `source` has the flag and the same digest.
+ * Returns `{ isUnsteady: true }` if `source` came from a fuzzy read and has the digest `sha256`. Spread the result into
+ * a new content with that digest, so that a copy of the same bytes keeps the warning.
  */
 export const unsteadyIn = (
   source: Partial<Content> | undefined,

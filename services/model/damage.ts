@@ -41,8 +41,8 @@ export interface Damage {
 }
 
 /**
- * The magic numbers of common formats, in hex. A new content in one of these formats counts as an ordinary edit, so
- * encrypted formats must not be listed.
+ * The magic numbers of common formats, in hex. If the new content begins with one of them, `damageOf` reports an
+ * ordinary edit. Do not list encrypted formats, or ransomware that uses them would go unnoticed.
  */
 const MAGIC = new RegExp(
   `^(${[

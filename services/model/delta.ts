@@ -3,7 +3,10 @@ import type { OperationId } from "./operation.js";
 import { type FilePath, isBelow, pathHash } from "./path.js";
 import { firstIndex } from "./search.js";
 
-/** Identifies a revision permanently. `operation` created it, or recorded it as an external change. */
+/**
+ * Identifies a revision permanently. `operation` is the operation that made the revision. If another program changed
+ * the file, it is the operation that noticed and recorded that change.
+ */
 export interface RevisionId {
   readonly operation: OperationId;
   readonly path: FilePath;
@@ -16,9 +19,11 @@ export const keyOf = ({ path, revision }: Omit<RevisionId, "operation">): string
 const LOST = ".safefile/lost";
 
 /**
- * A content of which some ranges are lost is represented as a delta against a placeholder base, which this returns
- * (history/deltas/partial-content.ts). Each revision gets its own placeholder, because equal ranges of one base are
- * assumed to hold equal bytes.
+ * Returns the id of a placeholder that stands for the lost bytes of a damaged revision. Such a revision is represented
+ * as a delta that takes its lost ranges from the placeholder (history/deltas/partial-content.ts).
+ *
+ * Each revision gets its own placeholder. With a shared one, two revisions that have lost the same range would seem to
+ * have the same bytes there.
  */
 export const lostPartOf = ({ operation, path, revision }: RevisionId): RevisionId => ({
   operation,
@@ -49,9 +54,11 @@ export interface Delta {
 export const DELTA_CONTENT_BYTES_MIN = 256;
 
 /**
- * Whether a content may be a delta base even below DELTA_CONTENT_BYTES_MIN. That holds for contents recorded by
- * versions up to 0.4.0, which lack `systemXattrs`. The first capture after an upgrade makes new revisions only to add
- * those attributes, and must not store the same bytes again.
+ * Whether a content may be a delta base even below DELTA_CONTENT_BYTES_MIN. This applies to contents recorded by
+ * versions up to 0.4.0, which lack `systemXattrs`.
+ *
+ * After an upgrade, the first scan of the tree makes new revisions of unchanged files, only to add those attributes.
+ * Storing them as deltas avoids a second copy of their bytes.
  */
 export const isBaseAtAnySize = (content: { readonly sizeBytes: number; readonly systemXattrs: unknown } | undefined) =>
   content !== undefined && content.sizeBytes > 0 && content.systemXattrs === undefined;
@@ -68,7 +75,7 @@ export function addRun<Source>(runs: Run<Source>[], run: Run<Source>): void {
   else if (run.length > 0) runs.push(run);
 }
 
-/** Composes two deltas: resolves the base ranges of `runs` through `baseRuns`, giving a delta on the base's base. */
+/** Composes two deltas. If `runs` builds C from B, and `baseRuns` builds B from A, the result builds C from A. */
 export function compose<Source>(runs: readonly Run<Source>[], baseRuns: readonly Run<Source>[]): Run<Source>[] {
   const starts = [0];
   for (const { length } of baseRuns) starts.push(starts.at(-1)! + length);

@@ -13,16 +13,20 @@ import { performance } from "node:perf_hooks";
 const SLICE_MS = 2;
 /**
  * Under load, the slice grows to this fraction of the time that other calls took in the last turn, up to SLICE_MS_MAX.
- * With a fixed slice, compaction would get less time the more callers there are, and never catch up.
+ * More callers make each turn longer. With a fixed slice per turn, background work such as compaction would then get an
+ * ever smaller share of the time, and fall behind.
  */
 const SLICE_SHARE = 1 / 2;
 const SLICE_MS_MAX = 20;
-/** So many items are sorted, or merged, in one step. */
+/** How many items `sortedInSlices` sorts or merges before it checks whether to yield. */
 const RUN_ITEMS = 1_024;
 
 const waiting: (() => void)[] = [];
 let slice = { turn: -1, endsMs: 0 };
-/** The last turn in which suspended loops were resumed, and the time of the first suspension since then. */
+/**
+ * `turn` is the last event-loop turn that resumed suspended loops. `pausedMs` is when a loop first yielded after that.
+ * The time from `pausedMs` to the next resumption estimates how long other calls have run.
+ */
 let resumed: { readonly turn: number; pausedMs?: number } = { turn: -1 };
 
 const turnNow = (): number => performance.nodeTiming.uvMetricsInfo.loopCount;
@@ -52,7 +56,7 @@ function resumeNext(): void {
   else waiting.shift()?.();
 }
 
-/** Returns a promise for a later turn of the event loop once the slice of this turn is used up. */
+/** If the current time slice is used up, returns a promise that resolves in a later turn. Otherwise undefined. */
 export function yieldIfDue(): Promise<void> | undefined {
   if (!isDue()) return undefined;
   resumeLater();

@@ -76,7 +76,10 @@ export function longListOf(entry: string): string | undefined {
 /** Replaces the body of an entry, and keeps its `in:` prefix. */
 export const withBody = (entry: string, body: string): string => within(splitExclude(entry).tree, body);
 
-/** Replaces a long .gitignore by its digest, because a response may list many entries. */
+/**
+ * Shortens an entry for a response, by replacing a compressed .gitignore with its digest. A response may list the
+ * excludes of many snapshots, and would be too large with the full text of each.
+ */
 export function abridgedExclude(entry: string): string {
   const list = longListOf(entry);
   return list ? withBody(entry, DIGEST + createHash("sha256").update(list).digest("hex")) : entry;

@@ -21,9 +21,12 @@ export interface FileInfo {
   readonly operation: OperationId | undefined;
   readonly sha256: Uint8Array | undefined;
   readonly externallyChanged: boolean;
-  /** The file's ctime proved that it matches `revision`. */
+  /** Set if the file still has the ctime that was recorded with `revision`, which proves that it is unchanged. */
   readonly isUntouched?: true;
-  /** Set only if the file matches no revision. Together with `etag`, it identifies the file's current state. */
+  /**
+   * The file's ctime. Set only if the file matches no revision. A later stat can compare `ctimeNs` and `etag` to see
+   * whether the file has changed again.
+   */
   readonly ctimeNs?: bigint;
   /** The target of a symbolic link. */
   readonly link?: Uint8Array | undefined;
@@ -39,9 +42,9 @@ export interface FileInfo {
    * has such metadata to lose.
    */
   readonly plainMode?: number | undefined;
-  /** The type in the file's SELinux label, such as "httpd_sys_content_t". Set only together with `xattrs`. */
+  /** The type in the file's SELinux label, such as "httpd_sys_content_t". Set only if `xattrs` was requested. */
   readonly selinuxType?: string | undefined;
-  /** All attributes of the file on disk. Set only together with `xattrs`, and only if the file matches no revision. */
+  /** All attributes of the file on disk. Set only if `xattrs` was requested and the file matches no revision. */
   readonly metadata?: FileMetadata;
 }
 

@@ -23,7 +23,7 @@ import {
   xattrsWithout,
 } from "./xattrs.js";
 
-/** What stat(2) does not show. */
+/** The attributes that are read with getxattr(2), because stat(2) does not return them. */
 export interface ExtendedAttributes {
   /** The extended attributes of the `user` namespace, without the prefix "user.". */
   readonly xattrs: Xattrs;
@@ -118,7 +118,8 @@ export const extendedBytesOf = ({ xattrs, acl, systemXattrs }: PartialMetadata =
 /** Whether an attribute in `wanted` is missing from `found`. Permission bits and owner are not compared. */
 export function lacksAttributes(found: Extras, wanted: Extras): boolean {
   const { xattrs = NO_XATTRS, systemXattrs = NO_XATTRS } = found;
-  // An NFSv4 ACL only has to be present. Its bytes may differ, because the server rewrites it at each chmod.
+  // For an NFSv4 ACL, check only that one is present. The NFS server rewrites the ACL at each chmod, so its bytes may
+  // differ from those that were set.
   const isKept = ([name, value]: [string, Uint8Array]): boolean =>
     name === NFS4_ACL ? name in systemXattrs : hasSystemXattr(systemXattrs, name, value);
   return (
@@ -144,8 +145,9 @@ export const withoutPrivileges = <Of extends PartialMetadata>(metadata: Of): Of 
 export const isWhollyRecorded = ({ acl, systemXattrs }: ExtendedAttributes): boolean => !!acl && !!systemXattrs;
 
 /**
- * Completes a record of an older version, by taking the missing attributes from the live file. Privileges such as file
- * capabilities are not taken: they were granted to the live content, not to the recorded one.
+ * Fills in the attributes that an older version of Safefile did not record, from `live`, the file now on disk.
+ * Privileges such as file capabilities are not copied. They were granted to the program now on disk, and the recorded
+ * revision may be a different program.
  */
 export const completedBy = (recorded: FileMetadata, live: LiveAttributes | undefined): FileMetadata =>
   metadataOf(recorded, {
@@ -155,15 +157,19 @@ export const completedBy = (recorded: FileMetadata, live: LiveAttributes | undef
   });
 
 /**
- * Drops the privileges in `wanted` if the file's actual `owner` is not the intended one. That happens if the replica
- * may not chown. A setuid program would otherwise run as the replica's own user.
+ * Drops setuid, setgid and capabilities from `wanted`, as far as they were meant for an owner other than the actual
+ * `owner`. The owners differ if the replica lacks the right to chown. A setuid program would then run as the replica's
+ * own user.
  */
 export function allowedForOwner<Of extends PartialMetadata>(wanted: Of, owner: FileMetadata["owner"]): Of {
   const foreign = (wanted.owner?.uid === owner.uid ? 0 : 0o4000) | (wanted.owner?.gid === owner.gid ? 0 : 0o2000);
   return foreign ? { ...withoutPrivileges(wanted), specialBits: (wanted.specialBits ?? 0) & ~foreign } : wanted;
 }
 
-/** Narrows `mode` if the ACL `wanted` could not be set (`given` has no entries), so that nobody gains a right. */
+/**
+ * Returns a safe mode for a file that should have the ACL `wanted`, and actually has the ACL `given`. If the ACL could
+ * not be set, `mode` is narrowed, so that nobody gains access through the loss of the ACL.
+ */
 export const modeUnder = (mode: number, wanted: Uint8Array | undefined, given: Uint8Array | undefined): number =>
   isAcl(wanted) && !isAcl(given) ? modeWithoutAcl(mode, textOfAcl(wanted)) : mode;
 

@@ -55,8 +55,8 @@ export class Fingerprints {
 /** The index of `key`, or of the empty slot where it belongs. */
 function slotOf(pairs: Float64Array, key: number): number {
   const slots = pairs.length / 2;
-  // The hash depends on the table's size. Otherwise, copying a table in slot order into a growing one would cluster the
-  // keys.
+  // The multiplier depends on the table's size, so that tables of different sizes order their keys differently.
+  // Otherwise, when one table is copied into another, the keys would arrive sorted by slot and form long probe chains.
   let at = 2 * (Math.imul(key >>> 4, Math.imul(slots + 1, 2654435761)) >>> (Math.clz32(slots) + 1));
   while (pairs[at] !== 0 && pairs[at] !== key) at = (at + 2) & (pairs.length - 1);
   return at;

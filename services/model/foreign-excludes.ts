@@ -25,7 +25,7 @@ interface Root {
 interface Form {
   readonly shape: RegExp;
   readonly why: string;
-  /** The form is valid glob syntax, so it is foreign only in a .gitignore line. */
+  /** The same text is correct in a glob. So it counts as foreign only if it is a line of a .gitignore. */
   readonly suitsGlobs?: true;
   /**
    * Translates the pattern into the .gitignore lines that were probably meant. The default removes what `shape`
@@ -88,7 +88,10 @@ const FORMS: readonly Form[] = [
   },
 ];
 
-/** Forms that the CLI converts before it sends an exclude file. Other clients may send them unconverted. */
+/**
+ * Further foreign syntaxes. The CLI corrects these itself when it reads an exclude file, so `whyForeign` skips them.
+ * The service still checks for them, because other clients send patterns as they are.
+ */
 const CONVERTED: readonly Form[] = [
   { shape: /^[-P] (?=\S)/, why: "is a rule of rsync, and is read as a name: leave out the prefix" },
   { shape: /^\+ \S.*/, why: "is a rule of rsync, and is read as a name: write an exception with ! in a .gitignore" },
@@ -106,7 +109,10 @@ const formOf = ({ text, isLine }: Pattern, forms = ALL_FORMS): Form | undefined 
 /** Explains, for the CLI, why a line is foreign; undefined for an ordinary line. */
 export const whyForeign = (text: string): string | undefined => formOf({ text, isLine: true }, FORMS)?.why;
 
-/** The distinct patterns of a request, except those that are relative to another tree. */
+/**
+ * Splits the excludes of a request into single globs and .gitignore lines. It skips entries with an `in:` prefix
+ * (exclude.ts), which are not relative to the request's path.
+ */
 export const patternsIn = (exclude: readonly string[]): Pattern[] =>
   exclude.map(parseExclude).flatMap(({ tree, isGitignore: isLine, text }) => {
     const texts = isLine ? [...new Set(text.split("\n"))].filter((line) => line.trim() && line[0] !== "#") : [text];
@@ -162,8 +168,9 @@ export function behindTree({ path: inVolume, hostRoot = "" }: Root, pattern: str
   const path = isAbsolute ? pattern : `/${pattern}`;
   const at = tree === "" ? -1 : path.indexOf(`/${tree}/`);
   const rest = path.slice(at + tree.length + 1);
-  // Do not strip the prefix if only wildcards would remain, as in `site/*`. Nobody intends to exclude the whole tree,
-  // so that pattern must mean a subdirectory `site`.
+  // The tree's path counts as a prefix if it begins the pattern, or follows only literal directories in an absolute
+  // pattern. It is not stripped if only wildcards would remain. In the tree `site`, for example, `site/*` more likely
+  // means a subdirectory `site` than the whole tree.
   const isPath = at === 0 || (at > 0 && inVolume !== "" && isAbsolute && !/[*?[{(]/.test(path.slice(0, at)));
   return isPath && /[^/*]/.test(rest) ? rest : undefined;
 }

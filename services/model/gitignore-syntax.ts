@@ -7,8 +7,8 @@ import { PATH_BYTES_MAX } from "./path-problem.js";
 
 const PAUSE_TOKENS = 10_000;
 /**
- * The most terms of a pattern that can still match a path. Each character of the longest path accounts for at most
- * three terms: one that matches it, and two wildcards that match nothing.
+ * A pattern with more terms than this cannot match any path, so the parser gives up. At most two wildcards (`**` and
+ * `*`) can follow each other, so at least every third term consumes a character of the path.
  */
 const TERMS_MAX = 3 * (PATH_BYTES_MAX + 1);
 const DIRECTORIES = choice([], [ANY_TEXT, literal("/")]);
@@ -45,7 +45,10 @@ export function* termsOf(pattern: string, isAnchored: boolean): Generator<undefi
   return terms;
 }
 
-/** A bracket expression up to this length also matches literally, for directories named like `[id]`. */
+/**
+ * The longest bracket expression that also matches its own text. For example, `[id]` matches `i` and `d`, and also a
+ * directory that is literally named `[id]`.
+ */
 const OWN_NAME_MAX = 255;
 
 /** Parses the bracket expression, such as `[a-z]`, that begins at `start`. Undefined if it is never closed. */

@@ -100,8 +100,8 @@ export class Gitignore {
     const terms = yield* termsOf(rule.pattern, rule.isAnchored);
     const glob = terms !== undefined && Glob.of(terms);
     if (!glob || this.compiledLength < COMPILED_LENGTH_MAX) rule.glob = glob;
-    // One pattern counts for at most a sixteenth of the cache's limit. The parser bounds the size of a compiled glob,
-    // however long its pattern is.
+    // Use the pattern's length as an estimate of the compiled glob's size. Cap it, because the parser limits the number
+    // of terms, so a very long pattern does not give an equally large glob.
     if (glob) this.compiledLength += Math.min(rule.pattern.length, COMPILED_LENGTH_MAX / 16);
     return glob;
   }
@@ -118,7 +118,7 @@ function ruleOf(text: string, line: number): Rule {
   const pattern = named.replace(/^\//, "");
   const [start = ""] = pattern.split(/[*?[\\]/, 1);
   const lastSpecial = Math.max(...[..."*?]\\"].map((each) => pattern.lastIndexOf(each)));
-  // A double star and its slash may match nothing, so that slash is not part of the literal suffix.
+  // Drop a leading slash from the literal suffix. For example, `**/a` also matches the path `a`, which has no slash.
   const end = pattern.slice(lastSpecial + 1).replace(/^\//, "");
   return { line, excludes, isForDirectories, isAnchored: named.includes("/"), pattern, start, end };
 }

@@ -173,7 +173,7 @@ class Parser {
     const opening = this.characters[start];
     const inside = this.characters.slice(start + 1, end).join("");
     if (opening === '"') return text(inside);
-    // A bracket expression also matches literally, for directories named like `[id]`.
+    // Also match the expression's own text, so that `[id]` finds a directory that is literally named `[id]`.
     if (opening === "[") return [choice([this.set(start + 1, end)], text(`[${inside}]`))];
     if (opening === "(" && /^\?[!=<:]/.test(inside))
       throw new GlobError("has (?, which belongs to regular expressions");
@@ -241,8 +241,8 @@ function rangeOf(inside: string): Sequence[] | undefined {
 }
 
 /**
- * Rewrites `a!(b)c` as "matches `a*c`, but not `abc`", which costs one more pass over the path component. A negation in
- * a component with another wildcard is rejected. Its start and end would be ambiguous, so one pass could not decide it.
+ * Rewrites `a!(b)c` as "matches `a*c`, but not `abc`". Throws if the path component has another wildcard, as in
+ * `*!(b)`. The negated part could then begin or end at many positions, and each would need its own match.
  */
 function withNegations(terms: Sequence): Sequence {
   return terms.flatMap((term, at): Sequence => {

@@ -3,8 +3,8 @@ import { GlobError, parseGlob, type Sequence, SLASH, type Term } from "./glob-sy
 export { GlobError };
 
 /**
- * The most NFA states of a compiled glob. Each character adds at most three, so a glob in a request reaches this limit
- * only with many long ranges such as `{1..999}`.
+ * The most states in the automaton (NFA) of one glob. A character of the glob adds at most three states, and requests
+ * limit the length of a glob. So only a glob with many ranges such as `{1..999}` reaches this limit.
  */
 const STATES_MAX = 4_096;
 /** `match` yields after visiting about this many states, so that its caller can let other work run. */
@@ -74,8 +74,11 @@ export class Glob {
   }
 
   /**
-   * The NFA states that are active after `directory/`; "" is the root. An empty set means that no path below the
-   * directory matches. If directory B has all the states of directory A, then `B/x` matches whenever `A/x` does.
+   * Returns the NFA states that are active after reading `directory/`; "" is the root. The states alone decide which
+   * paths below the directory can match, so callers can reason about a subtree without listing it.
+   *
+   * If the set is empty, nothing below the directory matches. If the set for B includes the set for A, then `B/x`
+   * matches whenever `A/x` does.
    */
   waysBelow(directory: string): ReadonlySet<object> {
     const prefix = directory && `${directory}/`;

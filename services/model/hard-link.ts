@@ -13,7 +13,10 @@ interface Live {
 export const hardLinkOf = ({ type, links, inode }: Live): { hardLink: bigint } | undefined =>
   type === "file" && links > 1 ? { hardLink: inode } : undefined;
 
-/** Undefined for a file with one link. Two links get different ids if the file changed between their stats. */
+/**
+ * The id of a file on disk; undefined if it has only one link. The id includes mtime and size. So if the file is
+ * modified between the stat calls for two of its links, those links are treated as separate files.
+ */
 export const liveHardLinkId = (live: Live): string | undefined =>
   hardLinkOf(live) && `${live.inode}.${live.mtimeNs}.${live.sizeBytes}`;
 

@@ -9,12 +9,18 @@ import type { StageName } from "./receipt.js";
 /** The limits on a large transaction's number of paths and on their total length. Both bound its memory (I14). */
 export const TREE_PATHS_MAX = 250_000;
 export const TREE_NAMES_MAX = 48 * 1024 * 1024;
-/** A large transaction's receipt is stored in parts of up to this many changes, the size of an ordinary transaction. */
+/**
+ * The stored result (receipt) of a large transaction lists all its changes, and is split into parts. This is the most
+ * changes in one part. It equals the limit for an ordinary transaction.
+ */
 export const PART_CHANGES_MAX = 1_000;
-/** If a transaction has at most this many changes, watchers and the audit trail get each path individually. */
+/**
+ * Up to this many changes, watch events and the audit trail name each changed path. For a larger transaction, they name
+ * only the enclosing subtrees.
+ */
 export const NAMED_CHANGES_MAX = 8_000;
 
-/** A range of the contents that came with the request. */
+/** A request sends the contents of all its files as one byte stream. This is the range of one file in that stream. */
 export interface SentRange {
   readonly from: "sent";
   readonly offset: number;
@@ -40,11 +46,14 @@ export interface TreeIntent extends Omit<Intent, "source"> {
   readonly replacesType?: boolean | undefined;
   /** The path is the source of a move. The intent for the target carries out this removal, too. */
   readonly isMovedAway?: boolean;
-  /** A directory whose entries were all listed for this transaction. */
+  /**
+   * For a removal: whether the path was a directory when its tree was walked. If true, its entries have intents of
+   * their own, so the transaction does not list it again to check that it becomes empty.
+   */
   readonly isListed?: boolean;
   /**
-   * Do not back up what another program has left at the path, and record it as deleted by that program. Only
-   * `restore --make-room` sets this: it is the one exception to the rule that replaced content is kept (I4).
+   * Normally, content that another program wrote is backed up before it is replaced (I4). This flag skips that backup,
+   * and the history shows a deletion by the other program instead. Only `restore --make-room` sets it.
    */
   readonly discards?: boolean | undefined;
   /** Overrides the operation's labels. */
@@ -85,7 +94,7 @@ export interface LargeProgress {
 
 /** Counts the paths of a transaction against the limits per transaction and per replica. */
 export interface Load {
-  /** `more` is the length of any further text that is held for the path. Throws LIMIT_EXCEEDED. */
+  /** Counts a path. `more` is the length of other text kept in memory with it. Throws LIMIT_EXCEEDED. */
   add(path: string, more?: number): void;
   remove(path: string): void;
   /** Sets a savepoint. Disposing of it releases everything that was added since. */
@@ -100,8 +109,9 @@ export interface LargeChange {
   /** Special files other than those inside the subtrees of `wholes`. */
   readonly specials?: readonly SpecialFile[];
   /**
-   * Applies to a path that was empty when the transaction checked it. If another program creates an entry there before
-   * the changes are applied, that entry is kept, as if it had been written after the transaction.
+   * Protects files that other programs create while the transaction runs. If a path did not exist when the transaction
+   * checked it, but exists when the changes are applied, it is not overwritten. The result is as if the other program
+   * had written it just after the transaction.
    */
   readonly sparesNew?: boolean;
   /**
@@ -113,7 +123,10 @@ export interface LargeChange {
   readonly load?: Load;
   /** Reads a range of the concatenated contents that came with the request. A range may span several files. */
   read?(range: Pick<SentRange, "offset" | "sizeBytes">): AsyncIterable<Uint8Array>;
-  /** Called if a path of `wholes` is a directory. Throws unless the caller is authorized for the whole subtree. */
+  /**
+   * Called when a path in `wholes` turns out to be a directory. It throws unless the client is authorized for
+   * everything below that directory.
+   */
   onDirectory?(whole: SubtreeIntent): void;
   onProgress?(progress: LargeProgress): void;
 }

@@ -1,4 +1,4 @@
-/** How an operation got its lease. Only telemetry reads this. */
+/** How an operation got its lease, the expiring lock on its paths. Only telemetry reads this. */
 export interface LeaseWait {
   readonly waitedMs: number;
   /** Whether another operation or a client lock was in the way. */

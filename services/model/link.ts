@@ -1,4 +1,4 @@
-/** Symbolic links as revisions. docs/change.md says what users see. */
+/** Helpers to store a symbolic link as a revision, like a file. docs/change.md describes the behaviour for users. */
 
 import { hash } from "node:crypto";
 import { type Content, sameBytes } from "./content.js";
@@ -28,7 +28,10 @@ export const linkContent = (target: Uint8Array, owner: Content["owner"], attribu
   body: { inline: target },
 });
 
-/** The type of the live entry that has this content. Equal digests alone do not tell a link from a file. */
+/**
+ * Whether this content is a file or a symbolic link. The digest does not show that: a link has the same digest as a
+ * file that contains the link's target.
+ */
 export const typeOfContent = ({ link }: Pick<Content, "link">): "file" | "symlink" => (link ? "symlink" : "file");
 
 /** Whether two link targets are equal. Undefined means "not a link", and equals only undefined. */
@@ -42,6 +45,9 @@ export function problemOfTarget(target: Uint8Array): string | undefined {
   return target.includes(0) ? "has a zero byte" : undefined;
 }
 
-/** Whether entries of this type have content. Those have etags, are backed up, and can replace each other. */
+/**
+ * Whether entries of this type have a content, as regular files and symbolic links do. Only these have etags and
+ * backups. A file may replace a link, and a link may replace a file.
+ */
 export const hasContent = (type: string | undefined): type is "file" | "symlink" =>
   type === "file" || type === "symlink";

@@ -6,8 +6,8 @@
 import { longListOf, splitExclude, withBody } from "./exclude.js";
 
 /**
- * The limit on the total size of the distinct long lists of all snapshots and schedules. The same limit applies
- * separately to the lists of captured trees.
+ * The limit on the total size of distinct long lists. It applies twice: to the lists of snapshots and capture schedules
+ * together, and separately to the lists in the manifest's `captures`.
  */
 export const LONG_LISTS_BYTES_MAX = 2 * 1024 * 1024;
 /** In the stored manifest, `earlier://N` refers back to the distinct list with index N, in order of occurrence. */

@@ -12,8 +12,9 @@ interface Granted {
 }
 
 /**
- * Narrows `wanted` for an entry that gets another group. With an ACL, only the owning group's entry changes: the mode's
- * group bits are the mask, which also applies to named users and groups.
+ * Returns the permissions `wanted`, with those of the owning group reduced. If there is an ACL, its entry for the
+ * owning group is reduced instead of the mode. The mode's group bits are then the ACL's mask, and reducing them would
+ * also restrict named users and groups.
  */
 export const withoutGroup = <Of extends Granted>(wanted: Of): Of =>
   wanted.acl && hasEntries(wanted.acl)

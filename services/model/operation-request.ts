@@ -14,7 +14,10 @@ export interface Edit {
 
 /** The source of a copy, as it was read while the operation held the lease (lock) on the target. */
 export type Copied = {
-  /** Undefined when another program wrote the file directly: the store does not have it, so `read` is used. */
+  /**
+   * The stored content of the source. Undefined if another program wrote the file, so that the history lacks its bytes.
+   * The bytes must then be fetched with `read`.
+   */
   readonly content: Content | undefined;
   /** The number of the revision that has `content`. */
   readonly revision?: number;
@@ -36,7 +39,7 @@ export type Source =
       readonly target: Uint8Array;
       /** Fail with ALREADY_EXISTS instead of replacing a regular file. */
       readonly sparesFile?: boolean;
-      /** The link's old path. Set if a move recreates the link, and does not use `from: "path"`. */
+      /** Set if this link is created as the target of a move. It is the path that the link had before. */
       readonly origin?: FilePath;
       /** The attributes of the link at `origin`. */
       readonly attributes?: Pick<Content, "systemXattrs">;
@@ -60,8 +63,8 @@ export type Source =
       readonly from: "append";
       readonly bytes: Uint8Array;
       /**
-       * Set if a group commit has merged several appends. These are the lengths of the followers' appends, which
-       * precede the leader's in `bytes`.
+       * Set if a group commit has merged several appends, which `bytes` holds in order. These are the lengths of all
+       * but the last append. The last one is that of the group's leader.
        */
       readonly parts?: readonly number[];
     }
@@ -101,7 +104,7 @@ export interface Intent {
   readonly kind: ChangeKind;
   /** Undefined for a delete and for directories: the path then holds no file. */
   readonly source: Source | undefined;
-  /** Whether the request states a SHA-256 for the bytes that it brings. A content rule may ask for one. */
+  /** Whether the client sent a SHA-256 with the bytes. An operator can require that for certain paths. */
   readonly hasDigest?: boolean;
   /** Permission bits; undefined keeps those of the source or of the present file. */
   readonly mode: number | undefined;
@@ -133,8 +136,8 @@ export interface Intent {
   /** The intent recreates a missing parent directory of a restored file. The request did not name it. */
   readonly isParent?: boolean;
   /**
-   * A hint that the source is a symbolic link. Links are staged differently, so without the hint a single-path
-   * operation has to restart when it finds one.
+   * A hint that the source is a symbolic link. An operation must know that before it begins to stage (see
+   * `stagesLink`). Without the hint, an operation on a single path restarts when it discovers the link.
    */
   readonly isLink?: boolean;
   /**
@@ -164,8 +167,8 @@ export interface Lease {
 }
 
 /**
- * Authorization checks that depend on what the change finds. They cover the targets of symlinks, and policies that move
- * along with a path.
+ * The caller's rights, for checks that cannot be made from the request alone. Examples are where a symbolic link leads,
+ * and which retention policies a move takes along.
  */
 export interface LinkRights {
   mayAdminister(): boolean;
@@ -197,11 +200,14 @@ export interface Operation {
   readonly traceId: string;
   /** The call's span, 16 hex digits; empty or missing when there is none. */
   readonly spanId?: string;
-  /** A lease that the caller already holds. The operation's own lease does not conflict with that parent lease. */
+  /**
+   * A lease that the caller already holds on these paths. The operation still takes its own lease, but need not wait
+   * for this one.
+   */
   readonly under?: LeaseId | undefined;
   /** A lease of the caller that covers all paths of the operation. The operation then takes none of its own. */
   readonly standing?: Lease | undefined;
-  /** The client lock under which the operation acts. */
+  /** A lock that the client has acquired through the API. It lets the operation change the paths that it covers. */
   readonly underLock?: LeaseId | undefined;
   /**
    * Further client locks that must still be held, or the operation fails. Unlike `underLock`, they do not let the
@@ -230,9 +236,12 @@ export const isShortLived = ({ intents }: Pick<Operation, "intents">): boolean =
 const makesLink = ({ source, isLink }: Intent): boolean => isLink === true || source?.from === "link";
 
 /**
- * Whether the intent stages a symbolic or hard link, which must be done inside a staged directory. Another writer
- * fences an operation by removing its staged name. A link replaces the staged file, so without the directory it could
- * recreate that name and undo the fence (I3).
+ * Whether the intent creates a symbolic or hard link. Such an operation needs its own staging directory, and cannot use
+ * a single staged file.
+ *
+ * The reason is fencing (I3): another writer stops an operation by removing its staged file or directory. A link cannot
+ * be written into an existing file, so creating it could bring a removed name back. Creating it inside a removed
+ * directory fails, as it should.
  */
 export const stagesLink = (intent: Intent): boolean => makesLink(intent) || intent.hardLink?.of !== undefined;
 
@@ -241,7 +250,10 @@ export const isCreateOnly = ({ createOnly, precondition }: Intent): boolean =>
 
 const UNGUARDED: ReadonlySet<ChangeKind> = new Set(["DELETE", "REMOVE_DIRECTORY", "MOVE", "ROLLBACK", "RESTORE"]);
 
-/** Whether a read-only directory refuses the change. It refuses new contents, but not deletes, moves and restores. */
+/**
+ * Whether the change must fail if the parent directory's mode is read-only. Ordinary writes must. For deletes, moves
+ * and restores, the service temporarily overrides the mode instead.
+ */
 export const isGuarded = (
   { kind, movedFrom, isParent }: Intent,
   { isRestore }: Pick<Operation, "isRestore">,

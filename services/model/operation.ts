@@ -23,9 +23,12 @@ export const operationId = (incarnation: IncarnationId, sequence: number): Opera
   `${incarnation}.${sequence}` as OperationId;
 
 /**
- * The id of a *redo*: after a power cut, it writes a path's newest revision to the tree again, and makes no new
- * revision. The suffix `r` tells a replica that finds the redo unfinished to repeat it. That replica cannot rely on the
- * path's ownership record (baton), which may name an outdated operation.
+ * The id of a *redo*. After a power cut, a redo writes a path's newest revision to disk again, without making a new
+ * revision.
+ *
+ * The suffix `r` lets other replicas recognize a redo as the owner of a path's baton (ownership record). Until the redo
+ * has finished, the baton may name an outdated revision. So a replica that takes the baton over must first repeat the
+ * redo.
  */
 export const redoId = (incarnation: IncarnationId, sequence: number): OperationId =>
   `${incarnation}.${sequence}r` as OperationId;
@@ -69,5 +72,5 @@ export function incarnationOf(bytes: Buffer): IncarnationId {
   return String.fromCharCode(...letters) as IncarnationId;
 }
 
-/** Identifies one request in the lock table, both while the request waits and once it is granted. Never reused. */
+/** Identifies one request for a lock, both while it waits and after it is granted. Ids are never reused. */
 export type LeaseId = string & { readonly leaseId: unique symbol };

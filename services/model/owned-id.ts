@@ -1,6 +1,9 @@
 import { hash } from "node:crypto";
 
-/** A request id, and the identity that chose it; the same id of another identity is another request (I5). */
+/**
+ * Identifies a request for idempotent retries (I5). `identity` is the authenticated caller. If two callers use the same
+ * `requestId`, they make two different requests.
+ */
 export interface RequestName {
   readonly requestId: string;
   /** Empty for a caller without a name. */
@@ -11,8 +14,9 @@ export const isSameRequest = (left: RequestName, right: RequestName): boolean =>
   left.requestId === right.requestId && left.identity === right.identity;
 
 /**
- * Scopes a caller-chosen id by identity, so that no identity can find or disturb another's requests. Request ids
- * contain no slash, so a scoped key cannot be forged. Anonymous callers share one scope.
+ * Prefixes a caller-chosen id with a hash of the caller's identity and a slash, so that the ids of different callers
+ * cannot collide. The ids of anonymous callers get no prefix. They cannot imitate a prefixed id, because a request id
+ * must not contain a slash.
  */
 export const ownedId = (identity: string, id: string): string =>
   identity === "" ? id : `${hash("sha256", identity, "base64url").slice(0, 22)}/${id}`;

@@ -10,8 +10,8 @@ const DEPTH_MAX = 64;
  */
 const RESERVED = /^(\.safefile|\.nfs[0-9a-f]{4,})$/i;
 /**
- * Names that are reserved only in the root, where file systems create them. A deeper directory is never the root of a
- * file system, because no path crosses a mount.
+ * Names that a file system creates in its own root directory. They are reserved only in the volume's root. The service
+ * never crosses a mount point, so no deeper directory can be the root of a file system.
  */
 const RESERVED_IN_ROOT = /^(\.glusterfs|lost\+found)$/;
 /**
@@ -19,7 +19,7 @@ const RESERVED_IN_ROOT = /^(\.glusterfs|lost\+found)$/;
  * directory may have such a name. The volume layer checks on disk which kind it is.
  */
 const SNAPSHOTS = /(^|\/)\.snapshots?($|\/)/;
-/** What versions up to 0.3.0 refused in any directory. */
+/** The names that versions up to 0.3.0 reserved at any depth. Many of them are valid now. */
 const ONCE_RESERVED = /(^|\/)(\.safefile|\.nfs|\.Trash|(\.glusterfs|\.snapshots?|lost\+found)($|\/))/i;
 
 export const hasSnapshotsName = (path: string): boolean => SNAPSHOTS.test(path);
@@ -29,11 +29,15 @@ export const isReserved = (name: string): boolean =>
   RESERVED.test(name) || RESERVED_IN_ROOT.test(name) || SNAPSHOTS.test(name);
 
 /**
- * Whether a valid path may be stored only with the feature `exact-trees`: an older replica would refuse or misread it.
+ * Whether a path is valid now, but an older replica would refuse or misread it. Such a path may be stored only once the
+ * volume's format has the feature flag `exact-trees`.
  */
 export const needsExactTrees = (path: string): boolean => hasEscapes(path) || ONCE_RESERVED.test(path);
 
-/** Most paths match this. A short one that does is always valid, which saves the separate checks below. */
+/**
+ * Matches paths of only ASCII letters, digits, `_`, `-` and non-leading dots. Such a path is always valid if it is
+ * short, so `problemOfPath` uses this as a fast path.
+ */
 const PLAIN = /^[\w-][\w.-]*(?:\/[\w-][\w.-]*){0,63}$/;
 
 /** Says what is wrong with a path; undefined for a valid one. Each file has exactly one valid spelling (I13). */
@@ -60,7 +64,10 @@ export function problemOfPath(path: string): string | undefined {
   return undefined;
 }
 
-/** Escapes a refused `text` into the valid path with the same bytes on disk; undefined if there is none. */
+/**
+ * For a `text` that is not a valid path, returns the escaped path that names the same file on disk. Undefined if
+ * escaping does not make it valid.
+ */
 export function spellingOf(text: string): string | undefined {
   if (text.length > PATH_BYTES_MAX || hasEscapes(text)) return undefined;
   const path = spelled(text);

@@ -20,7 +20,10 @@ export interface Receipt {
   readonly record: OperationRecord | undefined;
   /** True when an earlier call with the same request_id made the change. */
   readonly replayed: boolean;
-  /** All changes of a large transaction, if there are at most NAMED_CHANGES_MAX. Missing in a replayed receipt. */
+  /**
+   * All changes of a large transaction, whose `record` may hold only a part of them. Missing if there are more than
+   * NAMED_CHANGES_MAX (large-change.ts), or if the receipt is replayed.
+   */
   readonly named?: readonly PathChange[] | undefined;
   /** The paths whose owner or group could not be set. This is not journaled, so a replayed receipt lacks it. */
   readonly unowned?: ReadonlySet<FilePath> | undefined;
@@ -30,6 +33,9 @@ export interface Receipt {
   readonly modesWidened?: number | undefined;
   /** What the operation could not do as requested. Missing in a replayed receipt. */
   readonly warnings?: Warnings | undefined;
-  /** The error for the caller, if the operation is committed and a live path does not show it yet. */
+  /**
+   * Set if the operation has committed, but a change could not yet be applied to the file on disk. This is the error to
+   * return to the caller.
+   */
   readonly unpublished?: Error;
 }

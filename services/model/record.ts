@@ -35,11 +35,17 @@ export type ExternalChange =
 
 /** Details of a change that was found by a *capture*: a scan of the tree for other programs' changes. */
 export interface Captured {
-  /** The latest time at which the path can have reached this state; 0 when unknown. */
+  /** An upper bound on when the other program made the change; 0 if unknown. */
   readonly sinceMs: number;
-  /** The entry's ctime, by which a later scan can see that it is unchanged. 0 if the ctime was too recent for that. */
+  /**
+   * The entry's ctime. A later scan that finds the same ctime knows that the entry is unchanged. It is 0 if the ctime
+   * was so recent that another write could have got the same timestamp.
+   */
   readonly ctimeNs: bigint;
-  /** Only the modification time or the hard links are new. That counts as no change of the tree. */
+  /**
+   * The bytes are unchanged, and only details such as the modification time or the hard links differ. The change gets a
+   * revision, but the tree still counts as unchanged.
+   */
   readonly isMinor?: true | undefined;
 }
 
@@ -60,8 +66,10 @@ export interface PathChange {
   readonly content: Content | undefined;
   readonly createOnly: boolean;
   /**
-   * The inode of the new file. At the source of a move it is 0, unless the target first gets a temporary copy that the
-   * moved file then replaces (moved-files.ts). In that case it is the inode of the copy.
+   * The inode of the new file.
+   *
+   * The source of a move has no new file, so the field is normally 0 there. But if the file cannot be hard-linked, the
+   * move first puts a temporary copy at the target (moved-files.ts). The source's change then has that copy's inode.
    */
   readonly inode: bigint;
   readonly mtimeNs: bigint;
@@ -106,9 +114,15 @@ export interface OperationRecord {
   readonly changes: readonly PathChange[];
   readonly labels: Readonly<Record<string, string>>;
   readonly traceId: string;
-  /** Set in the receipt of a large transaction. `changes` is then one part of its changes, without their contents. */
+  /**
+   * Set if the operation is a large transaction. Its list of changes (its *receipt*) is split over several records.
+   * `changes` then has only this record's part of the list, without contents.
+   */
   readonly large?: ReceiptPart | undefined;
-  /** Set in all records of a group commit: the last operation, whose rename commits all of them. */
+  /**
+   * Set in all records of a group commit, which merges queued changes of one file. The leader is the group's last
+   * operation. Renaming its new file into place commits the whole group.
+   */
   readonly leader?: OperationId | undefined;
 }
 
@@ -189,7 +203,7 @@ export const onlyPath = (record: OperationRecord, path: FilePath): OperationReco
   changes: record.changes.filter((change) => change.path === path),
 });
 
-/** Marks the receipt of a large transaction, which comes in parts. Only part 0 has the request id and the totals. */
+/** Says which part of a large transaction's receipt a record is. Only part 0 has the request id and the totals. */
 export interface ReceiptPart {
   readonly part: number;
   readonly changeCount: number;

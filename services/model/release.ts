@@ -11,8 +11,8 @@ export interface Shown {
 }
 
 /**
- * Maps a path in a release to its path through the link; undefined for other paths. The link is not read, so a rule
- * about a path applies to all its releases, whichever one is served.
+ * Maps `site.releases/3/a` to `site/a`; undefined for a path outside the releases. It does not check which release the
+ * link points to. So a rule that is written for `site/a` applies to that file in every release.
  */
 export function shownOf(path: string): Shown | undefined {
   const [, deployed, release, rest] = (path.includes(".releases") && RELEASE.exec(path)) || [];

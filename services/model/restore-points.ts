@@ -4,8 +4,9 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
 /**
- * Maps a capture to its period, per rule. A rule keeps the newest capture in each of its last N periods. Periods are in
- * UTC, so that replicas agree.
+ * For each rule, a function that numbers the period (hour, day and so on) in which a capture lies. A rule with the
+ * count N keeps the newest capture in each of the last N periods that have one. Periods are in UTC, so that replicas in
+ * different time zones agree.
  */
 const PERIODS = {
   last: (_timeMs: number, at: number) => at,
@@ -23,7 +24,10 @@ export const KEEP_RULES = Object.keys(PERIODS) as readonly (keyof Keep)[];
 export const pointsMaxOf = (keep: Keep | undefined): number =>
   KEEP_RULES.reduce((sum, rule) => sum + (keep?.[rule] ?? 0), 0);
 
-/** Returns the points to keep. `points` are in creation order, so a wrong clock never evicts the newest one. */
+/**
+ * Returns the restore points (snapshots) to keep. `points` must be in creation order, not sorted by `timeMs`. That way
+ * the latest point is kept even if a wrong clock gave it an old time.
+ */
 export function keptBy<Point extends { readonly timeMs: number }>(keep: Keep, points: readonly Point[]): Set<Point> {
   const kept = new Set<Point>();
   for (const rule of KEEP_RULES) {
@@ -32,7 +36,8 @@ export function keptBy<Point extends { readonly timeMs: number }>(keep: Keep, po
     for (let at = points.length - 1; at >= 0 && left > 0; at--) {
       const point = points[at] as Point;
       const own = PERIODS[rule](point.timeMs, at);
-      // If the rule's count is not used up, it also keeps the oldest point.
+      // Skip a point if a newer one of the same period is kept. As in restic, the oldest point (index 0) is an
+      // exception: it is kept whenever the rule has not yet reached its count.
       if (own === period && at > 0) continue;
       kept.add(point);
       [left, period] = [left - 1, own];

@@ -3,11 +3,13 @@ import { type FilePath, isWithin } from "./path.js";
 import { shellWord } from "./shell-word.js";
 
 /**
- * A named state of a tree, stored as JSON. It consists of each path's newest revision as of the manifest with the
- * number `generation`. A *capture*, which scans the tree for other programs' changes, may precede the snapshot.
+ * A named state of a tree, stored as JSON. It copies no data, but refers to a `generation`, a version number of the
+ * manifest. For each path, it holds the revision that was newest in that generation.
+ *
+ * A snapshot is usually preceded by a *capture*: a scan of the tree that records other programs' changes.
  */
 export interface Snapshot {
-  /** The unique id of the snapshot's consistent cut. */
+  /** A unique id. It is also the id of the consistent cut, across all replicas, at which the snapshot was taken. */
   readonly id: number;
   /** Unique on the volume. */
   readonly name: string;
@@ -20,24 +22,27 @@ export interface Snapshot {
   /** Globs, relative to `path`, of what is no part of the snapshot. */
   readonly exclude: readonly string[];
   /**
-   * The files and subtrees that were not captured, so their state on disk may have differed from their revisions.
-   * Without a capture, that is all of `path`. Any other path that has no revision is known not to have existed.
+   * The files and subtrees that the capture has skipped; all of `path` if there was no capture. Their state on disk may
+   * have differed from their history. In the rest of the tree, a path without a revision did not exist.
    */
   readonly uncaptured: readonly string[];
   readonly hasCapture: boolean;
-  /** How many entries the capture has left out. */
+  /** How many entries the capture could not record, such as unreadable files. */
   readonly leftOut: number;
   /** Who made it; empty for a caller without a name. */
   readonly identity: string;
   readonly requestId: string;
-  /** The number of files that changed while the capture read them. Set only with the format feature `exact-trees`. */
+  /**
+   * The number of files that changed while the capture read them. This field and the next two are set only if the
+   * volume's format has the feature flag `exact-trees`.
+   */
   readonly unsteady?: number | undefined;
   /**
-   * True if the capture covered names that need escapes or were once reserved. Version 0.3.0 skipped those names
-   * without listing them in `uncaptured`. Set only with the format feature `exact-trees`.
+   * True if the capture also recorded unusual names, such as those that are not UTF-8. Version 0.3.0 skipped them
+   * without listing them in `uncaptured`. So without this flag, a missing file with such a name may have existed.
    */
   readonly hasAllNames?: true | undefined;
-  /** Why the service made the snapshot automatically. Set only with the format feature `exact-trees`. */
+  /** Why the service made the snapshot automatically. Undefined for a snapshot that a user made. */
   readonly role?: Role | undefined;
 }
 
@@ -58,12 +63,13 @@ export interface AlarmFinding extends Losses {
 export type Role =
   | { readonly is: "restore point" }
   /**
-   * A provisional snapshot, kept in case an alarm follows (capture/alarms/provisional-snapshots.ts). Only version 0.4.0
-   * uses `isOver`.
+   * A provisional snapshot, taken before a capture records deletions or damage. If an alarm follows, it is the state to
+   * restore. `isOver` is a legacy field of version 0.4.0.
    */
   | { readonly is: "precaution"; readonly isOver?: boolean | undefined }
   /**
-   * A state from before the damage, kept while its alarm is open. The snapshot with `finding` is the one to restore.
+   * A state from before the damage, kept while the alarm `incident` is open. An alarm may keep several snapshots. The
+   * one that has `finding` is the one to restore.
    */
   | { readonly is: "good state"; readonly incident: string; readonly finding?: AlarmFinding | undefined };
 
@@ -92,6 +98,6 @@ export const datedName = (prefix: string, timeMs: number, id: string): string =>
 export const isCaptured = ({ uncaptured }: Lacking, path: string): boolean =>
   !uncaptured.some((tree) => isWithin(path, tree));
 
-/** Whether the capture recorded every entry of the tree. If not, the unrecorded entries can be found only on disk. */
+/** Whether the snapshot's capture recorded every entry of the tree, so that the snapshot lacks no file. */
 export const isWhole = (snapshot: Snapshot | undefined): boolean =>
   snapshot?.leftOut === 0 && snapshot.uncaptured.length === 0;

@@ -28,7 +28,10 @@ const SPLIT_OFF = "\\u0300-\\u036f\\u0653-\\u0655\\u1160-\\u11ff\\u3099\\u309a";
 const REFUSED = new RegExp(`[\\0${UNSEEN}]|\\p{Surrogate}`, "u");
 const FEW = new RegExp(`(?:[${UNSEEN}]|[${SPLIT_OFF}])+`, "gu");
 const ALL = /[^\0 -~]+/g;
-/** An escape cannot encode printable ASCII, so it can never hide `/`, `..` or `.safefile` (I12). */
+/**
+ * Matches one escape. It accepts no printable ASCII bytes, so an escape cannot smuggle `/`, `..` or `.safefile` past
+ * the validation of a path (I12).
+ */
 const ESCAPE = /\ufffd((?:0[1-9A-F]|[189A-F][0-9A-F]|7F)+)\ufffd/g;
 const STRAY = /([\udc80-\udcff])/u;
 const STRAY_FIRST = 0xdc00;

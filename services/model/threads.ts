@@ -24,7 +24,8 @@ export class Threads {
     const opened = new Tinypool({
       minThreads: 0,
       idleTimeout: IDLE_MS,
-      // Do not inherit Node's options: they would load telemetry, which has nothing to measure here.
+      // Do not inherit Node's command-line options. They include an `--import` of OpenTelemetry, which threads do not
+      // use.
       execArgv: [],
       // Let idle threads wait in their event loop. A thread that blocks in Atomics.wait collects no garbage.
       useAtomics: false,

@@ -1,6 +1,7 @@
 const LISTED_MAX = 100;
 /**
- * The limit on the total length of the listed warnings. It is small, because a job stores them again with each batch.
+ * The limit on the total length of the listed warnings. It is small, because a long-running job writes all its warnings
+ * to disk again each time it saves its progress.
  */
 const CHARACTERS_MAX = 32 * 1024;
 

@@ -115,8 +115,11 @@ function clockOf(text: string): { clockMs: number; offsetMs?: number } {
 const offsetAt = (ms: number): number => -Math.round(new Date(ms).getTimezoneOffset() * 60_000);
 
 /**
- * Converts the local wall-clock time `shownMs` to epoch time. Throws if daylight saving skips or repeats that time.
- * Some zones switch at midnight, so with `isStartOfDay` it returns the day's first instant and does not throw.
+ * Converts a local wall-clock time to epoch time. `shownMs` is the clock's reading, encoded as if it were UTC. Throws
+ * if daylight saving skips or repeats that time.
+ *
+ * `isStartOfDay` means that the user gave only a date. The result is then the first moment of that day, even in a zone
+ * where daylight saving skips or repeats midnight.
  */
 function localTime(shownMs: number, isStartOfDay: boolean): number {
   const offsets = [...new Set([offsetAt(shownMs - DAY_MS), offsetAt(shownMs + DAY_MS)])];

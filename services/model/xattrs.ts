@@ -7,7 +7,10 @@ export const NO_XATTRS: Xattrs = Object.freeze({});
 export const NFS4_ACL = "system.nfs4_acl";
 export const SELINUX = "security.selinux";
 
-/** Attributes that the file system keeps about one inode or its location. Copying them would do damage. */
+/**
+ * Internal attributes of file systems such as XFS, overlayfs, GlusterFS and Lustre. They describe one particular inode,
+ * so they are not stored: restoring them onto another inode could corrupt it.
+ */
 const OF_FILE_SYSTEM = new RegExp(
   "^(security\\.evm$|trusted\\.(SGI_|(overlay|glusterfs|afr|ec|bit-rot|pgfid|gfid2path)\\.|" +
     "(gfid|lov|lma|lmv|dmv|link|fid|som|hsm|version|projid)$))",
@@ -21,8 +24,8 @@ export const isSystemXattr = (name: string): boolean =>
 export const isPrivilege = (name: string): boolean => /^security\.(capability|ima|SMACK64(EXEC|MMAP))$/.test(name);
 
 /**
- * Whether the attribute is a security label, which a security module assigns to each new file. So if a record has no
- * label, the label is unknown and must not be removed.
+ * Whether the attribute is a security label. Where a module such as SELinux is active, every file has one. So a
+ * revision without a label means "label unknown", and restoring it must leave the file's label in place.
  */
 export const isLabel = (name: string): boolean => /^security\.(selinux|ima|SMACK64)$/.test(name);
 
@@ -58,7 +61,7 @@ export const selinuxTypeOf = (label: Uint8Array | undefined): string => (label &
 export const hasSystemXattr = (found: Xattrs, name: string, value: Uint8Array): boolean =>
   name === SELINUX && found[name] ? contextOf(found[name]) === contextOf(value) : hasXattr(found, name, value);
 
-/** A security label is compared only if both sides have it. */
+/** Whether two sets of system attributes are equal. A security label that only one side has is ignored. */
 export function sameSystemXattrs(left: Xattrs, right: Xattrs): boolean {
   const isIn = (some: Xattrs, all: Xattrs): boolean =>
     Object.entries(some).every(([name, value]) => (isLabel(name) && !all[name]) || hasSystemXattr(all, name, value));

@@ -47,7 +47,10 @@ import type { ReplicaState } from "./state.js";
 import { assertServable } from "./storage.js";
 import { StoreGuard } from "./store-guard.js";
 
-/** How much the times of files lag behind the clock of the same host. */
+/**
+ * How far a file's timestamp may lag behind the clock on a local volume. It is the safety margin when the remaining
+ * lifetime of a client lock is computed from the lock's file.
+ */
 const CLOCK_MS = 50;
 
 /** The parts that `Replica` starts, watches and stops. */
@@ -222,7 +225,8 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const certificates = new CertificateEnds(certificateFiles, dependencies);
   const outer = { endpoint, certificates, dependencies, checkIssuers: access.checkIssuers };
   const monitoring = new Monitoring({ engine, incidents, redis, state, underWay, ...outer }, config, log);
-  // This must follow `Monitoring`, whose webhook has to see the incidents that are opened here.
+  // This opens incidents for the dependencies that have failed so far. It must come after `new Monitoring`, which
+  // subscribes the webhook to newly opened incidents.
   failures.recordIn(incidents);
   const report = failures.reportAs("MIRROR");
   const mirror = store && buildMirror(engine, config, { store, volumeId, report, incidents, log });

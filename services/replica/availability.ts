@@ -61,9 +61,10 @@ export class Availability {
   }
 
   /**
-   * The error for a call that arrives before recovery has finished. Behind a proxy, the error suggests a short retry
-   * delay, because the proxy sends the retry to another replica. If the start is slow, it suggests the default delay,
-   * so that callers do not use up their attempts.
+   * The error for a call that arrives before recovery has finished. It tells the client how long to wait before a
+   * retry. Behind a proxy (`front` is "trusted"), the delay is short, because the retry will probably reach another
+   * replica. After QUICK_START_MS the longer default delay applies, so that a slow start does not exhaust the client's
+   * retries.
    */
   startRefusal(): VolumeUnavailableError {
     this.firstRefusalMs ??= performance.now();

@@ -17,12 +17,15 @@ import { notPublished } from "../write/pipeline/published.js";
 import type { Components } from "./assembly.js";
 import { LeftIncidents } from "./left-incidents.js";
 
-/** The key under which this file reports changes that the journal replay after a host restart could not reapply. */
+/**
+ * After a host restart, the journal is replayed to redo lost file changes. If some files cannot be written, the error
+ * is kept in `notices.obstacles` under this key.
+ */
 const REPLAY = "replay";
 
 /**
- * What a replica does in the background: it recovers dead replicas, sends the index what it has lost, compacts, and
- * cleans up.
+ * The background tasks of a replica. They clean up after dead replicas, resend changes that the index in Redis has
+ * lost, compact the history, and remove expired files.
  */
 export class BackgroundWork {
   constructor(
@@ -31,7 +34,10 @@ export class BackgroundWork {
     private readonly log: Logger,
   ) {}
 
-  /** The work of the periodic tasks (scheduler/table.ts), except those that change the state of the replica. */
+  /**
+   * The functions of the periodic tasks, by their names in scheduler/table.ts. The tasks that affect the replica's
+   * lifecycle, such as the heartbeat, are added in replica.ts.
+   */
   get periodicWork() {
     const { components, log } = this;
     const { engine, restores, capturing, treeJobs, imports, verifier, mirror, audit } = components;
@@ -88,7 +94,10 @@ export class BackgroundWork {
     } satisfies Partial<PeriodicWork>;
   }
 
-  /** Seals the audit trail and applies its retention. The first run starts this replica's hash chain. */
+  /**
+   * Appends a seal to the audit trail: an entry with the latest hashes of the other replicas' audit logs, which makes
+   * tampering detectable. Then removes expired entries. The first run also creates this replica's audit log.
+   */
   private async sealAudit(): Promise<void> {
     const { audit, engine } = this.components;
     await audit.trail?.seal();
@@ -135,8 +144,8 @@ export class BackgroundWork {
   }
 
   /**
-   * Updates the incident for paths that the replay could not restore. It does not retry them, since each attempt would
-   * write the whole content.
+   * Keeps an incident open while there are files that the journal replay could not write. This only checks the files.
+   * It does not try to write them again, because each attempt would copy their whole content.
    */
   private async checkReplay(): Promise<void> {
     const { engine, notices } = this.components;
@@ -165,7 +174,7 @@ export class BackgroundWork {
   private async checkClock(): Promise<void> {
     const { time, index } = this.components.engine;
     await time.check();
-    // Ignore a failure: the heartbeat reports an unreachable Redis.
+    // Ignore a failure. If Redis is unreachable, the heartbeat task already reports that.
     await index.membership.trust(time.nowMs).catch(() => undefined);
   }
 

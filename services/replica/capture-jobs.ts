@@ -21,7 +21,10 @@ import type { Engine } from "./engine.js";
 
 const METHOD = "CaptureService/StartCapture";
 
-/** Joins capture jobs and their schedules to the engine, the policies, the audit trail, incidents and metrics. */
+/**
+ * Builds the components for captures, the jobs that scan a tree and record other programs' changes. It connects them to
+ * the storage engine, access policies, audit trail, incidents and metrics.
+ */
 export function buildCapturing(
   engine: Engine,
   limits: Config,

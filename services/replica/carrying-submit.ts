@@ -4,7 +4,8 @@ import type { ManagedPaths } from "../past/managed-paths.js";
 import type { Submit } from "../write/pipeline/submit.js";
 
 /**
- * Wraps `submit`, so that the retention policies of moved paths apply at their new names before the caller is answered.
+ * Wraps `submit`, the function that executes a change. After a move, the wrapper transfers the retention policies of
+ * the moved paths to their new names. It does so before the caller gets its answer.
  */
 export const carryingPolicies =
   (submit: Submit, manifests: Manifests, managed: Pick<ManagedPaths, "within">): Submit =>

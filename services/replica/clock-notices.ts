@@ -8,8 +8,8 @@ export const clockNotices = (incidents: Incidents): ClockReport => ({
     incidents.open("clock", { kind: "CLOCK", message });
   },
   agrees: () => incidents.close("clock"),
-  // This incident needs no action, so it is recorded as already resolved. The future date was noticed by a new change
-  // of the path, and that change adds a correctly dated revision.
+  // Called when a change finds that the path's previous revision is dated in the future. The change adds a correctly
+  // dated revision, so the problem does not last. Hence `report`, which records an already resolved incident.
   ahead: ({ operation, path, revision, aheadMs }) =>
     incidents.report(
       {
@@ -21,7 +21,10 @@ export const clockNotices = (incidents: Incidents): ClockReport => ({
     ),
 });
 
-/** After the clock jumps ahead, all expiries are postponed by `heldMs`. This keeps an incident open until that is 0. */
+/**
+ * Keeps an incident open while `heldMs` is above 0. After the clock jumps ahead, the service postpones all expiry by
+ * `heldMs`, so that a wrong clock cannot delete history early.
+ */
 export function noticeHeld(incidents: Incidents, heldMs: number): void {
   incidents.close("jump");
   if (heldMs === 0) return;

@@ -75,7 +75,7 @@ export interface EngineDependencies {
   readonly observer: Observer;
   readonly contentRules?: ContentRules | undefined;
   readonly packs?: StorageOptions["packs"];
-  /** The files in which replicas share the trusted time, to detect clock jumps. */
+  /** The files in which replicas note the time. A starting replica compares them with its clock to detect a jump. */
   readonly timeNotes?: ExpendableFiles | undefined;
 }
 
@@ -87,19 +87,22 @@ export interface EngineListener {
   warn(what: string, error: unknown): void;
   /** The cleanup after a dead incarnation (run of a replica) cannot be completed yet. */
   stuck(incarnation: IncarnationId, error: unknown): void;
-  /** The operations of a dead incarnation are resolved, and it is about to be closed. */
+  /**
+   * Each unfinished operation of a dead incarnation has been completed or aborted. Called just before the incarnation
+   * is marked as closed.
+   */
   died?(incarnation: IncarnationId): Promise<void>;
   /** The index was missing, and was rebuilt. */
   rebuilt?(rebuilt: RebuiltIndex): void;
-  /** An operation has ended, but left something on the volume that has to be published or removed. */
+  /** An operation has ended without finishing its work on disk. A staged file must still be renamed or removed. */
   unfinished?(): void;
-  /** An operation that had failed after its commit point is finished. */
+  /** An operation had committed, but could not be applied to the files on disk. A retry has now applied it. */
   published?(operation: OperationId): void;
   /** The baton (ownership record) of `path` was missing, and was recreated. */
   batonRepaired?(path: FilePath): void;
   /**
-   * A barrier, which waits for all replicas' earlier changes to be packed, has been stuck for long. Called with
-   * undefined once one passes.
+   * A barrier has been stuck for a long time. A barrier is a wait until the earlier changes of all replicas have been
+   * compacted into packs. Called with undefined when a barrier completes.
    */
   barrierHeld?(error: Error | undefined): void;
   /** This replica has completed the upgrade to format 3. */
@@ -156,8 +159,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     notes: dependencies.timeNotes,
     onHeld: (heldMs) => listener.held?.(heldMs),
   });
-  // Check for a clock jump now. The check needs to know how long the volume was not served, and the later cleanup of
-  // dead incarnations removes the evidence for that.
+  // Check for a clock jump before any recovery runs. The check must know when the volume was last served. It learns
+  // that from the files of dead incarnations, which recovery removes.
   if (dependencies.timeNotes) await time.check();
   index.restOn(journals);
   const resolver = new Resolver(volume, journals);
@@ -232,8 +235,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   );
 
   const durable = async (): Promise<number> => (await archive.manifests.durable()).manifest.generation;
-  // Whether a path has no history, which is the case if it has no baton. The probe also asks the index, which may be
-  // the only evidence that a baton was lost. After an error, assume that the path has a history.
+  // Whether a path has no history, which shows as a probe that finds no baton (ownership record). The probe also
+  // consults the index, so that a lost baton is not mistaken for a new path. After an error, assume a history.
   const isUnknown = (path: FilePath): Promise<boolean> =>
     batons
       .probe(path, () => index.headOf(path))
@@ -273,7 +276,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     config.incarnationDeadMs,
     listener.stuck,
     async (dead) => {
-      // Send the dead replica's pending watch notifications. If that fails, the next capture sends them.
+      // Notify watchers of the changes that the dead replica had captured but not yet announced. A failure can be
+      // ignored, because the next capture sends these notifications, too.
       await captures.notifier.catchUp(dead).catch(() => undefined);
       await listener.died?.(dead);
     },
@@ -307,8 +311,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     ...{ history, index, leases, clientLocks, fence, revisions, clock, observer, contents, pipeline },
     managedIn: (tree) => managed.within(tree),
   });
-  // Frees space for a delete on a full volume. Skip it on format 1, which has no manifest: compacting would upgrade the
-  // format, and a mere delete must not do that.
+  // Called when a delete finds the volume full, to free space by compaction. A volume without a manifest has storage
+  // format 1, and is skipped. Compaction would upgrade its format, which must not be a side effect of a delete.
   const compact = async (): Promise<void> => (archive.manifests.known.name ? await history.compact() : undefined);
   return {
     ...storage,

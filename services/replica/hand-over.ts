@@ -2,9 +2,12 @@ import type { Logger } from "pino";
 import type { Components } from "./assembly.js";
 
 /**
- * Releases the leases and closes the incarnation (this run of the replica), so that no other replica has to wait until
- * they expire. If the outcome of a change is in doubt, the incarnation stays open and another replica resolves it. In a
- * closed incarnation, the change would count as not committed even if it was (I1, I7).
+ * The last step of a graceful shutdown. It releases this replica's leases (locks), and marks its incarnation as closed.
+ * Other replicas then need not wait for a timeout.
+ *
+ * If the outcome of a change is unknown, this throws and leaves the incarnation open, so that another replica recovers
+ * it as after a crash. Closing would skip that recovery, and a committed change could be taken for an aborted one (I1,
+ * I7).
  */
 export async function handOver(
   { engine, notices, audit, peers }: Components,
@@ -33,7 +36,7 @@ export async function handOver(
   log.info("closed this run of the replica; nothing of it is left to resolve");
 }
 
-/** Why another replica has to resolve this incarnation although its changes have ended; undefined when none has to. */
+/** Returns the reason why the incarnation must stay open for another replica to recover; undefined if none. */
 function whatIsLeft(backlog: number, allResolved: boolean): string | undefined {
   if (backlog > 0) return "Redis does not have all changes yet";
   return allResolved ? undefined : "the outcome of a change is in doubt";

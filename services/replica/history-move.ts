@@ -28,13 +28,14 @@ import { assertServable } from "./storage.js";
 
 const LOCK = "move.lock";
 /**
- * Matches the quarantined files in `found/` that came from the history. They are moved with the history, because a
- * repair looks for them beside the packs.
+ * The directory `found/` holds quarantined files. This matches those that were once part of the history. They move with
+ * the history, because a repair looks for them on the same file system as the packs.
  */
 const FOUND_OF_HISTORY = /^([0-9A-Z]{26}\.)?(history|objects)\./;
 
 /**
- * Moves the history between `.safefile` and a history root. The features of `format` say which copy is authoritative:
+ * Moves the history between `.safefile` and a *history root*, a directory on a second file system. Two feature flags
+ * in the file `.safefile/format` (left column) say which copy is authoritative (right column):
  *
  *     neither                         `.safefile`; replicas serve
  *        ↕
@@ -172,7 +173,8 @@ export class HistoryMove {
   private async setFeature(feature: string, isSet: boolean): Promise<void> {
     const format = await this.format();
     const features = [...format.features.filter((each) => each !== feature), ...(isSet ? [feature] : [])];
-    // Use the reserved space if necessary: a full disk is the usual reason for a move.
+    // If the disk is full, use the space that the service has preallocated for emergencies. A full disk is the usual
+    // reason to move the history, so this write must succeed there.
     await orFromReserve(() => writeFormat(this.roots.tree, { ...format, features }));
   }
 }

@@ -49,8 +49,8 @@ export class KeyOwner {
    * Whether the keys in `index` belong to this directory. `own` is the caller's incarnation. Throws INDEX_UNAVAILABLE.
    */
   async isThisVolume(index: Index, own?: IncarnationId): Promise<boolean> {
-    // Read Redis before the volume: an incarnation registers on the volume first, so a new one is not mistaken for a
-    // foreign one.
+    // Read Redis before the volume. A starting incarnation registers on the volume first, and in Redis second. So if an
+    // incarnation of this volume is found in Redis, the later read of the volume is sure to find it, too.
     const { mounts, watermarks } = await index.membership.read();
     const isNew = (id: IncarnationId): boolean => id !== own && !this.cleared.has(id);
     const open = (await membersOf(this.volume)).filter(isNew);
@@ -60,8 +60,9 @@ export class KeyOwner {
       [...new Set([...mounts.keys(), ...watermarks.keys()])].filter(isNew),
       (id) => (id < rebuilt ? "earlier" : "users"),
     );
-    // `earlier` are the incarnations from before this volume was rebuilt. If one of them still runs elsewhere, the
-    // original volume was not lost after all, and the keys are the original's.
+    // This volume may have been rebuilt from a mirror, to replace an original that was believed lost. `earlier` are the
+    // incarnations from before the rebuild. If one still runs on another directory, the original is alive and owns the
+    // keys.
     if ((await this.runsHere(index, earlier)) === false) return false;
     const isSuspect = async (): Promise<boolean> =>
       users.some((id) => !known.has(id) || inodeOf(mounts.get(id) ?? this.mount) !== inodeOf(this.mount)) ||
@@ -93,15 +94,16 @@ export class KeyOwner {
         if (beat !== undefined) beats.add(beat);
         if ((await beatMs(this.volume, id)) !== touchedMs) return true;
       }
-      // A replica touches its volume between two heartbeats in Redis. Two new heartbeats without a touch here mean that
-      // it serves another copy.
+      // A replica alternates between a heartbeat on its volume and one in Redis. So between two new heartbeats in
+      // Redis, it must have touched its heartbeat file. The file here is unchanged, so the replica serves another copy.
       if (!mayBeCached && watched.some(({ beats }) => beats.size > 2)) return false;
     }
     return undefined;
   }
 
   /**
-   * Whether Redis has indexed records after the end of a journal, as when a snapshot of a served volume is restored.
+   * Whether Redis knows of records that the journals here lack. `watermarks` has the sequence number up to which each
+   * journal is indexed. A shorter journal means that this directory is an older copy, such as a restored snapshot.
    */
   private async lacksRecords(open: readonly IncarnationId[], watermarks: ReadonlyMap<IncarnationId, number>) {
     const { volume } = this;

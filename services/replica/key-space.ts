@@ -15,8 +15,9 @@ import { KeyOwner } from "./key-owner.js";
  */
 const CONNECT_MS_MAX = 2_000;
 /**
- * The most volume ids to try. Copies with the same inode, such as file system snapshots, derive the same sequence of
- * ids, so each further copy that shares a Redis needs one more try.
+ * The most volume ids to try in search of one that is unused in Redis. `nextId` derives each candidate from the
+ * previous id and the inode of `.safefile`. File system snapshots preserve that inode, so they all try the same
+ * candidates, and the Nth such copy needs N tries.
  */
 const IDS_MAX = 10_000;
 const ULID_LETTERS = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
@@ -24,9 +25,9 @@ const ULID_LETTERS = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 type OpenIndex = (volumeId: string, onError: (error: Error) => void) => Index;
 
 /**
- * The volume id under which a replica uses Redis. A copy of a volume begins with the id of the original, and takes
- * another one when it finds those keys in use (I19). The id is stored in `format`, where replicas of all versions read
- * it.
+ * Chooses the volume id, which is part of all the volume's keys in Redis. A copy of a volume begins with the id of the
+ * original. If it finds the keys in use by the original, it switches to a new id (I19). The new id is written to
+ * `.safefile/format`, so that replicas of older versions use it, too.
  */
 export class KeySpace {
   /** The id that the volume had at the start. */
@@ -89,8 +90,8 @@ export class KeySpace {
   }
 
   /**
-   * Removes closed incarnations from the list of users in Redis. Their entries showed which copy owns the keys, and the
-   * entry of this incarnation now does that.
+   * Removes the registrations of ended incarnations from Redis. They were kept until now as evidence of which copy of
+   * the volume owns the keys. This incarnation's registration now provides that evidence.
    */
   private async dropClosed(index: Index): Promise<void> {
     const closed = new Set(await this.volume.list(this.volume.control("closed")));

@@ -5,25 +5,27 @@ import { membersOf } from "../storage/journal/members.js";
 import type { Components } from "./assembly.js";
 
 /**
- * An incident is open while some condition holds, such as a full volume. For the conditions in this list, a surviving
- * replica may not notice for a long time that they still hold. So their incidents are resolved only when a replica has
- * positively seen the condition end.
+ * An incident stays open while its *condition* holds. This lists the conditions that a replica notices only now and
+ * then: a full volume, a stuck wait for all replicas to compact ("barrier"), and other programs' files in `.safefile`
+ * ("foreign"). Not noticing them proves nothing. So their incidents are resolved only after this replica has seen the
+ * condition end.
  */
 const UNTIL_CLOSED = ["VOLUME_FULL", "barrier", "foreign"];
 /**
- * For other conditions: how many periodic checks to wait. A condition that none of them has detected counts as over.
+ * Most other conditions are checked periodically. If this replica has not detected such a condition within this many
+ * check intervals, the condition counts as over.
  */
 const ROUNDS = 3;
 
 /** Resolves the open incidents of replicas that have stopped or died, once their conditions are over. */
 export class LeftIncidents {
-  /** By condition: when this replica has last seen that it does not hold. */
+  /** For each condition in UNTIL_CLOSED, when this replica last saw that it was over. */
   private readonly closedMs = new Map<string, number>();
   /** When `check` first ran, by the monotonic clock. */
   private firstCheckMs: number | undefined;
   /**
-   * The set of replicas at the last check that found no open incident of an ended replica. While that set stays the
-   * same, no such incident can appear, so `check` returns early.
+   * Identifies the set of running replicas at the last check that found nothing to resolve. New work arises only when a
+   * replica ends, so `check` returns early while this value is unchanged.
    */
   private settledWith: string | undefined;
 
@@ -41,7 +43,8 @@ export class LeftIncidents {
     const { volume } = engine;
     const { incidents } = notices;
     this.firstCheckMs ??= performance.now();
-    // The ctime of `closed/` reveals a replica that started and ended between two checks.
+    // A replica that starts and ends between two checks leaves the list of members unchanged. But each ended replica
+    // gets an entry in the directory `closed/`, so compare that directory's ctime, too.
     const closedNs = (await volume.stat(volume.control("closed")))?.ctimeNs;
     const seen = `${closedNs} ${await membersOf(volume)}`;
     if (seen === this.settledWith) return;

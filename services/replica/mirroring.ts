@@ -15,7 +15,9 @@ interface Around {
   readonly log: Logger;
 }
 
-/** Joins the mirror to a replica's log, incidents and metrics. */
+/**
+ * Builds the mirror, which copies the history to a second location. Its events go to the log, incidents and metrics.
+ */
 export function buildMirror(engine: Engine, config: Config, { report, incidents, log, ...outside }: Around): Mirror {
   const mirror = new Mirror(engine, { ...outside, keys: engine.history.packs.keys }, config, {
     ...report,

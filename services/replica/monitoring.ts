@@ -31,8 +31,8 @@ import type { ReplicaState } from "./state.js";
 const COUNT_PAUSE_FACTOR = 100;
 const PING_MS_MAX = 2_000;
 /**
- * How long a replica that has lost its store keeps trying to notify the webhook before it exits. The event cannot be
- * stored, so no other replica could send it later.
+ * How long a replica keeps trying to notify the webhook before it exits, if `.safefile` has been destroyed. The event
+ * cannot be stored there, so no other replica could send it later.
  */
 const LAST_SEND = { msMax: 10_000, pauseMs: 100 };
 
@@ -141,7 +141,10 @@ export class Monitoring {
     this.parts.certificates.poll();
   }
 
-  /** Shows a new state to the other replicas at once. When that fails, the next tick does it. */
+  /**
+   * Writes this replica's status to the volume now, where the other replicas read it. A failure is ignored, because the
+   * status is also written periodically.
+   */
   announce(): void {
     this.recorder.publish().catch(() => undefined);
   }

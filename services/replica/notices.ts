@@ -36,7 +36,10 @@ export class Notices {
   allResolved = true;
 
   readonly incidents: Incidents;
-  /** The errors that keep committed changes from becoming visible, by operation or dead incarnation. */
+  /**
+   * The errors that keep committed changes from being published, that is, applied to the files on disk. The key is the
+   * id of the operation, or of the dead incarnation that made the change.
+   */
   readonly obstacles = new Map<string, SafeOperationError>();
   /** Emits whether all committed changes are visible. */
   readonly publication = new Emitter<[isPublished: boolean]>();
@@ -113,7 +116,10 @@ export class Notices {
     this.incidents.close(`unpublished ${owner}`);
   }
 
-  /** Records a failed flush before the process ends. If that fails, too, other replicas still record its death. */
+  /**
+   * Records a failed fsync, just before the process exits. Writing the incident may fail, too. Operators then still get
+   * the incident in which another replica reports this one as dead.
+   */
   durabilityLost(): Promise<void> {
     const message = "A write to the volume could not be made durable, so the replica ended at once.";
     this.incidents.report({ kind: "DURABILITY", message }, "durability");
@@ -208,7 +214,8 @@ export class Notices {
   }
 
   private stageFailed(stage: StageName, operation: Operation, error: unknown): void {
-    // Failures of the stages between `lock` and `recover` are rethrown by `recover`, and are counted only there.
+    // If a stage after `lock` fails, the pipeline runs the stage `recover`, which rethrows the error. Ignore the stages
+    // in between, so that each failure is counted once.
     if (stage !== "lock" && stage !== "recover") return;
     if (!(error instanceof SafeOperationError)) {
       this.allResolved &&= error instanceof Error && ["EarlierOutcome", "NotGroupedError"].includes(error.name);
@@ -225,9 +232,9 @@ export class Notices {
 
   private committed(operation: Operation, { record, unpublished }: Receipt): void {
     if (unpublished instanceof SafeOperationError) this.unpublished(operation.id, unpublished, operation.traceId);
-    // A commit shows that the volume works again, so close its incidents. But a delete commits even on a full volume,
-    // and so does not close VOLUME_FULL. Reopening that incident would use up the inode that the delete has freed
-    // (I20).
+    // A commit shows that the volume works again, so close the incidents about the volume. The exception is VOLUME_FULL
+    // after a delete, since deletes succeed even on a full volume. If that incident were closed, the next failed write
+    // would open a new one, whose file would use up the inode that the delete has freed (I20).
     for (const reason of Object.keys(VOLUME_REASONS))
       if (reason !== "VOLUME_FULL" || !isFreeing(operation)) this.incidents.close(reason);
     if (record?.operation !== operation.id) return;
@@ -244,9 +251,9 @@ export class Notices {
 }
 
 /**
- * Whether the error `now` should replace the reported error `known`: the reported path is no longer blocked, or needs
- * another remedy. A different first path alone is no reason, since each retry may hit the blocked paths in another
- * order.
+ * Both errors say that a committed change could not be applied to some paths. The open incident names the first path of
+ * `known`. It is outdated if `now` no longer lists that path, or has another remedy for it. If the path has only moved
+ * within the list, the incident stays, because the order may differ with each retry.
  */
 function isOutdatedBy(known: SafeOperationError, now: SafeOperationError): boolean {
   const before = known.cause;

@@ -11,8 +11,8 @@ import { openStorage } from "./storage.js";
 type Storage = Awaited<ReturnType<typeof openStorage>>;
 
 /**
- * The incarnation (registered run, with its own journal and heartbeat) of a command that works on a volume without
- * Redis: `recover` or `repair`.
+ * Lets the commands `recover` and `repair` work on a volume without Redis. The command registers on the volume as a
+ * replica does, with its own incarnation, journal and heartbeat.
  */
 export class OfflineSession {
   private opened: Promise<Storage> | undefined;

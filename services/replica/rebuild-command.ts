@@ -113,8 +113,8 @@ export async function runRebuild(config: Config, request: RebuildRequest): Promi
       request,
       report,
     ).finally(() => clearInterval(showing));
-    // Hand `.safefile` over to the replicas' user. An error is caught right here, because the outer handler would
-    // advise repeating a rebuild that is already complete.
+    // If root ran the rebuild, chown `.safefile` to the user that runs the replicas. `given` is that user's id, or an
+    // error message. The error must not reach the outer `catch`, which would advise repeating the finished rebuild.
     const given = await giveControlAway(directory, historyRoot).catch((error: unknown) => causeOf(error).trim());
     if (typeof given === "number")
       await print(

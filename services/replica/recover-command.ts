@@ -39,7 +39,7 @@ export async function runRecover(config: Config): Promise<number> {
     process.stderr.write(
       `${volumeRoot} is not recovered: ${advice ? (error as Error).message : causeOf(error)}\nFiles changed last may be as they were before. ${next}\n`,
     );
-    // The same exit code as that of a replica that had to abort. Nothing is lost, and the command may be run again.
+    // EXIT_LEFT (70) tells a supervisor that running the command again is safe and may succeed.
     return EXIT_LEFT;
   }
 }

@@ -21,8 +21,8 @@ export type Recovered = Exclude<BootState, "BEHIND"> | "NO_VOLUME" | Replayed;
  * same time, and it may be killed at any point and repeated.
  */
 export async function recoverVolume(config: Config): Promise<Recovered> {
-  // Check before opening, which would create a new volume in the directory. It may be a mount point that is not mounted
-  // yet.
+  // Check that `.safefile` exists, because opening the directory would otherwise create a new volume in it. That would
+  // be wrong for a mount point whose disk is not mounted yet.
   if (!(await hasControl(config.volumeRoot))) return "NO_VOLUME";
   const { promise: failed, reject: fail } = Promise.withResolvers<never>();
   failed.catch(() => undefined);

@@ -64,7 +64,8 @@ export async function repairVolume(config: Config, options: RepairOptions, print
     const foreign = await describeForeign(real);
     if (foreign) report.note(foreign);
     const { volume } = await Reserve.open(real, config);
-    // Use the reserved space: otherwise a full, damaged volume could be neither repaired nor emptied (I20).
+    // Let the repair use the disk space that the service has preallocated for emergencies. Otherwise a volume that is
+    // both full and damaged would be stuck: the repair needs space, and freeing space needs a working store (I20).
     await fromReserve(async () => {
       const format = await repairFormat(volume, await surveyManifests(volume), report, mirrored);
       const { roots } = volume;
@@ -93,7 +94,7 @@ interface Work {
   readonly report: Report;
   readonly packs: Packs;
   readonly store: MirrorStore | undefined;
-  /** The newest state in the mirror, which may be that of another volume. */
+  /** The newest state in the mirror (the second copy of the history). Its volume id is not yet checked against ours. */
   readonly mirrored: MirrorState | undefined;
 }
 
@@ -112,8 +113,9 @@ async function repairAlone(work: Work, dead: readonly string[]): Promise<void> {
       await runRepair(work, session);
       await volume.syncAll();
     } catch (error) {
-      // Release the marker after a failure, so that replicas can start: no repair step leaves the volume worse than it
-      // was. After a refusal, remove the marker only if this run has created it.
+      // After a failure, mark the repair as ended, so that replicas may start. That is safe, because no step leaves the
+      // volume worse than it was. If the repair refused to run, remove the marker only if this run created it.
+      // Otherwise the marker belongs to another, unfinished repair.
       const isRefused = error instanceof RepairRefusedError;
       await (isRefused ? isFirst && mark.withdraw() : mark.end().catch(() => undefined));
       throw error;
@@ -194,7 +196,8 @@ async function consultMirror(volume: Volume, config: Config, reader: MirrorReade
   if (current && isSameVolume && numberOf(current.name) < state.epoch) throw refusal("its store is an older copy");
   const remains = new DamagedStore(volume);
   if (format || !(await unless(["EIO"], remains.isWiped()))) return state;
-  // The journals have records that are newer than the mirror's state. A rebuild would lose them, so allow the repair.
+  // The store looks wiped, so the usual advice is to rebuild it from the mirror. But a rebuild would lose any surviving
+  // journal record that is newer than the mirror. If there is such a record, allow the repair instead.
   for await (const _record of remains.recordsSince(state.endMs)) return state;
   throw refusal("its store is deleted or overwritten");
 }

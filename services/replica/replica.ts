@@ -28,7 +28,7 @@ import { READS } from "./reads.js";
 import type { ReplicaState } from "./state.js";
 
 const DRAIN_STEP_MS = 10;
-/** After an attempt to recover a full volume, the pause is this many times as long as the attempt. */
+/** If recovery fails on a full volume, the pause before the retry is this many times the attempt's duration. */
 const PAUSE_FACTOR = 10;
 
 /**
@@ -69,7 +69,7 @@ export class Replica implements ReplicaState {
    */
   private unfinished: UnfinishedReplayError | undefined;
   private takesChanges = false;
-  /** Whether it stops because a replica of version 0.1.0 has started. */
+  /** True if this replica is stopping because one of version 0.1.0, which cannot share the volume, has started. */
   private isGivingWay = false;
   private drained: Promise<Drained> | undefined;
   /** When the time for draining is over, by the monotonic clock. */
@@ -160,7 +160,7 @@ export class Replica implements ReplicaState {
     if (this.config.healthListen !== undefined) await server.listenForHealth(this.config.healthListen);
     this.components.monitoring.start(addresses);
     this.components.notices.publication.subscribe((published) => server.health.set({ published }));
-    // Watch for replicas of version 0.1.0 only if the volume began as format 1. They cannot open any other volume.
+    // Version 0.1.0 must not run beside this replica. It can open only volumes that were created in storage format 1.
     if (await isFromFormat1(engine.volume))
       this.old = new OldReplicas(engine.volume, engine.incarnation.host, this.config.incarnationDeadMs);
     await this.old?.assertNone();
@@ -230,8 +230,8 @@ export class Replica implements ReplicaState {
     // Start the audit trail and fill the reserved disk space before the first change is accepted.
     await this.timetable.begin("recovered");
     this.takesChanges = true;
-    // Another replica may be waiting at a barrier for all replicas to acknowledge it. Do so as soon as it asks.
-    // Failures are ignored here, since the periodic task reports them.
+    // A replica that sets a barrier (a synchronization point in the manifest) wakes the others, and waits until each
+    // has acknowledged it. Acknowledge at once. If that fails, a periodic task retries and reports the error.
     engine.leases.woken.subscribe(
       () => this.draining.signal.aborted || engine.history.barrier.note().catch(() => undefined),
     );
@@ -243,7 +243,7 @@ export class Replica implements ReplicaState {
   private async takePartLater(): Promise<void> {
     try {
       for (let tookMs = 0; this.unfinished; ) {
-        // An attempt may write much before it finds the volume full, so the pause after it is longer than it took.
+        // Each failed attempt may write a lot of data. Scale the pause with its duration, to limit the disk load.
         const pauseMs = Math.max(this.config.heartbeatMs, PAUSE_FACTOR * tookMs);
         await sleep(pauseMs, undefined, { signal: this.draining.signal });
         const startMs = performance.now();
@@ -374,10 +374,10 @@ export class Replica implements ReplicaState {
     const { server, volume } = this.components;
     const { leases, index } = this.components.engine;
     await this.drain(this.config.drainMs);
-    // Invalidate the index, so that the 0.1.0 replica rebuilds it. Otherwise it would not find this replica's request
-    // ids.
+    // The 0.1.0 replica cannot find this version's request ids in the index, so it would not recognize retries.
+    // Invalidate the index, so that the old replica rebuilds it.
     if (this.isGivingWay) await index.invalidate().catch(() => undefined);
-    // New reads are answered until here. Those under way may finish while there is time.
+    // Reads were still accepted during the drain. Stop that now, and give running reads the rest of the drain time.
     await server.close(Math.max(0, this.drainedByMs - performance.now()));
     const { trail } = this.components.audit;
     if (trail)

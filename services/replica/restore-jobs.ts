@@ -20,7 +20,7 @@ interface RestoreOptions extends JobAccess {
 
 const methodOf = (isImport: boolean): string => `RecoveryService/${isImport ? "ImportTree" : "StartRestore"}`;
 
-/** Joins restore jobs to the engine, the policies and the audit trail. */
+/** Builds the runner of restore and import jobs, with access checks and audit entries for their changes. */
 export function buildRestores(engine: Engine, config: Config, options: RestoreOptions): Restores {
   const { trail, aborting, log, archives } = options;
   const { volume, clientLocks } = engine;

@@ -41,8 +41,8 @@ import type { ReplicaState } from "./state.js";
 import { buildTreeJobs } from "./tree-jobs.js";
 
 /**
- * The most entries of a directory that MoveFile or DeleteFile handle as one ordinary operation. The .proto files
- * document this number.
+ * The most entries of a directory that MoveFile or DeleteFile handle in one ordinary operation. A bigger directory
+ * needs a large transaction. The .proto files document this number.
  */
 const TREE_ENTRIES_MAX = 1000;
 

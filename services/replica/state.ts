@@ -10,6 +10,8 @@ export interface ReplicaState extends ChangeGate, Drains {
   readonly hasRecovered: boolean;
   /** The error with which to refuse this call, for example during recovery; undefined if the call may run. */
   refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined;
-  /** Ends the process at once, because nothing more may be acknowledged (I10). */
+  /**
+   * Ends the process at once. Used when acknowledging further changes would be unsafe, as after a failed fsync (I10).
+   */
   leave(reason: string): void;
 }

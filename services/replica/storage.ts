@@ -69,7 +69,8 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
   const archive = new Archive(manifests, new Packs(volume, options.packs), onDamage);
   const cold = new ColdHeads(volume, archive, incarnation);
   await archive.refresh();
-  // Ignore a refused write, as on a full volume: the first change completes this registration.
+  // `join` registers this incarnation on the volume, and gives a new volume its first manifest. If the volume refuses
+  // the writes, as when it is full, start anyway. `beforeBegin` below then creates a missing manifest later.
   await cold.join().catch(ignoreRefusal);
   const { onJournalFailed, onRescue, onCheckpointFailed } = options;
   const beforeBegin = () => cold.beforeJournal();

@@ -29,13 +29,13 @@ const FORMAT_CHECKS = 3;
  */
 const SETTLE_MS = 1_000;
 /**
- * The pause between two searches for files of other programs in the store, in heartbeats. It grows with the time that a
- * search takes.
+ * The pause between two searches for other programs' files in the store, counted in heartbeat intervals. It is `min`,
+ * plus `perMs` for each millisecond that the last search took, up to `max`.
  */
 const SEARCH_BEATS = { min: 30, perMs: 0.1, max: 1_800 };
 /**
- * The longest time that a `chmod -R` of the volume is assumed to need to reach the store. An older change of the root
- * directory counts as unrelated.
+ * If the store's mode has changed, the likely cause is a `chmod -R` of the whole volume. Such a command is assumed to
+ * run for at most this long. So an older ctime of the root directory is not taken as its start time.
  */
 const CHMOD_MS_MAX = 3_600_000;
 
@@ -60,8 +60,8 @@ export class StoreGuard {
   ) {}
 
   /**
-   * Checks the store's mode, `format` and history, and ends the replica if the store is lost. The loss of the replica's
-   * own registration files is detected by its heartbeat instead.
+   * Checks the store's permissions, its file `format` and its history. Ends the replica if the store is lost. If only
+   * this replica's own files in the store are deleted, its heartbeat fails and calls `explain` instead.
    */
   async check(): Promise<void> {
     const { engine, notices, leave } = this.parts;
@@ -131,9 +131,9 @@ export class StoreGuard {
   }
 
   /**
-   * Estimates the time just before a `chmod -R` of the volume began, as a point to restore to. The command changes the
-   * root directory first, so the root's ctime is its start time. But if the ctime equals the mtime, both were set by a
-   * new or removed entry, and there is no estimate.
+   * Estimates when a `chmod -R` of the volume began, so that the incident can suggest a time to restore to. The command
+   * changes the root directory first, so the root's ctime is the start time. But chmod leaves the mtime alone. If ctime
+   * and mtime are equal, the last change was something else, and the result is undefined.
    */
   private async beforeRootChmodMs(): Promise<number | undefined> {
     const root = await this.parts.engine.volume.peek("." as FilePath).catch(() => undefined);
@@ -151,7 +151,10 @@ export class StoreGuard {
     return this.reported;
   }
 
-  /** The incident goes to the webhook alone, since the store cannot keep it. Returns its message. */
+  /**
+   * Stops serving, and reports the loss to the webhook. The incident is not written to disk, because incidents are kept
+   * in the store that was lost. Returns the incident's message.
+   */
   private async reportOnce(first: StoreLoss): Promise<string> {
     const { engine, notices, monitoring, disconnect } = this.parts;
     disconnect();

@@ -20,8 +20,8 @@ export const LOSSES = {
 export type StoreLoss = keyof typeof LOSSES;
 
 /**
- * Diagnoses how the store was lost. Undefined if it is intact, and also when another replica has declared this one
- * dead.
+ * Diagnoses what another program has done to the store (`.safefile`). Returns undefined if there is no damage. Files
+ * that another replica has removed, because it took this replica for dead, do not count as damage.
  */
 export async function lossOf(engine: Engine): Promise<StoreLoss | undefined> {
   const { volume, incarnation } = engine;
@@ -40,8 +40,8 @@ export async function lossOf(engine: Engine): Promise<StoreLoss | undefined> {
 }
 
 /**
- * Whether the history root has lost both its marker file and its manifest. If one is left, a repair can recreate the
- * other.
+ * The history may be kept in a separate directory, the *history root*. It counts as lost if both its manifest and the
+ * marker file with the volume's id are gone. If either is left, a repair can recreate the other.
  */
 export async function isHistoryLost({ volume }: Engine): Promise<boolean> {
   return !!volume.roots && !(await readHistoryMark(volume.roots)) && !(await new DamagedStore(volume).manifest());
@@ -51,7 +51,8 @@ export async function isHistoryLost({ volume }: Engine): Promise<boolean> {
  * Whether `.safefile` was replaced by an older copy. There are two signs:
  *
  * - The history is in a separate directory (the history root), and that is newer than `.safefile`.
- * - The manifest is older than one that this replica has seen, and so is the witness, a separate record of its number.
+ * - The manifest on disk is older than one that this replica has seen, and the witness has gone back with it. The
+ *   witness is a separate file with the newest manifest's number. If it is still ahead, only the manifest was lost.
  */
 export async function isOutdated({ volume, archive }: Engine): Promise<boolean> {
   if (await new Witness(volume).isTreeOutdated()) return true;

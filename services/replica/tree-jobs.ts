@@ -9,7 +9,10 @@ import type { Engine } from "./engine.js";
 
 const METHOD = "TreeService/StartTreeJob";
 
-/** Joins tree jobs to the engine, the policies and the audit trail. */
+/**
+ * Builds the runner of tree jobs, which move, copy or delete a directory in batches. It adds access checks and audit
+ * entries for their changes.
+ */
 export function buildTreeJobs(
   engine: Engine,
   limits: Config,

@@ -76,7 +76,10 @@ export async function completed({ env, signal, ...given }: EnvironmentOptions): 
   return { ...given, address: undefined, ...(await clientOptionsOf(needed, signal)) };
 }
 
-/** Fills the gaps of `upper` from `lower`. Certificate and key come from the same source, as do the token settings. */
+/**
+ * Merges two sources of settings, where `upper` takes precedence. Certificate and key are taken as a pair from one
+ * source, so that they match. Likewise, a token file or command in `upper` overrides both in `lower`.
+ */
 function filled(upper: Access, lower: Access): Access {
   const hasIdentity = upper.certificate !== undefined || upper.key !== undefined;
   const hasToken = upper.tokenFile !== undefined || upper.tokenCommand !== undefined;

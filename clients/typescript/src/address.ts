@@ -9,7 +9,7 @@ export class AddressError extends TypeError {
 export interface Target {
   /** Every address is a loopback address or a Unix socket, so that plain text stays on this machine. */
   readonly isLocal: boolean;
-  /** No proxy is used, because one of the addresses is on this machine or because there are several. */
+  /** Whether to bypass any HTTP proxy. True for an address on this machine, and for a list in `readAddresses`. */
   readonly isDirect: boolean;
   /** The host of the first address, whose name the server's certificate must have. */
   readonly host: string;

@@ -51,7 +51,7 @@ export type ScheduleOptions = CallOptions &
     readonly keep?: Readonly<Partial<Record<"last" | "hourly" | "daily" | "weekly" | "monthly", number>>>;
   };
 
-/** Lazy, so that the CLI builds this service descriptor only when it calls the service. */
+/** The RPC descriptors. This is a function, so that the CLI does not build them at startup unless it needs them. */
 const methods = () => CaptureService.method;
 
 /**
@@ -140,7 +140,10 @@ export class Captures {
     return (await this.#call(methods().listCaptureSchedules, { volume: this.#volumeOf(options) }, options)).schedules;
   }
 
-  /** The last capture, the restore points and any problem of each tree at, above and below the path. */
+  /**
+   * Reports how well `path` is backed up. For each captured tree at, above or below it, the result has the time of the
+   * last capture, the number of snapshots to restore from, and any problem.
+   */
   async coverage(path: string, options: CallOptions = {}): Promise<TreeCoverage[]> {
     const volume = this.#volumeOf(options);
     const answer = await this.#call(methods().listCaptureSchedules, { volume, coveragePath: path }, options);

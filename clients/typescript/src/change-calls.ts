@@ -136,7 +136,10 @@ export abstract class ChangeCalls extends HistoryCalls {
     return copy(this.calling(options).change, source, target, options);
   }
 
-  /** Renames an entry that `list` reported to `onLeftOut` to a name that the service accepts. */
+  /**
+   * Gives a valid name to a file whose name the service cannot use in a path. Listings omit such a file, and pass it to
+   * the `onLeftOut` callback of `list`. Use that callback's argument as `entry`.
+   */
   adopt(entry: Pick<LeftOutEntry, "directory" | "name">, options: AdoptOptions = {}): Promise<MutationResult> {
     return adopt(this.calling(options).change, entry, options);
   }

@@ -33,8 +33,8 @@ import { encodeChunk } from "./upload-frame.js";
 /** The most paths of one large transaction. */
 export const TREE_PATHS_MAX = 250_000;
 /**
- * The estimated size at which a message of operations is sent. It counts paths, link targets and extended attributes,
- * and keeps the encoded message below 1 MiB.
+ * The steps of a transaction are sent in several messages. A message is full when its estimated size reaches this. The
+ * estimate is rough, so the value leaves a wide margin to the limit of 1 MiB.
  */
 const MESSAGE_BYTES = 256 * 1024;
 const OPERATION_BYTES = 128;
@@ -50,7 +50,10 @@ export type TreeChangeProgress =
 
 /** The call has no deadline: it ends when the server has been silent for the client's `idleMs`. */
 export interface TreeChangeOptions extends Omit<TransactionOptions, "deadlineMs"> {
-  /** On a volume of format 1 or 2, fail with NOT_IMPLEMENTED. By default the call upgrades the volume. */
+  /**
+   * Large transactions need storage format 3, so by default the call upgrades an older volume. With this option it
+   * fails with NOT_IMPLEMENTED instead.
+   */
   readonly keepFormat?: boolean;
   readonly onProgress?: (progress: TreeChangeProgress) => void;
 }
@@ -115,8 +118,8 @@ async function send(
     try {
       return changedOf(await attempt.run());
     } catch (failure) {
-      // This attempt failed locally, as when a content cannot be read again. An earlier attempt may still have
-      // committed, so throw that attempt's error, whose outcome is UNKNOWN.
+      // `retry.unsettled` is the error of an earlier attempt that may have committed. If this attempt failed locally,
+      // as on an unreadable file, throw the earlier error, so that the caller learns that the outcome is UNKNOWN.
       if (!(failure instanceof SafefileError) && retry.unsettled) throw retry.unsettled.with({ cause: failure });
       if (attempt.heldBytes > heldBytes) retry.reset();
       heldBytes = Math.max(heldBytes, attempt.heldBytes);
@@ -223,7 +226,10 @@ class TreeAttempt {
     await this.#patiently(taken);
   }
 
-  /** Awaits `step` under the idle timeout, which measures only time spent waiting for the server. */
+  /**
+   * Awaits `step`, and cancels the call if the server is silent for `idleMsMax` meanwhile. The timer runs only here, so
+   * time spent reading local contents does not count.
+   */
   async #patiently(step: Promise<unknown>): Promise<void> {
     if (this.#isOver) return;
     this.#timer = setTimeout(() => {

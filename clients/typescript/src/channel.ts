@@ -49,7 +49,10 @@ const KEEPALIVE_MS = 30_000;
 const KEEPALIVE_ANSWER_MS_MAX = 15_000;
 /** How grpc-js begins its message when the request was never sent. */
 const NEVER_SENT = /^(No connection established|Name resolution failed|Getting metadata from plugin failed)/;
-/** Reasons that leave the outcome unknown. All others mean NOT_COMMITTED, unless the error states an outcome. */
+/**
+ * The error reasons after which a change may or may not have committed. Any other reason from the service implies
+ * NOT_COMMITTED, unless the error states its own outcome.
+ */
 const OUTCOME_OPEN: ReadonlySet<string> = new Set<ReasonName>(["OUTCOME_UNKNOWN", "INTERNAL"]);
 
 /**
@@ -104,8 +107,8 @@ export class Channel {
   }
 
   /**
-   * Starts a call. It first checks for `close`, because a retry may come later and grpc-js would throw an untyped
-   * error.
+   * Starts a call, or throws a SafefileError if the client is closed. That can happen during the pause before a retry,
+   * and grpc-js would then throw a plain Error.
    */
   #begin<O extends DescMessage, C extends AnyCall>(
     output: O,
@@ -139,7 +142,9 @@ export class Channel {
     }
   }
 
-  /** Runs `attempt` with retries. Use it only for steps that have not yet delivered any data to the caller. */
+  /**
+   * Runs `attempt` with retries. It must not hand data to the application, or a retry would deliver that data twice.
+   */
   async repeated<T>(signal: AbortSignal | undefined, attempt: () => Promise<T>): Promise<T> {
     const retry = this.retry();
     for (;;) {

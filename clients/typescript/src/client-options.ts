@@ -7,8 +7,8 @@ import type { TokenSource } from "./token.js";
 
 export interface ClientOptions {
   /**
-   * Locks that fence every change of this client: a change fails once one of them is lost. An example is the locks of a
-   * parent process.
+   * The ids of locks that are held elsewhere, for example by a parent process. Every change of this client fails once
+   * one of these locks has ended.
    */
   readonly fencingLockIds?: readonly string[] | undefined;
   /**
@@ -50,8 +50,8 @@ export interface ClientOptions {
   /** Channel options of grpc-js. They override the client's own, except for its load balancing. */
   readonly channelOptions?: ChannelOptions;
   /**
-   * The deadline of a call, including retries. The time allowed for a lock wait is added. Default: 30 s, or an hour for
-   * a move and a recursive remove.
+   * The deadline of a call, including retries. A call's `lockWaitMs` is added to it. Default: 30 s, or an hour for a
+   * move or a recursive remove.
    */
   readonly deadlineMs?: number;
   /** How long a stream of content may make no progress, and a watch may be silent. Default 60 s. */

@@ -231,7 +231,10 @@ export class SafefileClient extends ChangeCalls {
     for await (const page of pages(ask)) yield* page.incidents;
   }
 
-  /** Closes an alarm, and deletes the snapshots that it has kept. */
+  /**
+   * Closes an alarm, an incident that reports mass deletion or damage. This also deletes the snapshots from before the
+   * damage that were kept for the alarm.
+   */
   async closeIncident(incidentId: string, options: CallOptions = {}): Promise<Incident> {
     const request = { volume: this.#volume(options), incidentId };
     return present((await this.call(RecoveryService.method.closeIncident, request, options)).incident);

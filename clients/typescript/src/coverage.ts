@@ -1,7 +1,7 @@
 /**
- * Computes how well captures and restore points cover a tree. The service runs this code for ListCaptureSchedules. A
- * client runs it only if the replica is older than version 0.5. The web console imports this file, too, so it must not
- * use Node APIs.
+ * Computes the *coverage* of a tree: when it was last captured (scanned and backed up), and which snapshots it has. The
+ * service runs this code for ListCaptureSchedules. A client runs it only if the replica is older than version 0.5. The
+ * web console imports this file, too, so it must not use Node APIs.
  */
 import { create } from "@bufbuild/protobuf";
 import { durationMs, type Timestamp, timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
@@ -28,8 +28,8 @@ export interface Coverage {
   /** What is wrong with its captures, for people. Empty when nothing is. */
   readonly problem: string;
   /**
-   * The snapshots that schedules and callers have made of the tree, oldest first. Snapshots kept for alarms are
-   * omitted.
+   * The tree's scheduled and manual snapshots, oldest first. This omits the snapshots that the service takes by itself
+   * when it suspects mass deletion or damage.
    */
   readonly restorePoints: readonly Snapshot[];
 }
@@ -44,9 +44,10 @@ export const overlaps = (one: string, other: string): boolean => isWithin(one, o
  * Returns the coverage of the trees related to `path`, with the trees that have a problem first. `listed` is the answer
  * of ListSnapshots for `path`.
  *
- * A scheduled tree is included if it lies at, above or below `path`. A captured tree is included if it lies at or above
- * `path`, or if no other included tree contains it. A capture or snapshot counts for a tree only if it covers the whole
- * tree.
+ * The result has each tree at, above or below `path` that has a schedule, a capture or a snapshot. One exception keeps
+ * it short: an unscheduled tree below `path` is omitted if another tree in the result contains it.
+ *
+ * A capture or snapshot of `a` also counts for `a/b`, but not the other way round.
  */
 export function coverageOf(
   path: string,
@@ -54,8 +55,8 @@ export function coverageOf(
   listed: Pick<ListSnapshotsResponse, "snapshots" | "captures">,
   nowMs: number,
 ): Coverage[] {
-  // A snapshot with `pathHidden` is of an ancestor of `path` that the caller may not read. Attribute it to `path`
-  // itself.
+  // If a snapshot is of a directory above `path` that the caller may not read, the service hides its path. Such a
+  // snapshot includes `path`, so treat it as a snapshot of `path`.
   const all = listed.snapshots.map((each) => (each.pathHidden ? { ...each, path } : each));
   const snapshots = all.filter(({ role }) => role === SnapshotRole.UNSPECIFIED || role === SnapshotRole.RESTORE_POINT);
   const hasAlarmAbove = all.some(({ role, pathHidden }) => pathHidden && role === SnapshotRole.GOOD_STATE);
@@ -69,8 +70,9 @@ export function coverageOf(
     const states = listed.captures.filter(has).sort((left, right) => msOf(left.confirmTime) - msOf(right.confirmTime));
     const job = schedule?.lastCapture;
     const restorePoints = snapshots.filter(has);
-    // `states` can be incomplete: version 0.3.0 did not record them, and those of a parent tree may be hidden from the
-    // caller. So also use the times of the last successful job and of the last snapshot.
+    // Find the time of the last complete capture. It may be missing from `listed.captures`: version 0.3.0 did not
+    // record captures there, and those of a parent tree may be hidden from the caller. So also consider the schedule's
+    // last job and the last snapshot.
     const jobMs = job?.progress?.state === CaptureState.SUCCEEDED ? msOf(job.endTime) : 0;
     const snapshotMs = msOf(restorePoints.findLast(({ captured }) => captured)?.createTime);
     const captureMs = Math.max(msOf(states.at(-1)?.confirmTime), jobMs, snapshotMs) || undefined;

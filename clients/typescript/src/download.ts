@@ -73,7 +73,7 @@ export class Download implements AsyncIterable<Uint8Array> {
     return this.#verifier.header.revision;
   }
 
-  /** What an export has left out, and why. */
+  /** For the tar archive of `exportTree`: the entries that are missing from it, and why. */
   get warnings(): readonly string[] {
     return this.#verifier.header.warnings;
   }
@@ -93,12 +93,18 @@ export class Download implements AsyncIterable<Uint8Array> {
     return this.#verifier.header.defaultOwnership;
   }
 
-  /** For a read of the past: a remark on the whole answer, such as that it shows an earlier capture. Often empty. */
+  /**
+   * For a read at a past time: a message for the user about which state was found. It may say, for example, that the
+   * content is from the last scan of the tree before that time. Often empty.
+   */
   get pointNote(): string {
     return this.#verifier.header.pointNote;
   }
 
-  /** How many files of an export were stored while they changed, and the first 100 of them. */
+  /**
+   * For an export: the files that were being modified when the service read them, so that their content may be
+   * inconsistent. `paths` has the first 100.
+   */
   get unsteady(): { readonly count: number; readonly paths: readonly string[] } {
     return { count: Number(this.#verifier.header.unsteadyCount), paths: this.#verifier.header.unsteadyPaths };
   }

@@ -25,7 +25,8 @@ export class Failover {
   /** Like `#address`, but kept after the connection breaks, until the failover. */
   #lastAddress: string | undefined;
   /**
-   * The open calls, with the replica of each. grpc-js cannot tell this: `getPeer` works only after the replica answers.
+   * The open calls, with the replica address of each. `getPeer` of grpc-js is not enough, because it knows the address
+   * only after an answer, and a silent replica never answers.
    */
   readonly #calls = new Map<AnyCall, string | undefined>();
   readonly #silence = new SilenceDetector({
@@ -119,8 +120,8 @@ export class Failover {
     });
     let isEnded = false;
     const call = client.makeUnaryRequest(HEALTH_CHECK, same, same, Buffer.alloc(0), (error) => {
-      // Even an error shows that the replica is not silent. The exception is "unreachable", which comes from the
-      // network when the host is down.
+      // An error, such as a refused connection, also counts as an answer from the replica's host. EHOSTUNREACH and
+      // ENETUNREACH do not, because the network reports them when the host is down.
       if (!isEnded && !/E(HOST|NET)UNREACH/.test(error?.details ?? "")) onAnswer();
     });
     return () => {

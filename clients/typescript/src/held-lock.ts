@@ -5,7 +5,10 @@ import { SafefileError } from "./safefile-error.js";
 
 /** The pause after a failed renewal. Renewals are repeated until the lock expires. */
 const RETRY_MS = 200;
-/** The usual deadline of one renewal, so that an unresponsive replica behind a proxy cannot use up the lock's TTL. */
+/**
+ * The usual deadline of one renewal attempt. If a replica hangs, the attempt must fail early enough to leave time for
+ * another before the lock expires.
+ */
 const ATTEMPT_MS = 5_000;
 
 /** A client lock that is renewed until it is released. Disposing of it releases it. */
@@ -40,7 +43,7 @@ export class HeldLock implements AsyncDisposable {
     return this.lock.lockId;
   }
 
-  /** The fencing token of the first exclusive path that was named. It rises with every exclusive holder. */
+  /** The fencing token of the first path that the caller locked exclusively. It rises with each new holder. */
   get fencingToken(): bigint {
     const exclusive = this.lock.targets.filter(({ fencingToken }) => fencingToken > 0n);
     return (exclusive.find(({ target }) => target?.path === this.firstPath) ?? exclusive[0])?.fencingToken ?? 0n;

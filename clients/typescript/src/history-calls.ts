@@ -41,7 +41,7 @@ import {
 import { restoreError } from "./restore-error.js";
 import { SafefileError } from "./safefile-error.js";
 
-/** Lazy, so that the CLI builds this service descriptor only when it calls the service. */
+/** The RPC descriptors. This is a function, so that the CLI does not build them at startup unless it needs them. */
 const methods = () => v1.RecoveryService.method;
 /** The default deadline of maintenance calls, such as retention or an index rebuild. They read the whole history. */
 const MAINTENANCE_DEADLINE_MS = 60 * 60_000;
@@ -106,7 +106,8 @@ export abstract class HistoryCalls {
   }
 
   async #pin(fields: { path: string; revision: bigint; pinned: boolean }, options: PinOptions): Promise<Revision> {
-    // Do not go through `change`, which may attach a `lockId`. The service rejects a pin request that has one.
+    // Other mutations use the helper `Calling.change`, which attaches the `lockId` of an enclosing `withLock` block.
+    // The service rejects a pin request with a `lockId`, so build the request here.
     const { channel, volume, answerMsMax: deadlineMs } = this.calling(options);
     const request = {
       volume,
@@ -143,8 +144,9 @@ export abstract class HistoryCalls {
   }
 
   /**
-   * Removes the revisions of a path from every file of the store, for good. Check `complete` in the answer: pins,
-   * copies and the newest revision of a live file remain. The default deadline is an hour.
+   * Permanently erases the revisions of a path from the store. The content survives in pinned revisions, in copies at
+   * other paths, and in the newest revision of an existing file. So check `complete` in the answer. The default
+   * deadline is an hour.
    */
   async purge(path: string, options: PurgeOptions = {}): Promise<v1.PurgeRevisionsResponse> {
     checkDryRun(options, "dryRun");
@@ -185,7 +187,10 @@ export abstract class HistoryCalls {
     return follow(channel, { method: methods().verifyMirror, from: "", request, positionOf: () => undefined }, signal);
   }
 
-  /** Removes all states but the present one from the mirror, for good. The default deadline is an hour. */
+  /**
+   * The mirror also keeps earlier versions of the history. This permanently removes all but the current version. The
+   * default deadline is an hour.
+   */
   async pruneMirror(options: CallOptions = {}): Promise<v1.PruneMirrorResponse> {
     checkDryRun(options);
     const { deadlineMs = MAINTENANCE_DEADLINE_MS } = options;
@@ -220,8 +225,8 @@ export abstract class HistoryCalls {
   }
 
   /**
-   * Chooses the lock for a job that the caller waits for. Such a job ends before any enclosing `withLock` block does,
-   * so it can act under that block's lock.
+   * Returns the `lockId` for a job: the one in `options`, or else that of an enclosing `withLock` block. Only methods
+   * that wait for the job use this. A job that is merely started could outlive the block, and would lose the lock.
    */
   #lockFor(path: string, options: UndoOptions): string | undefined {
     const { channel, volume } = this.calling(options);
@@ -241,8 +246,8 @@ export abstract class HistoryCalls {
       }
       restore = await this.getRestore(restoreId, options);
     } catch (error) {
-      // The error is that of the watch, not of the job. Set UNKNOWN, so that it does not suggest that the job changed
-      // nothing.
+      // Watching the job has failed, but the job itself may have changed files and may still run. So report the outcome
+      // as UNKNOWN.
       throw error instanceof SafefileError
         ? error.with({ outcome: "UNKNOWN", metadata: { job_id: restoreId } })
         : error;

@@ -42,8 +42,8 @@ export interface ApplyRetentionOptions extends CallOptions {
   /** With `dryRun`, policies to try as if they were set. */
   readonly policies?: readonly PolicyFields[];
   /**
-   * Confirms that the clock is right after a forward jump, so that retention expires revisions again. Only without
-   * `path`.
+   * After the server's clock jumps forward, the service postpones expiry in case the clock is wrong. This option
+   * confirms that the clock is right, and ends the delay. It cannot be combined with `path`.
    */
   readonly trustClock?: boolean;
 }
@@ -91,7 +91,7 @@ export interface ExportOptions extends Pick<CallOptions, "volume" | "signal"> {
 }
 
 export interface VerifyMirrorOptions extends Pick<CallOptions, "volume" | "signal"> {
-  /** Also the earlier states that are kept. Default: the newest. */
+  /** Also verify the earlier versions of the history that the mirror keeps. Default: only the newest version. */
   readonly allStates?: boolean;
   /** Only report damaged files, without uploading them again. */
   readonly dryRun?: boolean;

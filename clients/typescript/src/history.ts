@@ -17,7 +17,10 @@ import { SafefileError } from "./safefile-error.js";
 export interface StatPastOptions extends CallOptions {
   /** Called with a warning that an entry's past state is uncertain. */
   readonly onNote?: (note: Pick<v1.PathNote, "path" | "note">) => void;
-  /** Called with a line about the whole answer, such as that it has the state of an earlier capture. */
+  /**
+   * Called with a message for the user about which state was found. It may say, for example, that the answer shows the
+   * last scan of the tree before the requested time.
+   */
   readonly onPointNote?: (note: string) => void;
 }
 
@@ -70,7 +73,7 @@ const SUMMARY_DEADLINE_MS = 3_600_000;
 const PAGE_SIZE = 1_000;
 const OPERATIONS_PAGE_SIZE = 100;
 
-/** Lazy, so that the CLI builds this service descriptor only when it calls the service. */
+/** The RPC descriptors. This is a function, so that the CLI does not build them at startup unless it needs them. */
 const methods = () => v1.HistoryService.method;
 
 /** Reads files and trees as they were; `client.history`. The path "" is the whole volume. */

@@ -43,8 +43,8 @@ export interface LockOptions extends CallOptions {
   /** A name of the caller, shown to people who list locks. Default: `PROGRAM@HOST:PID`. */
   readonly owner?: string;
   /**
-   * Give all locks that one program holds together the same session, so that the service finds deadlocks between them.
-   * Default: that of the enclosing `withLock`, or else the request id.
+   * Groups the locks of one program for deadlock detection. Use the same session for all locks that are held together.
+   * Default: the session of the enclosing `withLock`, or else the request id.
    */
   readonly session?: string;
   /** Shown to people who list locks. No secrets. */

@@ -23,8 +23,8 @@ export interface ScopedLock {
   readonly lock: Lock;
   readonly session: string;
   /**
-   * Whether the lock was released normally. It stays false for a lost lock, so that the changes of a task that outlives
-   * the block still fail with LOCK_LOST.
+   * True once the lock was released while still valid. Later changes then no longer carry its id. A lost lock never
+   * counts as released, so a task that outlives the block keeps sending the id, and fails with LOCK_LOST.
    */
   isReleased: boolean;
 }
@@ -71,8 +71,8 @@ export class OwnLocks {
     const scoped = this.#scoped.get(lockId);
     this.#held.delete(lockId);
     this.#scoped.delete(lockId);
-    // The lock may have been broken without this client knowing, and only the answer of `release` reveals that. So the
-    // lock keeps fencing its scope until that answer has come.
+    // Set `isReleased` only after the service has answered. An administrator may have broken the lock, which only the
+    // answer reveals. Until then, changes from the `withLock` block must keep carrying the lock's id.
     let wasHeld = true;
     try {
       wasHeld = await release();
@@ -83,8 +83,8 @@ export class OwnLocks {
   }
 
   /**
-   * Records that a lock is lost. `remove` then treats it as expired, so it keeps fencing its scope even after a
-   * release.
+   * Records that a lock is lost. A later `remove` then leaves `isReleased` false, so that changes from the lock's
+   * `withLock` block keep failing.
    */
   lose(lockId: string): void {
     this.#held.delete(lockId);
@@ -97,8 +97,8 @@ export class OwnLocks {
   within<T>(lock: Lock, session: string, work: () => T): T {
     const scoped = { client: this, lock, session, isReleased: false };
     this.#scoped.set(lock.lockId, scoped);
-    // Drop this client's locks whose blocks have ended. For example, a leader schedules its next round from inside the
-    // block, and that round takes a new lock. If the old lock was lost, it must not fail the new round's changes.
+    // The async context may still hold locks whose `withLock` blocks have ended. That happens if a block sets a timer,
+    // and the timer calls `withLock` again. Drop those locks, or a lost old lock would fail the new block's changes.
     const outer = (entered.getStore() ?? []).filter(
       (each) => each.client !== this || this.#scoped.has(each.lock.lockId),
     );
@@ -118,15 +118,16 @@ export class OwnLocks {
   }
 
   /**
-   * Chooses the `lockId` of a change from the scope, unless the caller has `named` one. All other locks only fence it.
+   * Returns the lock ids for a change. `lockId` is `named`, if the caller gave one, or else the lock in `scope` that
+   * best matches the paths. All other locks go into `fencingLockIds`.
    */
   fencing({ volume, paths }: Reach, named: string | undefined, scope = this.scope): Fencing {
     const locks = scope.filter(({ lock, isReleased }) => !isReleased && isOn(lock, volume)).map(({ lock }) => lock);
     const passed =
       locks.find((lock) => paths.some((path) => allowsChange(lock, path))) ??
       locks.find((lock) => paths.some((path) => isExclusiveBelow(lock, path))) ??
-      // If no lock matches the paths, use any lock without a shared target. A change under a shared lock could modify
-      // the paths that the lock is meant to keep unchanged.
+      // If no lock matches the paths, fall back to any lock that is fully exclusive. Never fall back to a shared lock:
+      // as `lockId`, it would let the change modify paths that the lock should keep unchanged.
       locks.find((lock) => targetsOf(lock).every(({ mode }) => mode !== LockMode.SHARED));
     const lockId = named ?? passed?.lockId;
     return {

@@ -10,12 +10,13 @@ export function checkAsOf(asOf: unknown): void {
   throw new TypeError("asOf must be given as a Date, as { snapshot: NAME } or as { operation: ID }");
 }
 
-/** The names that a point has in other calls, in the protos and in the command. */
+/** Matches the option names by which a caller might try to pass a point in the past, such as `asOf` or `snapshot`. */
 const POINT_KEY = /^(as_?of(_?(time|snapshot|operation))?|snapshot|point)$/i;
 
 /**
- * Refuses a point under a name that the call does not take, because the call would silently use the live files.
- * `known` are the names that the call does take. If one of those is given, other keys are ignored.
+ * Throws if `options` gives a point in the past under a name that this call does not support. The option would
+ * otherwise be ignored, and the caller would mistake current files for past ones. `known` are the supported names. If
+ * `options` has one of those, nothing is checked.
  */
 export function checkPointKeys(options: object, advice: string, ...known: readonly string[]): void {
   const given = Object.entries(options).flatMap(([key, value]) => (value ? key : []));

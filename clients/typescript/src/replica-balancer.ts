@@ -2,8 +2,9 @@ import { type ChannelOptions, connectivityState, experimental, Metadata } from "
 
 const POLICY = "safefile_failover";
 /**
- * The name of the channel option that holds the `BalancerListener`. grpc-js shares a connection only among channels
- * with equal options. The prefix exempts this option from that comparison.
+ * The name of the channel option that passes the `BalancerListener` to the balancer. grpc-js shares connections only
+ * among channels with equal options, and each channel has a different listener. The prefix makes grpc-js ignore this
+ * option in that comparison.
  */
 const LISTENER = `${experimental.SUBCHANNEL_ARGS_EXCLUDE_KEY_PREFIX}.safefile_listener`;
 
@@ -36,7 +37,10 @@ export class ReplicaBalancer implements experimental.LoadBalancer {
     this.#child = this.#newChild();
   }
 
-  /** The addresses that the last lookup found. None behind an HTTP proxy, which looks the name up itself. */
+  /**
+   * The replica addresses from the last name resolution. Empty if an HTTP proxy is used: the proxy then resolves the
+   * name, so the client cannot choose a replica.
+   */
   get replicas(): readonly string[] {
     return this.#update?.[2]["grpc.http_connect_target"] ? [] : this.#known;
   }

@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 
 /**
- * A UUID of version 7 (RFC 9562). It begins with a timestamp, from which a replica can tell that the id is recent and
- * so cannot belong to an old request.
+ * Returns a new idempotency key: a UUID of version 7 (RFC 9562), which begins with a timestamp. If the timestamp is
+ * later than those of all stored ids, a replica knows that the request is no retry, and saves a lookup in Redis.
  */
 export function newRequestId(): string {
   const time = Date.now().toString(16).padStart(12, "0");

@@ -33,8 +33,9 @@ export interface RestoreOptions extends CallOptions {
   /** Let other callers change the tree meanwhile. Files that they change are left alone and reported. */
   readonly allowWriters?: boolean;
   /**
-   * If the volume has too little free space for the restore, permanently drop what other programs wrote after `asOf`.
-   * Progress messages list that content in `dropped`. Needs the permission `administer`.
+   * Normally a restore backs up the files that it replaces. If the volume is too full for that, this option permanently
+   * discards what other programs wrote after `asOf`. Progress messages list the discarded content in `dropped`. Needs
+   * the permission `administer`.
    */
   readonly makeRoom?: boolean;
   readonly include?: readonly string[];

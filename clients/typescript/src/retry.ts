@@ -86,8 +86,8 @@ export class Retry {
   }
 
   /**
-   * Records the failure of an attempt whose retries are counted elsewhere. Returns the error to report: when an earlier
-   * attempt may have committed, its outcome is UNKNOWN.
+   * Records a failure as `after` does, but neither pauses nor counts an attempt. Returns the error to report. Its
+   * outcome is UNKNOWN if an earlier attempt may have committed.
    */
   note(failure: SafefileError): SafefileError {
     return this.#settle(failure);
@@ -129,8 +129,9 @@ export class Retry {
   }
 
   /**
-   * Corrects the outcome of a failure. After an attempt that may have committed, later failures are UNKNOWN, too. The
-   * exception is an error that the service gave after looking up the request id, because that covers all attempts.
+   * Returns `failure` with the outcome of the whole call, not just of this attempt. If an earlier attempt may have
+   * committed, that outcome is UNKNOWN. But if the service looked up the request id before it failed, it would have
+   * found such a commit, so its answer stands.
    */
   #settle<F>(failure: F): F | SafefileError {
     if (!(failure instanceof SafefileError)) return failure;

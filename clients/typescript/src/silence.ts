@@ -28,8 +28,8 @@ export class SilenceDetector {
   }
 
   /**
-   * Starts timing a replica's silence. Timing continues after the call has ended. Otherwise calls with a deadline below
-   * SILENT_MS would never lead to a failover.
+   * Starts timing the silence of a replica that owes an answer. Only `heard` stops the timing; the end of the call does
+   * not. Otherwise a hung replica would never be detected if all calls time out in less than SILENT_MS.
    */
   expect(address: string): void {
     if (!this.#quiet.has(address)) this.#quiet.set(address, { ticks: 0 });

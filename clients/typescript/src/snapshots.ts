@@ -14,8 +14,8 @@ import { checkDryRun, guard } from "./refusal.js";
 import { newRequestId } from "./request-id.js";
 
 /**
- * The options of `Snapshots.create`. There is no deadline, because the first capture of a large tree can take very
- * long. Use `signal` to cancel the call.
+ * The options of `Snapshots.create`. That call first *captures* the tree: it scans it and stores what other programs
+ * have written. This can take very long, so there is no deadline. Use `signal` to cancel the call.
  */
 export interface SnapshotOptions extends Pick<CallOptions, "signal" | "volume"> {
   /** The snapshot is deleted this long after it is made. Default: never. */
@@ -40,12 +40,12 @@ export type SnapshotMade = Pick<
 };
 
 /**
- * How often an interrupted `create` is resumed. Each message resets the retry count, so without this limit a call that
- * always fails after some progress would never end.
+ * How often `create` resumes after a broken stream. The normal retry limit is not enough, because each progress message
+ * resets it. A call that always fails after some progress would be retried for ever.
  */
 const INTERRUPTIONS_MAX = 8;
 
-/** Lazy, so that the CLI builds this service descriptor only when it calls the service. */
+/** The RPC descriptors. This is a function, so that the CLI does not build them at startup unless it needs them. */
 const methods = () => SnapshotService.method;
 
 /** Named states of trees; `client.snapshots`. The path "" is the whole volume. */
@@ -95,7 +95,7 @@ export class Snapshots {
     return present((await this.#call(methods().getSnapshot, request, options)).snapshot);
   }
 
-  /** The snapshots whose trees have `path` or lie below it, oldest first. */
+  /** Lists the snapshots of `path`, of the directories above it, and of the paths below it, oldest first. */
   async list(path = "", options: CallOptions = {}): Promise<Snapshot[]> {
     return (await this.#call(methods().listSnapshots, { volume: this.#volumeOf(options), path }, options)).snapshots;
   }

@@ -15,7 +15,10 @@ export type TreeWork =
       readonly action: "move" | "copy";
       readonly path: string;
       readonly target: string;
-      /** Directories may exist at the target, as after a job that has ended early. No file is replaced. */
+      /**
+       * Merge into directories that already exist at the target, for example to continue an interrupted job. Existing
+       * files are never replaced.
+       */
       readonly merge?: boolean;
     };
 
@@ -39,7 +42,7 @@ export interface TreeJobsOptions extends CallOptions {
   readonly pageSize?: number;
 }
 
-/** Lazy, so that the CLI builds this service descriptor only when it calls the service. */
+/** The RPC descriptors. This is a function, so that the CLI does not build them at startup unless it needs them. */
 const methods = () => TreeService.method;
 
 /** Jobs that move, delete or copy a tree of any size in batches; `client.treeJobs`. */

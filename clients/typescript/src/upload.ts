@@ -23,9 +23,9 @@ export interface UploadOptions extends ChangeOptions {
   /** SHA-256 of the whole content, when known. The server then refuses any other content. */
   readonly sha256?: Uint8Array;
   /**
-   * Computes `sha256` lazily, for a source that can be read again. It is called in three cases: the upload resumes that
-   * of an earlier process, the request id was already committed, or the service requires a digest for this path. In all
-   * other cases the source is read only once.
+   * An alternative to `sha256` that usually saves reading the source twice. It is called only if the service needs the
+   * digest in advance. That is so if the upload resumes one of an earlier process, if the request id was already
+   * committed, or if a rule requires a digest for this path. The source must be readable more than once.
    */
   readonly sha256OnDemand?: () => Promise<Uint8Array>;
   /** Send a CRC32C with each chunk, so that the server refuses a damaged one. Default true. */
@@ -39,8 +39,8 @@ export interface UploadOptions extends ChangeOptions {
    */
   readonly uploadId?: string;
   /**
-   * Called after each chunk with the position of the upload. The position falls back when a stream broke and the
-   * service holds less than was sent.
+   * Called after each chunk with the number of bytes sent so far. The number can decrease after a broken stream, if the
+   * service did not receive all that was sent.
    */
   readonly onProgress?: (sentBytes: number) => void;
   /** Called with the offset at which the upload resumes, when the service names one. */
@@ -90,12 +90,13 @@ export async function upload(
   const digest = replayable && !content.isDeclared ? options.sha256OnDemand : undefined;
   const withDigest = (sha256: Uint8Array) =>
     upload(source, options, { ...settings, header: { ...settings.header, sha256 } });
-  // If an earlier process may have uploaded a part, start at or beyond the end of the content. The service then reports
-  // the offset at which to resume.
+  // If an earlier process may have uploaded a part, begin with a probe: an offset at or beyond the end of the content.
+  // If bytes are missing, the service rejects it, and its error has the offset at which to resume.
   let offset = 0;
   if (digest) offset = BEHIND_ALL;
   else if (options.uploadId !== undefined && replayable) offset = settings.sizeBytes ?? BEHIND_ALL;
-  // The most bytes that the service has ever held. If it loses bytes and receives them again, that is no progress.
+  // The highest offset that the service has reported. Only exceeding it counts as progress, so that a service that
+  // keeps losing the same bytes cannot cause endless retries.
   let heldBytes = 0;
   let resumesWithoutProgress = 0;
   for (;;) {
@@ -108,14 +109,14 @@ export async function upload(
     try {
       const result = await attempt.run(source, offset);
       if (!digest || offset !== BEHIND_ALL) return result;
-      // The probe succeeded, which means that this request id was committed before. Repeat the call with the digest, so
-      // that the service can check that the content is the same.
+      // The service accepts a probe only if this request id has already committed, and then returns the earlier result.
+      // Repeat the call with the digest, so that the service checks that the earlier upload had the same content.
       return digest().then(withDigest);
     } catch (failure) {
       if (digest && offset === BEHIND_ALL && needsDigest(failure)) return digest().then(withDigest);
       if (!replayable && attempt.began) throw failure;
-      // This attempt failed locally, as when the source cannot be read again. An earlier attempt may still have
-      // committed, so throw that attempt's error, whose outcome is UNKNOWN.
+      // `retry.unsettled` is the error of an earlier attempt that may have committed. If this attempt failed locally,
+      // as on an unreadable file, throw the earlier error, so that the caller learns that the outcome is UNKNOWN.
       if (!(failure instanceof SafefileError) && retry.unsettled !== undefined)
         throw retry.unsettled.with({ cause: failure });
       const named = offsetIn(failure);
@@ -141,7 +142,10 @@ export async function upload(
   }
 }
 
-/** Whether the answer to the offset probe shows bytes from an earlier process, or a rule that requires a digest. */
+/**
+ * Whether the rejection of a probe shows that the upload needs a digest. Either the service holds bytes from an earlier
+ * process, which must be verified, or a rule requires a digest for this path.
+ */
 function needsDigest(failure: unknown): boolean {
   if (!(failure instanceof SafefileError)) return false;
   return (offsetIn(failure) ?? 0) > 0 || failure.metadata.check === "digestRequired";
@@ -157,7 +161,10 @@ function offsetIn(failure: unknown): number | undefined {
 /** The digest of the content over all attempts. Bytes that are read again are not hashed again. */
 class SentContent {
   hashedBytes = 0;
-  /** True when the service may hold the whole content without this process having read it. */
+  /**
+   * True if an attempt skipped the source, because an earlier process may have uploaded all of it. The hash is then
+   * incomplete, and cannot be compared.
+   */
   unread = false;
   readonly #hash = createHash("sha256");
 
@@ -172,7 +179,8 @@ class SentContent {
   }
 
   /**
-   * Whether the revision holds what was sent. This is the only check for a source whose digest was not known before.
+   * Whether `sha256`, the digest of the committed revision, matches the bytes that were sent. Also true if this class
+   * has no hash to compare.
    */
   is(sha256: Uint8Array): boolean {
     return this.isDeclared || this.unread || this.#hash.copy().digest().equals(sha256);
@@ -187,7 +195,7 @@ class Attempt {
   readonly #call: ClientWritableStream<Buffer>;
   readonly #response: Promise<{ readonly result?: MutationResult | undefined }>;
   readonly #idle: IdleTimer;
-  /** Buffers whose chunks have been sent. A new one for each chunk would keep the garbage collector busy. */
+  /** A pool of buffers for encoding chunks. Reusing them saves garbage collection. */
   readonly #spare: Buffer[] = [];
   #inFlight = 0;
   #wake: () => void = () => undefined;
@@ -243,7 +251,8 @@ class Attempt {
     this.began = true;
     let end = start;
     if (start === BEHIND_ALL || (start > 0 && start === this.settings.sizeBytes)) {
-      // The service may hold the whole content, so the source is not read yet.
+      // This attempt starts at or beyond the end, so it sends no data. If the service lacks bytes, it rejects the
+      // attempt, and the next attempt reads the source.
       this.content.unread ||= this.content.hashedBytes < start;
     } else end = await this.#chunks(source, start, withCrc);
     // If the server has answered before the last byte, send nothing more. Otherwise send the empty chunk that asks it
@@ -256,7 +265,8 @@ class Attempt {
   async #chunks(source: UploadSource, start: number, withCrc: boolean): Promise<number> {
     let end = start;
     let offset = 0;
-    // From here on the source is read, even if it turns out to be empty.
+    // The loop below hashes the source from its start, so the hash can be compared even if an earlier attempt skipped
+    // it.
     this.content.unread = false;
     for await (const data of chunksOf(source, this.settings.chunkBytes)) {
       this.content.add(data, offset);

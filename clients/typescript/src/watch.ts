@@ -11,8 +11,9 @@ export interface FileWatchOptions extends Pick<CallOptions, "signal" | "volume">
   /** Report changes at any depth below the path. Default: only the path itself and its direct entries. */
   readonly recursive?: boolean;
   /**
-   * If the path is a link made by `deploy`, also report the changes in the release that it points to. Each switch to
-   * another release is reported as a "gap" event.
+   * `deploy` makes a path a symbolic link to a release directory. With this option, a watch of the link also reports
+   * changes inside that directory. When the link switches to another release, the watch sends a "gap" event, which
+   * means that the files must be listed again.
    */
   readonly followReleases?: boolean;
   /** The `resumeToken` of the last event seen. Default: from now on. */

@@ -156,7 +156,7 @@ export class WriteMany {
         return;
       }
     }
-    // Answers that the caller has not taken count, too, so a slow caller slows the source down.
+    // Answers that the caller has not consumed also count towards the limit. This applies backpressure to the source.
     const hasRoom = this.#pending.size + this.#answers.length < this.#inFlightMax;
     if (hasRoom && this.#pendingBytes < HELD_BYTES_MAX && !this.#drained && !this.#reading) void this.#read();
   }
@@ -314,7 +314,7 @@ export class WriteMany {
 
   async #leave(): Promise<void> {
     this.#left.abort();
-    // All answers may have arrived while a stream is still open. In that case end it cleanly, and otherwise cancel it.
+    // If every write has been answered, close the streams normally. Otherwise cancel them, abandoning their writes.
     for (const stream of this.#streams) {
       if (this.#pending.size === 0 && this.#failure === undefined) stream.end();
       else stream.cancel();

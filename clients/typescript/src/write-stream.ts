@@ -38,7 +38,7 @@ export interface WriteStreamEvents {
   broken(stream: WriteStream, found: Break): void;
 }
 
-/** Bounds of one message with several writes. Every server takes a message of this size. */
+/** The limits for batching several writes into one message. They stay below any server's limit on the message size. */
 const GROUP_WRITES_MAX = 16;
 const GROUP_BYTES_MAX = 60 * 1024;
 
@@ -62,7 +62,10 @@ export class WriteStream {
   #expired = false;
   #isHeard = false;
   #over = false;
-  /** The server has shown that it takes several writes in a message. */
+  /**
+   * Whether the server supports several writes per message. An older server does not, so this stays false until a
+   * response uses the batched field `answers`.
+   */
   #takesGroups = false;
   #group: WriteFileRequest[] = [];
   #groupBytes = 0;
@@ -109,7 +112,7 @@ export class WriteStream {
     if (!this.#over && !this.#call.writableEnded) this.#call.end();
   }
 
-  /** Ends the stream at once, without an event. */
+  /** Cancels the stream at once, without calling `events.broken`. */
   cancel(): void {
     this.#over = true;
     clearTimeout(this.#timer);

@@ -9,7 +9,8 @@ import { chainsOn, readSegment, type Segment, type SegmentContents, segmentsOf }
 /** How many bytes are read from the end of a segment to find its last entries. If that fails, all of it is read. */
 const TAIL_BYTES = 64 * 1024;
 /**
- * The grace period for late entries. It allows for clock skew, and for a replica that writes after being declared dead.
+ * How long a chain may still grow after it seems to have ended. A replica that was wrongly declared dead may go on
+ * writing for a while, and the clocks of replicas may differ.
  */
 export const LATE_MS = 600_000;
 
@@ -20,8 +21,9 @@ export interface SegmentExtent extends Segment {
   readonly lastSequence: number;
   readonly lastMs: number;
   /**
-   * The anchor (position and hash) of the newest entry known to be durable. Later entries are not used: a power cut
-   * could lose them, and an anchor of a lost entry would look like tampering.
+   * The anchor (position and hash) of the newest entry known to be durable. Other chains record this anchor, so that a
+   * later removal of the entry is detected. The entry must be durable, or losing it in a power cut would look like
+   * tampering.
    */
   readonly anchor: string | undefined;
   readonly hasEnd: boolean;
@@ -49,12 +51,13 @@ export class Catalog {
   constructor(readonly volume: Volume) {}
 
   /**
-   * Lists all chains. Without `isExact`, settled chains come from the cache, and may show segments that were removed.
+   * Lists all chains. Unless `isExact` is set, chains that can no longer grow come from the cache. Those may still list
+   * segments that retention has removed since.
    */
   async chains({ isExact = false } = {}): Promise<Chain[]> {
     const found = new Map<string, Chain>();
-    // Go in reverse order of names, so that each recovered chain is read before the original chain, which depends on
-    // it.
+    // `read` needs a chain's recovered chain to decide whether the chain is complete. The recovered chain has the same
+    // name plus a suffix, so the reverse order reads it first.
     for (const name of (await chainsOn(this.volume)).reverse()) {
       const known = this.known.get(name);
       const chain = known?.isSettled && !isExact ? known : await this.read(name, found.get(recoveredChainOf(name)));

@@ -14,7 +14,10 @@ export interface RetentionLimits {
 /** The size at which a new segment (a file of audit entries) is started. Readers hold a whole segment in memory. */
 const SEGMENT_BYTES_MAX = 4 * 1024 * 1024;
 const SEGMENT_MS_MAX = 24 * 3_600_000;
-/** Retention removes whole segments, so each covers at most this fraction of the size and age limits. */
+/**
+ * A segment may take at most this fraction of `auditBytesMax`, and span this fraction of `auditKeepMs`. Retention
+ * removes only whole segments, so they must be small compared with its limits.
+ */
 const SEGMENT_PART = 1 / 16;
 
 /** Entries that follow each other in one segment, and are not durable yet. */
@@ -31,8 +34,9 @@ interface Batch {
 }
 
 /**
- * The only writer of one audit hash chain. `append` links an entry in memory, and `flush` writes and fsyncs it. An
- * entry's payload and sequence number never change after `append`, because readers may have seen a write that failed.
+ * The only writer of one hash chain of the audit trail. `append` adds an entry in memory, and `flush` writes and fsyncs
+ * it. After `append`, an entry's payload and sequence number never change, even if its write fails. A failed write may
+ * have put the entry into the file, where a reader may have seen it.
  */
 export class ChainWriter implements AsyncDisposable {
   sequence = 0;
@@ -88,9 +92,9 @@ export class ChainWriter implements AsyncDisposable {
   /**
    * Resolves when all entries so far are durable. After a failure they stay buffered for the next call.
    *
-   * On a full volume, the volume's reserved space is used in two cases. One is the entry of an RPC that frees space
-   * (`isFreeing`). The other is the chain's first entry, because the replica refuses all changes, even deletes, until
-   * that entry is durable.
+   * The service preallocates some disk space for use on a full volume. A flush may use this reserve in two cases. The
+   * first is `isFreeing`: the entry is that of an RPC that frees space. The second is the chain's first entry. Until
+   * that is durable, the replica refuses all changes, including the deletes that would free space.
    */
   async flush(isFreeing = false): Promise<void> {
     for (const { sequence } = this; this.durableSequence < sequence; ) {
@@ -149,8 +153,9 @@ export class ChainWriter implements AsyncDisposable {
   }
 
   /**
-   * Appends the end marker. The earlier entries are flushed first, so that the marker's frame header records them as
-   * durable. Readers can then tell damage to those entries from a torn write.
+   * Appends the entry that ends the chain. The earlier entries are flushed first. Each entry's header says how many
+   * entries were durable when it was written, so the last header then covers all earlier entries. If one of them is
+   * unreadable later, a reader knows that this is corruption and not a torn write.
    */
   async end(): Promise<void> {
     await this.flush();

@@ -11,8 +11,8 @@ import type { CallEntry } from "./entry.js";
 import type { Trail } from "./trail.js";
 
 /**
- * The most paths from the request that an entry lists in addition to such subtrees. If the request has more, only those
- * outside the subtrees are listed.
+ * An entry that lists subtrees also lists the paths that the request named, if there are at most this many. If there
+ * are more, it omits those that lie inside the subtrees.
  */
 const NAMED_MAX = 100;
 /**

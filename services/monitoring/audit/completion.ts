@@ -34,7 +34,10 @@ const METHODS: Readonly<Record<ChangeKind, string>> = {
   REMOVE_DIRECTORY: "FileOpsService/DeleteFile",
 };
 
-/** An operation that has a record but no audit entry, with the first path and revision that it tried to write. */
+/**
+ * An operation that has a journal record but no audit entry. `path` and `revision` are those of its first change, and
+ * are used to look up whether it committed.
+ */
 interface Missing extends Pick<PathChange, "path" | "revision"> {
   readonly timeMs: number;
   readonly entry: CallEntry;
@@ -80,7 +83,8 @@ export class Completion {
     const { anchor, coverage, recorded } = await this.endOf(chain);
     const missing = new Map<OperationId, Missing>();
     const meet = (record: OperationRecord | undefined): void => {
-      // Skip captured changes: a capture is audited once, by the call that started it.
+      // Skip changes that other programs made and a capture (a scan of the tree) recorded. They get no entries of their
+      // own: only the call that started the capture is audited.
       if (record && !record.changes[0]?.captured && !recorded.has(record.operation))
         missing.set(record.operation, missingOf(record));
     };
@@ -88,8 +92,8 @@ export class Completion {
       if (scanned.type !== "abort" && scanned.sequence > coverage.record) meet(scanned.record);
     for (const doubt of coverage.doubts.filter(isOperationId)) meet(await journals.find(doubt));
     const changes: Missing[] = [];
-    // An operation in a pack has committed. Check that first, since retention may have removed it from its path's
-    // history.
+    // Compaction moves only committed operations into packs, so finding one there proves its commit. Try that before
+    // `committedOf`, which searches the path's history and would miss a revision that retention has removed.
     for (const [operation, each] of missing) {
       if (!(await journals.packed.find(operation))) continue;
       changes.push(each);
@@ -105,8 +109,8 @@ export class Completion {
   }
 
   /**
-   * Finds large transactions without an entry. They bypass the journal, so seals do not cover them, and the chain must
-   * be searched.
+   * Finds the dead replica's large transactions that have no audit entry. They are written directly to packs, so a
+   * seal's journal position says nothing about them. Each must be searched for in the whole chain.
    */
   private async largeMissingIn({ name, segments }: Chain): Promise<OperationRecord[]> {
     const missing = new Map<string | undefined, OperationRecord>();
@@ -159,8 +163,8 @@ export class Completion {
   }
 
   /**
-   * Returns the operations that committed, judging by the history of `path`. A journal record is no proof, since any
-   * replica's journal may hold its abort.
+   * Returns those of `missing` that appear in the history of `path`, and so have committed. A journal record alone does
+   * not prove a commit. It is written beforehand, and another replica may then have aborted the operation.
    */
   private async committedOf(path: FilePath, missing: readonly Missing[]): Promise<Missing[]> {
     const { batons, heads } = this.history;
@@ -185,7 +189,8 @@ export class Completion {
   /** Writes the recovered chain, and renames it into place. Returns false if another replica has already done so. */
   private async publish(chain: string, changes: readonly Missing[], anchor: string | undefined): Promise<boolean> {
     const { volume } = this.catalog;
-    // After a crash, the cleanup of this incarnation removes the temporary directory.
+    // Put this replica's incarnation id into the name of the temporary directory. If this replica crashes, the replica
+    // that cleans up after it then removes the directory.
     const draft = inHistory(volume, `fenced/${this.history.journals.incarnation}.audit`);
     await removeTree(volume, draft);
     {

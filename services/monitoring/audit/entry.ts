@@ -59,11 +59,17 @@ const CallEntry = z.object({
 });
 export type CallEntry = z.infer<typeof CallEntry>;
 
-/** How far a chain covers the journal of its incarnation. */
+/**
+ * Says up to which point the changes in a replica's journal (its write-ahead log) have audit entries. After a crash,
+ * recovery begins there to search for changes without an entry.
+ */
 const AuditCoverage = z.object({
   /** A journal sequence number. Each committed operation up to it has an audit entry, or is listed in `doubts`. */
   record: whole,
-  /** An audit sequence number. The entries for all journal records after `record` have higher numbers. */
+  /**
+   * A sequence number in the chain. If a change after `record` has an audit entry, that entry comes after this number.
+   * So recovery need not read the chain further back.
+   */
   entry: whole,
   /** Operations whose outcome their replica did not learn. */
   doubts: z.array(z.string()),
@@ -77,7 +83,8 @@ export type AuditRemoval = z.infer<typeof AuditRemoval>;
 const Body = z.discriminatedUnion("kind", [
   CallEntry,
   /**
-   * A seal is written periodically. It holds the anchors of the other chains that have grown since the previous seal.
+   * A *seal* is a periodic entry that links the chains, so that truncating or deleting one is detected. It holds the
+   * anchor of each other chain that has grown since the previous seal.
    */
   z.object({ kind: z.literal("seal"), anchors: z.array(z.string()), coverage: AuditCoverage.optional() }),
   /**

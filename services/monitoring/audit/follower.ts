@@ -17,7 +17,10 @@ export type FollowedEvent = RecordedCall | { readonly anchor: string; readonly t
 interface Reached {
   readonly sequence: number;
   readonly timeMs: number;
-  /** The segment and offset to continue from. A position omits them, so a resumed watch rereads the segment. */
+  /**
+   * The segment and byte offset at which to continue reading. They are not part of a position, so a watch that resumes
+   * from a position reads the segment from its start.
+   */
   readonly next?: { readonly name: string; readonly offset: number };
 }
 
@@ -26,8 +29,8 @@ export class Follower {
   private constructor(
     private readonly catalog: Catalog,
     /**
-     * A chain that ended before this time counts as fully read, unless it is in `reached`. So positions need not list
-     * old chains, and stay short.
+     * A cutoff that keeps positions short. A chain that is not in `reached` counts as fully read if its last entry is
+     * older than this. So a position need not list the chains of replicas that ended long ago.
      */
     private horizonMs: number,
     private readonly reached: Map<string, Reached>,

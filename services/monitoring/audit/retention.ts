@@ -33,8 +33,9 @@ export async function applyRetention(
   const chains = await catalog.chains({ isExact: true });
   const removedMs = Date.now();
   const removable = new Set(chains.filter(({ isComplete }) => isComplete).map(({ name }) => name));
-  // A recovered chain holds the entries that a dead replica failed to write. Keep it as long as the replica's own chain
-  // exists, or those entries would be recovered again.
+  // If a replica dies, the entries that it failed to write are reconstructed in a second, "recovered" chain. The
+  // existence of that chain also shows that the reconstruction is done. So keep it until the replica's own chain is
+  // gone, or the reconstruction would run again.
   for (const { name } of chains) removable.delete(recoveredChainOf(name));
   const old = beyondLimits(chains, nowMs, limits)
     .filter(({ chain, lastSequence }) => (chain === writer.chain ? lastSequence <= ownSequence : removable.has(chain)))
@@ -77,9 +78,11 @@ function beyondLimits(chains: readonly Chain[], nowMs: number, limits: Retention
 }
 
 /**
- * Returns the records of earlier removals that must be written again before the `old` segments are deleted. A record is
- * still needed if its chain still exists, or if an entry of another chain may still refer to the removed entries.
- * Without the record, verification would report those entries as missing.
+ * The `old` segments may themselves hold records of earlier removals. This returns those that must be copied forward,
+ * because verification would otherwise report the removed entries as missing.
+ *
+ * A record is needed while part of its chain remains. It is also needed while any entry from before the removal
+ * remains, because such an entry may hold the hash of a removed one.
  */
 async function stillNeeded(
   volume: Volume,

@@ -70,8 +70,9 @@ export async function readSegment(volume: Volume, segment: Segment, offset = 0):
   let end = offset < 0 && from > 0 ? (found[0]?.at ?? 0) : 0;
   let isDamaged = false;
   for (const { frame, at } of found) {
-    // Stop at a gap unless a later frame says that the missing entries were durable. The pages of an unsynced write can
-    // reach the disk in any order, so such a gap is a torn tail, not corruption.
+    // Invalid bytes precede this frame if `at !== end`. If the entries that belong there were never fsynced, this is a
+    // torn write, since unsynced pages reach the disk in any order. The segment then ends here. If the last frame's
+    // `durableSequence` shows that they were fsynced, this is corruption.
     if (at !== end && durableSequence <= (frames.at(-1)?.sequence ?? segment.firstSequence - 1)) break;
     isDamaged ||= at !== end;
     frames.push(frame);

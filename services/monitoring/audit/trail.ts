@@ -7,11 +7,15 @@ import { type AuditRetention, applyRetention } from "./retention.js";
 
 /** How long audit entries are buffered, so that several share one fsync. */
 const FLUSH_MS = 100;
-/** The most bytes to buffer while writes fail. Beyond it, changes are refused, and other calls are only counted. */
+/**
+ * The most bytes of entries to buffer while they cannot be written. Beyond it, new file changes are refused. Other
+ * calls, such as reads, are still served, but are only counted and get no entries.
+ */
 const PENDING_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * The maximum number of operations with an unknown outcome that are listed for crash recovery. Further ones are treated
- * as still running, so recovery finds them by scanning more of the journal (see `Trail`).
+ * The maximum length of `Trail.doubts`, the list of operations whose outcome this replica does not know. Crash recovery
+ * checks each of them. Once the list is full, further such operations are treated as still running, which makes
+ * recovery scan the journal from where they began.
  */
 const DOUBTS_MAX = 1_000;
 
@@ -36,9 +40,10 @@ export type OpenChange = Pick<AuditCoverage, "record" | "entry">;
  * the other chains, so that their truncation or removal is detected. The seal's own position and hash form an anchor,
  * which operators keep off the volume.
  *
- * A seal also holds a coverage. Invariant: each committed change up to the journal record `coverage.record` has an
- * entry before the seal, or is listed in `coverage.doubts`. So the coverage never passes the oldest open change, and
- * recovery need not scan the journal before it.
+ * A seal also holds a `coverage`, which tells recovery where in the journal to begin. Invariant: each committed change
+ * up to the journal record `coverage.record` has an entry before the seal, or is listed in `coverage.doubts`. A change
+ * that is still running has no entry yet, so `coverage.record` is the journal position at which the oldest running
+ * change began.
  */
 export class Trail {
   readonly failures = new Failures((entry) => this.record(entry));
@@ -126,7 +131,8 @@ export class Trail {
 
   /** Writes a seal with the latest anchors of the other chains. Returns the seal's own anchor. */
   async seal(): Promise<string> {
-    // Flush first, so that seals do not pile up in memory while writes fail.
+    // If the volume refuses writes, this flush throws before a new seal is appended. Otherwise each periodic attempt
+    // would add one more seal to the buffer.
     await this.flush();
     const others = (await this.catalog.chains()).filter(({ name }) => name !== this.writer.chain);
     const all = others.flatMap(({ segments }) => segments.findLast(({ anchor }) => anchor)?.anchor ?? []);
@@ -149,8 +155,8 @@ export class Trail {
   }
 
   /**
-   * Closes the chain. If a change's outcome is still unknown, the end marker is omitted, so that another replica
-   * completes the chain.
+   * Closes the chain. The end marker promises that every committed change has an entry, so it is omitted if the outcome
+   * of a change is still unknown. Another replica then checks the journal and adds any missing entries.
    */
   async close(): Promise<void> {
     this.failures.endWindow();

@@ -11,8 +11,8 @@ import { bookkeepingIn, chainsOn, readSegment, segmentsOf } from "./segment.js";
 
 const PROBLEMS_MAX = 100;
 /**
- * How many of the anchors that one chain holds of another chain are checked. The newest suffice, since an entry's hash
- * covers all earlier entries.
+ * The seals of chain A hold many anchors of chain B. For each such pair of chains, only this many of the newest anchors
+ * are checked. That suffices, because an entry's hash also covers all earlier entries of its chain.
  */
 const ANCHORS_MAX = 16;
 const GIVEN = "its anchor";
@@ -128,7 +128,8 @@ class Verifier {
         else if (sequence <= last.sequence) wrong(`follows entry ${last.sequence}`);
         else if (sequence > last.sequence + 1) this.absences.push({ chain, from: last.sequence + 1, to: sequence - 1 });
         else if (entry.previous !== last.sha256) wrong("does not have the hash of the entry before it");
-        // Listings select segments by file name, so renaming one could hide its entries.
+        // A segment's file name has the number and time of its first entry, and listings use the name to skip segments.
+        // Check the name, because an attacker could otherwise hide entries by renaming the file.
         const isAsNamed = sequence === segment.firstSequence && entry?.timeMs === segment.firstMs;
         if (frame === contents.frames[0] && !isAsNamed) wrong("is not the first one that the file's name says");
         for (const [wanted, source] of expected?.get(sequence) ?? [])

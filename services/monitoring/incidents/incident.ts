@@ -53,8 +53,8 @@ export const Incident = z.object({
   message: z.string(),
   traceId: z.string().default(""),
   /**
-   * The key that was passed to `Incidents.open`. It tells another replica what to recheck in order to resolve the
-   * incident. Versions up to 0.4.0 did not store it.
+   * For an ongoing problem, a key that names it, such as "VOLUME_FULL". If the reporting replica ends, another replica
+   * uses the key to check whether the problem is over. Versions up to 0.4.0 did not store it.
    */
   condition: z.string().optional(),
   /** The details for the kind ALARM (mass deletion or damage). An alarm stays open until a person closes it. */
@@ -81,7 +81,10 @@ export const isOfOnePath = ({ path, kind }: Incident): boolean => path !== "" &&
 /** The suffix for a message that names only the first of `count` paths, as in "a.txt and 2 more". */
 export const andMore = (count: number): string => (count > 1 ? ` and ${count - 1} more` : "");
 
-/** Removes "and N more" from the message, since a reader of the first path may have no access to the others. */
+/**
+ * Removes "and N more" from the message. This is for a caller who may read the incident's `path`, but must learn
+ * nothing about the other paths.
+ */
 export function withoutMore(incident: Incident): Incident {
   const [before = "", ...after] = incident.message.split(` on ${incident.path} and `);
   if (after.length === 0) return incident;

@@ -140,9 +140,9 @@ export class Incidents {
   }
 
   /**
-   * Records the death of the incarnation `subject`. It also resolves the open incidents of `subject` that no other
-   * replica can recheck, since those would stay open for ever. If this replica crashes midway, another replica repeats
-   * the call, which is idempotent. Never throws.
+   * Records that the incarnation `subject` has died, and resolves most incidents that it left open. Alarms, corruption
+   * and conditions stay open, because they may outlast the replica. The call is idempotent, so another replica can
+   * repeat it after a crash. Never throws.
    */
   async died(subject: string): Promise<void> {
     const message = `Replica ${subject} died. Each of its unfinished changes was stopped or completed. Look in its log for the reason.`;

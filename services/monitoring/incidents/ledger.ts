@@ -61,15 +61,15 @@ export class Ledger {
   }
 
   /**
-   * Durably stores which snapshots may contain the damage that an alarm has reported. This is not in the manifest,
-   * because version 0.4.0 rejects unknown fields there.
+   * Durably stores the *suspects* of an alarm about mass deletion or damage: the snapshots that may contain the damage.
+   * They get their own file, because version 0.4.0 would reject a new field in the manifest's snapshots.
    */
   async addSuspects(suspects: Suspects): Promise<void> {
     const { name, text } = encodeSuspects(suspects);
     await this.create(name, text);
   }
 
-  /** The contents of all files from `addSuspects`, by name. They outlive the pruning of their incident. */
+  /** The contents of all files that `addSuspects` wrote, by name. Pruning an incident does not remove them. */
   async suspects(): Promise<Map<string, string>> {
     const found = new Map<string, string>();
     for (const name of (await this.volume.list(this.volume.control(DIRECTORY))) ?? []) {

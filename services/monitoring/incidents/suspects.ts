@@ -2,8 +2,8 @@
  * An alarm reports mass deletion or damage in a tree. The snapshots that may contain this damage are its "suspects".
  * When the alarm is closed, their ids are stored in a file.
  *
- * The file's name is `suspects.<incident>.<first id>-<last id>.<digest>`. The digest detects corrupt contents, and
- * the range of snapshot ids is used in their place.
+ * The file's name is `suspects.<incident>.<first id>-<last id>.<digest>`. If the contents do not match the digest, the
+ * range of snapshot ids in the name serves as a fallback.
  */
 import { hash } from "node:crypto";
 import { z } from "zod";

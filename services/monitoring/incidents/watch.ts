@@ -25,18 +25,23 @@ interface Happened {
   readonly incident: Incident;
 }
 
-/** The longest expected delay between a file's timestamp and its appearance in a cached network file system listing. */
+/**
+ * How late an incident's file may become visible, measured from its timestamp. A network file system caches directory
+ * listings, so a file that another replica wrote does not appear at once.
+ */
 const LATE_MS = 10_000;
 /**
- * How many names of events from the last LATE_MS a position holds. If there are more, a resumed watch may repeat some.
+ * The most event names in a `Position`. If more events than that occur within LATE_MS, a resumed watch may send some of
+ * them again.
  */
 const NAMES_MAX = 64;
 const NAME_LETTERS = 10;
 const POSITION = /^v1 \d{1,15}( [0-9A-Z]{9}[ie])*$/;
 
 /**
- * How far a watch has come: a time by the volume's clock, and the names of events just before it that were sent. The
- * names are needed because a file may appear late, with a time that the watch has passed.
+ * The token with which a watch resumes. It has the file timestamp of the newest event sent, and the names of the events
+ * sent within LATE_MS before that. A timestamp alone would not do, because an older event may become visible later and
+ * must still be sent.
  */
 class Position {
   constructor(
@@ -83,7 +88,7 @@ export async function* watchIncidents(
   const first = happened(await abandoning(ledger.all(), signal));
   const resumed = Position.parse(from);
   let position = resumed ?? new Position(0, []).after(first);
-  /** Names of events not to send again; never more than there are files in the directory. */
+  /** The names of the events already handled. Each poll rebuilds the set from the ledger, which bounds its size. */
   let seen = new Set(first.filter((each) => !resumed || resumed.has(each)).map(({ name }) => name));
   if (!resumed) yield { position: position.toString(), event: "heartbeat" };
   let quietSinceMs = performance.now();
@@ -94,7 +99,8 @@ export async function* watchIncidents(
     const dueMs = performance.now() + limits.watchPollMs;
     const entries = await abandoning(ledger.all(), signal);
     const oldestMs = Math.min(...entries.map(({ recordedMs }) => recordedMs));
-    // Pruning keeps KEPT_PART of the limit. So a ledger with fewer incidents than that has never been pruned.
+    // Report a gap if pruning may have deleted incidents after the watch's position. Pruning leaves the fraction
+    // KEPT_PART of `incidentsMax`, so it cannot have run if there are fewer incidents than that.
     const wasPruned = entries.length >= Math.floor(ledger.incidentsMax * KEPT_PART);
     if (wasPruned && position.atMs > 0 && position.atMs < oldestMs) {
       position = new Position(oldestMs, []);

@@ -53,8 +53,9 @@ export function availabilityOf(replicas: readonly JudgedReplica[]): Availability
  * any. Otherwise it is the last replica that ended before the new one started, since containers restart at new
  * addresses.
  *
- * Cleanly stopped replicas can be replaced too. Otherwise restarting a healthy replica would count as replacing a dead
- * one. Replicas that have never served are ignored.
+ * Cleanly stopped replicas take part in this matching, too. Suppose that A is dead, and B is stopped and restarted. The
+ * new replica must count as replacing B, or the outage of A would be hidden. Replicas that have never served are
+ * ignored.
  */
 function unreplaced(oldestFirst: readonly JudgedReplica[]): JudgedReplica[] {
   let gone: JudgedReplica[] = [];

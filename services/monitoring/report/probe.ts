@@ -17,8 +17,8 @@ export class Probe<T> {
   private waited: Promise<unknown> = Promise.resolve();
 
   /**
-   * A result is cached for `pauseFactor` times the query's duration. If the factor is above 0, the stale result is also
-   * used when a refresh is slow.
+   * `ask` runs the query. Its result is reused for `pauseFactor` times as long as the query took, so expensive queries
+   * run rarely. If the next query times out, `read` returns the old result, unless `pauseFactor` is 0.
    */
   constructor(
     private readonly ask: () => Promise<T>,

@@ -59,7 +59,8 @@ export class ReportRecorder {
   }
 
   /**
-   * Collects the metrics since the previous sample, and adds them to the minute in which the previous sample was taken.
+   * Adds the metrics collected since the last call to the in-memory page, and updates the replica's status there. The
+   * metrics count towards `minuteMs`, the minute in which their collection began.
    */
   sample(): void {
     const memoryBytes = process.memoryUsage.rss();
@@ -83,7 +84,8 @@ export class ReportRecorder {
     const status = { host, address, version: VERSION, state, startMs, timeMs: Date.now(), journalBytes, load };
     this.pages.set(name, { status, minutes: [...minutes] });
     if (this.pages.size > UNWRITTEN_MAX) this.pages.delete(this.pages.keys().next().value!);
-    // Stay monotonic if the clock is set back, or an earlier page would be overwritten.
+    // Never move back to an earlier minute, even if the clock is set back. That minute's page may have been dropped
+    // from memory, and a new, empty page would overwrite its file.
     this.minuteMs = Math.max(this.minuteMs, startOf(status.timeMs, MINUTE_MS));
   }
 

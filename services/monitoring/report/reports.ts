@@ -14,8 +14,8 @@ import type { Window, Windows } from "./windows.js";
 
 const REPLICAS_MAX = 200;
 /**
- * The age at which the last status of an ended replica may be cached. Until then, a network volume may still return an
- * earlier status.
+ * The status of an ended replica is cached for good once it is this old. A younger status may not be the final one,
+ * because a network volume can return stale file contents.
  */
 const FINAL_MS = 600_000;
 
@@ -43,7 +43,7 @@ export interface ReportSources {
   readonly backupBytes: Probe<Pick<BackupSize, "logicalBytes" | "storedBytes">>;
   readonly locks: Probe<{ readonly held: number; readonly waiting: number }>;
   readonly incidents: Probe<readonly Incident[]>;
-  /** Pings the Redis servers. Those that do not answer are also listed in the next status that `recorder` samples. */
+  /** Pings the Redis servers. As a side effect, this replica's next status lists the servers that did not answer. */
   redis(): Promise<readonly RedisState[]>;
   format(): Promise<{ readonly volumeId: string; readonly version: number }>;
   /** The incarnations that are not closed. */
@@ -120,8 +120,8 @@ export class Reports {
   }
 
   /**
-   * Determines the state of each replica. `timeMs` is from before the pages are read, so that a slow read makes no
-   * replica overdue.
+   * Determines the state of each replica from its last status. The age of a status is measured at `timeMs`, which is
+   * taken before the pages are read. Otherwise a slow read would make healthy replicas look overdue.
    */
   private async survey(incidents: readonly Incident[], signal: AbortSignal, timeMs = Date.now()) {
     const { recorder } = this.sources;
@@ -139,8 +139,8 @@ export class Reports {
       const reported = { incarnation, status, seenMs, state: status.state, isSilent: false };
       if (status.state === "STOPPED") return reported;
       if (open.has(incarnation)) return { ...reported, isSilent: isOverdue };
-      // The incarnation is closed, but its status is not STOPPED. That also happens briefly in a clean shutdown, so
-      // report DEAD only if a death was recorded or the status is overdue.
+      // The incarnation is closed, but its status is not STOPPED. Either it died, or it is shutting down cleanly and
+      // has yet to write its final status. Assume the latter, unless a death was recorded or the status is overdue.
       return { ...reported, state: diedMs.has(incarnation) || isOverdue ? "DEAD" : "DRAINING" };
     };
     const judged = [...statuses].map(([incarnation, status]) => judge(incarnation, status));

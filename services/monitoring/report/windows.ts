@@ -55,7 +55,8 @@ export class Windows {
       .flatMap((name) => parsePageName(name) ?? [])
       .filter((each) => each.startMs + PAGE_MS > startMs)
       .sort((left, right) => left.startMs - right.startMs);
-    // A replica writes its pages in order, so only the last two may still change.
+    // Do not cache a replica's last two pages. It still rewrites the current page, and the final version of the
+    // previous page may not be visible yet.
     const byReplica = Map.groupBy(wanted, ({ incarnation }) => incarnation);
     const changing = new Set([...byReplica.values()].flatMap((pages) => pages.slice(-2)));
     const unreadable: string[] = [];

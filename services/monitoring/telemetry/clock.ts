@@ -8,8 +8,9 @@ export function nowMs(): number {
   const beforeMs = performance.now() + offsetMs;
   const wholeMs = Date.now();
   const afterMs = performance.now() + offsetMs;
-  // Adjust the offset only if the wall clock lies outside both readings, as after it was set. With a single reading, a
-  // pause between the two clocks would look like that, too, and set the time of spans back.
+  // `offsetMs` converts the monotonic clock to wall time, and must be corrected when the wall clock is set. Normally
+  // `wholeMs` lies between `beforeMs` and `afterMs`, apart from rounding. The monotonic clock is read twice, so that a
+  // pause of the process between the reads is not mistaken for a change of the wall clock.
   if (afterMs < wholeMs) offsetMs += wholeMs - afterMs;
   else if (beforeMs >= wholeMs + 1) offsetMs -= afterMs - wholeMs;
   return performance.now() + offsetMs;

@@ -32,8 +32,8 @@ function route(endpoint: string, isGrpc: boolean): void {
 const hasOwnGrpcProxy = Boolean(env.grpc_proxy);
 
 /**
- * Passes the proxy choice to grpc-js through `grpc_proxy` or `no_grpc_proxy`, which take precedence there. On its own,
- * grpc-js would ignore upper-case variables such as HTTPS_PROXY.
+ * Sets `grpc_proxy` or `no_grpc_proxy`, which grpc-js prefers to all other proxy variables. This is needed because
+ * grpc-js ignores upper-case variables such as HTTPS_PROXY.
  */
 function routeGrpc({ hostname }: URL, proxy: URL | undefined): void {
   if (hasOwnGrpcProxy) return;
@@ -42,8 +42,8 @@ function routeGrpc({ hostname }: URL, proxy: URL | undefined): void {
 }
 
 /**
- * Gives requests to the collector a proxy agent with the TLS options of their original agent. Other requests are
- * unchanged.
+ * Patches Node's `request`, so that requests to the collector go through the proxy. Their agent is replaced by a proxy
+ * agent with the same TLS options. Requests to other hosts are unchanged.
  */
 function routeHttp(collector: URL): void {
   const module = collector.protocol === "https:" ? https : http;

@@ -21,9 +21,7 @@ export interface TraceConsoleOptions {
 
 interface Trace {
   readonly root: string;
-  /**
-   * The ids of this trace's started spans. They are its keys in `TraceConsole.traceOf`, where children look up parents.
-   */
+  /** The ids of the spans that have started. They are needed to remove this trace from `TraceConsole.traceOf`. */
   readonly begun: string[];
   readonly finished: TraceSpan[];
   /** How many spans began, dropped ones included. */

@@ -5,8 +5,8 @@ import { BOUNDARIES_SECONDS } from "./boundaries.js";
 import { figures } from "./figures.js";
 
 /**
- * The error reasons which mean that waiting for a lease has failed. Other errors of the write pipeline's `lock` stage
- * occur after the wait, and are not recorded as wait times.
+ * Before a write, the pipeline's `lock` stage waits for a lease (an expiring lock) on its paths. These error reasons
+ * mean that the wait itself has failed. For other errors of the stage, no wait time is recorded.
  */
 const ENDS_OF_WAITS = new Set(["LOCK_TIMEOUT", "LOCK_DEADLOCK", "LOCK_UNAVAILABLE"]);
 const SPAN_ID = /^(?!0{16})[0-9a-f]{16}$/;
@@ -66,7 +66,8 @@ export function granted(span: Span | undefined, lease: LockResult): void {
     "safefile.lock.waited": hasWaited,
     "safefile.lock.kept": isKept,
   });
-  // The holder's ids come from Redis. An invalid one would make some collectors reject the whole span.
+  // Validate the holder's trace and span ids, because they were read from Redis. Some collectors reject a whole span if
+  // one of its links has a malformed id.
   if (!hasWaited || !holder || !TRACE_ID.test(holder.traceId) || !SPAN_ID.test(holder.spanId)) return;
   const { traceId, spanId } = holder;
   const context = { traceId, spanId, traceFlags: TraceFlags.NONE, isRemote: true };

@@ -68,8 +68,9 @@ function kindOf({ intents }: Submission): string {
 }
 
 /**
- * Counts a run of the pipeline stage `recover`, which determines an operation's outcome after an error. Runs for a
- * rejected or repeated request are not counted, because no fault has occurred.
+ * Counts a run of the pipeline stage `recover`, which determines an operation's outcome after an error. The stage also
+ * runs after a normal rejection, such as a failed precondition, and for the retry of a completed request. Those runs
+ * are not counted, because the metric is about faults of the service.
  */
 export function recovered(error?: unknown): void {
   if (error !== undefined && (reasonOf(error) === "OK" || resultOf(error) === "rejected")) return;

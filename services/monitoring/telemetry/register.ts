@@ -35,7 +35,7 @@ export async function shutdownTelemetry(): Promise<void> {
   await waitFor(shutdown(), FLUSH_MS_MAX).catch(() => undefined);
 }
 
-/** Whether `signal` is exported. Naming an exporter is enough, because OTLP has a default endpoint. */
+/** Whether the environment asks to export `signal`, by naming either an exporter or an OTLP endpoint. */
 function exports(signal: "TRACES" | "METRICS"): boolean {
   const exporter = env[`OTEL_${signal}_EXPORTER`]?.trim();
   if (exporter) return exporter !== "none";

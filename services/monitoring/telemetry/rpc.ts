@@ -53,7 +53,8 @@ const tracer = trace.getTracer("safefile");
 export async function traced<T>(carrier: Carrier, rpc: Rpc, call: (span: RpcSpan) => Promise<T>): Promise<T> {
   const sampled = isTraced ? sample(carrier, rpc) : undefined;
   const measured = new MeasuredCall(carrier, rpc, sampled && trace.getSpan(sampled));
-  // A watch gets no child spans. The polling that it starts serves all watchers, and does not belong in its trace.
+  // Do not make the span of a watch RPC the active span. A watch may start a polling loop that all watchers share, and
+  // the spans of that loop would then all appear in this one call's trace.
   const hasChildren = sampled && !rpc.method.startsWith("Watch");
   try {
     return await (hasChildren ? context.with(sampled, call, undefined, measured) : call(measured));

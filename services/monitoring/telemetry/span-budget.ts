@@ -25,7 +25,10 @@ export class SpanBudget {
     return true;
   }
 
-  /** Whether a stage of a traced call gets a span. It may overdraw the budget, so that the trace is complete. */
+  /**
+   * Whether one step (stage) of a traced call gets a child span. The span is granted even if the bucket is empty, so
+   * that a trace has no holes. The balance then goes negative, which delays the next trace.
+   */
   admitsStage(call: object): boolean {
     if (!this.isInUse) return true;
     const stages = this.stagesOf.get(call) ?? 0;

@@ -13,7 +13,7 @@ const PAUSE_MS_MAX = 300_000;
 const PENDING_MAX = 1_000;
 /**
  * The prefix of the marker file `since.<time>`, which records when a webhook was first configured. Earlier events are
- * not sent.
+ * not sent, so that a new receiver is not flooded with old incidents.
  */
 const SINCE = "since.";
 /**
@@ -142,8 +142,8 @@ export class Webhook {
     const starts = [...noted].filter((name) => name.startsWith(SINCE)).map((name) => Number(name.slice(SINCE.length)));
     if (starts.length === 0) await this.notes.write(`${SINCE}${this.startMs}`, "");
     const sinceMs = Math.max(this.dependencies.nowMs() - AGE_MS_MAX, Math.min(this.startMs, ...starts));
-    // The newest replica sends the events that ended replicas left behind, since in a rollout it has the newest
-    // settings.
+    // Only one replica sends the events that ended replicas left behind: the newest, which has the highest incarnation
+    // id. During a rolling update, that replica is the most likely to have the current webhook settings.
     const isSuccessor = open.every((other) => other <= incarnation);
     for (const { incident, resolvedMs } of entries.toReversed()) {
       if (incident.incarnation !== incarnation && (!isSuccessor || open.includes(incident.incarnation))) continue;
@@ -155,8 +155,8 @@ export class Webhook {
     for (const name of noted) {
       this.pending.delete(name);
       const id = /^([0-7][0-9A-HJKMNP-TV-Z]{25})_/.exec(name)?.[1];
-      // Remove the markers of incidents that are not on the volume. Recent markers stay, because an incident may be
-      // delivered before it is recorded, and would then be sent twice.
+      // Remove the marker of an incident that has been pruned from the volume. A recent incident may be missing only
+      // because it is not written yet. Keep its marker, or the event would be sent again once it is written.
       if (id && !kept.has(id) && this.dependencies.nowMs() - decodeTime(id) > AGE_MS_MAX) await this.notes.remove(name);
     }
   }

@@ -64,8 +64,8 @@ export async function aclsOf(paths: readonly string[], signal: AbortSignal): Pro
  * for single paths, such as a deleted file, are ignored.
  */
 function outputOf(command: string[], paths: readonly string[], signal: AbortSignal): Promise<string | undefined> {
-  // Other systems are skipped. Only on Linux do the group bits of the mode hold the ACL's mask, so that copying the
-  // mode without the ACL could grant too much.
+  // Run the programs only on Linux. There, an ACL changes the meaning of the mode's group bits, so a copy with the same
+  // mode but no ACL could grant too much. On other systems, report no attributes.
   if (paths.length === 0 || process.platform !== "linux") return Promise.resolve("");
   return new Promise((resolve) => {
     const env = { PATH: process.env.PATH, LC_ALL: "C" };

@@ -21,8 +21,8 @@ export async function readBoth(
       readSource({ ...context, signal }, local, isExcluded, root),
       root === undefined ? new TargetTree("") : TargetTree.list(context, root, signal),
     ]);
-    // A local entry that vanished during the read may only have been moved, or be in the middle of being replaced. It
-    // must not be deleted on the volume for that, so throw the error that makes the caller read the tree again.
+    // An entry that vanished during the scan is missing from `source`, so a sync could delete it on the volume. But a
+    // program may just be replacing it. Throw LocalChangeError, which makes the caller scan the tree again.
     const missed = vanished.find(({ relative }) => target.entries.has(relative));
     if (missed) throw new LocalChangeError(missed.local);
     await target.learnDigests(context, filesOf(source));
@@ -37,5 +37,8 @@ export function* filesOf(source: SourceTree): Generator<DigestedFile> {
   for (const entry of source.values()) if (entry.type === "file") yield entry;
 }
 
-/** A tree of only directories is treated as empty, because that is what a failed build leaves behind. */
+/**
+ * Whether the tree has no files or links. Callers refuse to replace a tree by such an empty one. Directories do not
+ * count, because a failed build often leaves empty directories behind.
+ */
 export const isEmpty = (source: SourceTree): boolean => [...source.values()].every(({ type }) => type === "directory");

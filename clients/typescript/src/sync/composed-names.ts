@@ -1,7 +1,10 @@
 /**
- * Decides whether a local name that is not in NFC is normalized before it is sent. Normally its bytes are kept. There
- * are two exceptions. macOS treats all normal forms as one name, so NFC is used there. And versions up to 0.3.0 knew
- * only NFC, so it is used if the service is that old or the volume already has the name in NFC.
+ * Decides whether a local file name is converted to Unicode NFC (composed form) before it is sent. Normally its bytes
+ * are kept.
+ *
+ * It is converted on macOS, which treats all normal forms as one name. It is converted if the service has version 0.3.0
+ * or older, which accepts only NFC. And it is converted if the volume already has the name in NFC, so that the file
+ * does not appear twice.
  */
 import type { SafefileClient } from "../client.js";
 import { problemOfPath } from "../paths/path-problem.js";
@@ -23,8 +26,8 @@ export const composedIn =
       client.stat(pathOf(last), { signal }).then(
         () => "found",
         (error: unknown) => {
-          // A name that is not in NFC is sent with escapes. If the service rejects that valid path, it predates those
-          // escapes.
+          // In a path, `spelled` has escaped the characters that are not in NFC. If the service rejects the path
+          // although it is valid by our rules, the service is too old to know these escapes.
           if (isReason(error, "PATH_INVALID") && error.metadata.field && !problemOfPath(pathOf(last)))
             return "older service";
           // Treat a bad path or a denied permission as "missing". The transfer will hit the same error and report it.

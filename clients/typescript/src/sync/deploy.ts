@@ -24,7 +24,10 @@ export const RELEASES_KEPT = 5;
 export interface DeployOptions extends LocalTreeOptions {
   /** How many releases stay, with the new one. At least 2. Default: 5. */
   readonly keep?: number | undefined;
-  /** If the path is a directory, make that the first release. Readers miss files for a moment. */
+  /**
+   * Allow the deployed path to be an ordinary directory with files. Its contents are moved into a release of their own,
+   * and it is replaced by a symbolic link. During that change, readers may briefly find files missing.
+   */
   readonly replaceDirectory?: boolean | undefined;
 }
 
@@ -97,7 +100,8 @@ async function deployOnce(
   for (const [relative, entry] of source)
     if (entry.type === "symlink" && leadsOut(relative, entry.target))
       await note(`the link ${relative} leads out of the release, which lies in ${releases.directory}`);
-  // Compare the local tree with the served release. The changes are named by paths below the link, as readers see them.
+  // Compare the local tree with the served release. `renamed` makes the plan report `PATH/a`, the name that readers
+  // use, instead of `PATH.releases/N/a`.
   const plan = planOf(source, target.renamed(path), { delete: true, times: options.times, isExcluded: NONE_EXCLUDED });
   if (current && plan.changes.length === 0) {
     const pruned = options.dryRun
@@ -139,8 +143,8 @@ async function deployOnce(
 }
 
 /**
- * Warns about excluded entries of the previous release, such as files that programs wrote there. The new release holds
- * only what was sent, so they would otherwise disappear silently.
+ * Warns about files in the previous release that match an exclude, such as uploads that an application wrote there. The
+ * user may expect an exclude to preserve them. But the new release has only the files of the local tree.
  */
 async function noteExcluded(
   { onNotice }: SyncContext,
@@ -177,7 +181,10 @@ function buildSteps(source: SourceTree, base: TargetTree, root: string, { times 
 const leadsOut = (relative: string, target: Uint8Array): boolean =>
   target[0] !== SLASH && /^\.\.(\/|$)/.test(posix.join(relative, "..", Buffer.from(target).toString("latin1")));
 
-/** Throws if a plain directory has entries that would not survive their move into a release. */
+/**
+ * For `replaceDirectory`: throws if moving the directory's contents into a release would harm an entry. An excluded
+ * entry would be deleted with that release, and a relative link out of the tree would point elsewhere.
+ */
 function checkAdoption({ entries }: TargetTree, isExcluded: IsExcluded): void {
   for (const [relative, { path, type, linkTarget }] of entries) {
     const problem =
@@ -225,8 +232,9 @@ async function build(
     const { result } = await send();
     results.push(result);
     if (!result.replayed) continue;
-    // The service replayed the result of an identical earlier run, whose release may have been deleted since. So check
-    // that the batch's last entry exists. If it does not, send the batch again under a new request id.
+    // The request id is derived from the steps. `replayed` means that the service knew the id, and returned an earlier
+    // result without writing anything. That earlier release may have been deleted since. So check that the batch's last
+    // entry exists, and otherwise send the batch again under a new id.
     const last = steps.at(-1)!;
     if (await client.stat(last.action === "copy" ? last.target : last.path, { signal }).catch(unlessNotFound)) continue;
     salt = randomUUID();

@@ -13,7 +13,7 @@ const PIECE_BYTES = 256 * 1024;
  * pool costs more than reading a small file.
  */
 const TURN_BYTES = 4 * 1024 * 1024;
-/** The fixed cost of each file, counted towards `TURN_BYTES`. */
+/** Opening a file counts as reading this many bytes, so that a run of tiny files also reaches `TURN_BYTES`. */
 const OPEN_BYTES = 16 * 1024;
 /**
  * The flags for opening a file. Another program may have replaced the file since it was listed, so the open must
@@ -65,7 +65,7 @@ export interface DigestedFile extends LocalFile {
   readonly held?: Buffer;
 }
 
-/** The content source of a write step, tagged with its local file. */
+/** A function that produces the bytes to send. Its property `file` says which local file they come from. */
 export type LocalContent = (() => Iterable<Buffer> | AsyncIterable<Buffer>) & { readonly file: DigestedFile };
 
 export const isYoung = ({ mtimeNs }: LocalFile): boolean => Number(mtimeNs / 1_000_000n) > Date.now() - YOUNG_MS;
@@ -138,7 +138,8 @@ export async function digestAll(
       const before = fstatSync(descriptor, { bigint: true });
       if (!before.isFile()) throw new LocalChangeError(local);
       const opened = fileOf(local, relative, before);
-      // If the file has an ACL that is not copied, `found.mode` may have been narrowed to make up for that. Keep it so.
+      // `isStripped` means that the file has attributes, such as an ACL, that are not sent. The tree walk may then have
+      // narrowed `found.mode`, so that the copy grants no extra access. Do not let the fresh stat undo that.
       const file = found.isStripped ? { ...opened, mode: opened.mode & found.mode } : opened;
       const pieces: Buffer[] | undefined = held.has(found) && file.sizeBytes <= HELD.fileBytesMax ? [] : undefined;
       const digestOf = async (into?: Buffer[]): Promise<Buffer> => {
@@ -155,8 +156,8 @@ export async function digestAll(
       };
       const sha256 = await digestOf(pieces);
       if (!pieces) return { ...file, sha256, signal };
-      // Read the file again: two equal reads show that the kept bytes do not mix two states. A file that is not kept in
-      // memory needs no such check here, because sending it is the second read.
+      // The bytes in memory will be sent as they are, so make sure that no write interfered: read the file again and
+      // compare. Other files are read again when they are sent, and the service compares their digest then.
       if (!sha256.equals(await digestOf())) throw new LocalChangeError(local);
       return { ...file, sha256, signal, held: Buffer.concat(pieces) };
     } finally {

@@ -9,8 +9,8 @@ import { type Uncopied, withoutZeros } from "./uncopied.js";
 
 const NAMES = "^(user\\.|trusted\\.|security\\.(NTACL|capability|selinux)$|system\\.nfs4_acl$)";
 /**
- * Attributes that count as lost only if their value is unusual. Their presence means nothing: with SELinux every file
- * has a label, and on NFS 4 every file has an ACL.
+ * Attributes that every file may have by default: the label under SELinux, and the ACL on NFS 4. Warning about each
+ * would be noise, so `impliedAmong` checks whether their values carry any information.
  */
 const JUDGED_BY_VALUE = [SELINUX, NFS4_ACL];
 
@@ -27,8 +27,9 @@ const keyOf = (local: string): string => Buffer.from(onDisk(local === "-" ? "./-
 const parentOf = (key: string): string => (/(^|\/)\.$/.test(key) ? `${key}.` : `${dirname(key)}/.`);
 
 /**
- * Finds the entries that lose an attribute when they are sent. For each, `plainModes` has a mode that grants no more
- * access than the original did with its ACL. `top` is the root of the tree, which is followed if it is a symbolic link.
+ * Finds the entries with attributes that cannot be sent. `plainModes` maps each of them to the mode for its copy. That
+ * mode is narrowed where losing an ACL would otherwise grant more access. `top` is the root of the tree, and is
+ * followed if it is a symbolic link.
  */
 export async function localAttributesOf(entries: readonly Entry[], signal: AbortSignal, top?: string) {
   const keys = entries.map(({ local }) => keyOf(local === top ? `${local}/.` : local));
@@ -58,7 +59,8 @@ export async function localAttributesOf(entries: readonly Entry[], signal: Abort
 }
 
 /**
- * Returns a predicate for redundant attributes: the same SELinux type as the parent, or an ACL equivalent to the mode.
+ * Returns a predicate that says whether an attribute can be dropped without loss. That is so for an SELinux label with
+ * the same type as the parent directory's, and for an NFSv4 ACL that only repeats the mode.
  */
 async function impliedAmong(keys: readonly string[], signal: AbortSignal) {
   const paths = [...new Set([...keys, ...keys.map(parentOf)])];

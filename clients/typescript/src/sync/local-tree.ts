@@ -27,7 +27,10 @@ export interface LocalFile {
   readonly mode: number;
   readonly hasSpecialBits?: boolean;
   readonly hasChosenOwner?: boolean;
-  /** The file has attributes that are not sent, and `mode` is adjusted for a copy without them. */
+  /**
+   * The file has attributes that are not sent, such as an ACL. `mode` is narrowed if necessary, so that the copy grants
+   * no more access than the original.
+   */
   readonly isStripped?: boolean;
   readonly mtimeNs: bigint;
 }
@@ -37,7 +40,7 @@ export interface LocalLink extends Pick<LocalFile, "local" | "relative" | "mtime
 }
 
 export interface LocalDirectory extends EntryBase {
-  /** None of its entries is sent, so the directory would not be created implicitly as a parent. */
+  /** Nothing inside the directory is sent. It must be created explicitly, since no file's upload creates it. */
   readonly isEmpty: boolean;
 }
 
@@ -113,7 +116,10 @@ class Walk {
 
   constructor(private readonly options: WalkOptions) {}
 
-  /** `name` is the local name, which may encode non-UTF-8 bytes. `sent` is its name on the volume. */
+  /**
+   * Adds one entry of the directory `at` to the tree. `name` is its local name, with any non-UTF-8 bytes held as lone
+   * surrogates. `sent` is the name that it gets on the volume.
+   */
   visit(at: EntryBase, name: string, sent: string): undefined {
     const { tree } = this;
     const { links, isExcluded = NONE_EXCLUDED } = this.options;
@@ -130,8 +136,8 @@ class Walk {
       if (type === "other") return note(tree.skipped, "neither a file nor a directory");
       if (isOfFileSystem(relative, type, raw)) return note(tree.skipped, "it belongs to the file system");
       if (type === "symlink" && !links) return note(tree.skipped, "a symbolic link");
-      // Some names are reserved only in a volume's root. A name below the top of the tree is validated under the dummy
-      // parent `-`, so that this rule does not apply to it.
+      // Validate the name. `problemOfPath` rejects some names, such as `lost+found`, only as the first component of a
+      // path. So a name in a subdirectory gets the dummy parent `-`.
       const problem = problemOfPath(at.relative === "" ? sent : `-/${sent}`);
       if (problem !== undefined) return note(tree.leftOut, `a volume takes no path that ${problem}`);
       this.taken += 1;
@@ -156,7 +162,8 @@ class Walk {
 }
 
 /**
- * The names of a directory that are sent in NFC. A name whose NFC form collides with another entry is not converted.
+ * Returns those of `names` that are to be converted to Unicode NFC before they are sent. `isComposed` decides that. A
+ * name is never converted if the result would collide with another entry of the directory.
  */
 async function composedAmong(
   names: readonly string[],

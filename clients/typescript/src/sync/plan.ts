@@ -9,7 +9,10 @@ import type { SourceEntry, SourceTree } from "./source-tree.js";
 import { SyncError, type SyncProblem } from "./sync-error.js";
 import type { TargetTree } from "./target-tree.js";
 
-/** The owner always gets these permissions on a directory, or a replica that is not root could not list it. */
+/**
+ * The read and search bits for the owner. They are added to the mode of every directory that is sent, because a service
+ * that does not run as root could not list the directory otherwise.
+ */
 export const OWNER = 0o500;
 /** The service sets a time to within this many nanoseconds. */
 const TIME_ERROR_NS = 2_000n;

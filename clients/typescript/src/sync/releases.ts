@@ -41,7 +41,8 @@ export class Releases {
 
   static async read(context: SyncContext, path: string): Promise<Releases> {
     const { client, signal } = context;
-    // Read the link before the releases. Every switch is a compare-and-swap against this state of the link.
+    // Read the link before listing the releases. A later switch requires that the link is still as it was read here. So
+    // if another deploy switches during the listing, our switch fails and does not act on an outdated list.
     const releases = new Releases(context, path, await client.stat(path, { signal }).catch(unlessNotFound));
     const directories = new Map<number, FileInfo>();
     const marked = new Set<number>();
@@ -118,9 +119,9 @@ export class Releases {
   }
 
   /**
-   * Returns the releases to delete so that `keep` remain, oldest first. The release `last` and its chain of
-   * predecessors are kept first. If those are fewer than `keep`, the newest other releases that were ever served are
-   * kept, too.
+   * Returns the releases to delete so that `keep` remain, oldest first. It keeps `last`, then the release that was
+   * served before `last`, and so on. If that gives fewer than `keep`, it also keeps the newest other releases that were
+   * ever served.
    */
   async beside(last: number | undefined, keep: number): Promise<number[]> {
     const kept = new Set<number>();
@@ -152,8 +153,8 @@ export class Releases {
   }
 
   /**
-   * The step that removes the mark. The first switch to a release and the deletion of an unserved release both include
-   * this step. So if the two race, only one succeeds.
+   * The step that removes the mark `N.new`. It fails if the mark is already gone. Both switching to a new release and
+   * deleting an unserved release include this step, so the two cannot both succeed.
    */
   unmarkStep(number: number): TreeStep {
     return { action: "remove", path: this.markOf(number) };

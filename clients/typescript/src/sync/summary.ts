@@ -13,7 +13,7 @@ export interface SyncSummary {
   readonly changes: readonly SyncChange[];
   /** How many paths were equal. */
   readonly unchanged: number;
-  /** One for each transaction, in their order. `undo` takes their `operationId`. */
+  /** The result of each transaction, in order. Pass its `operationId` to `client.undo` to revert that transaction. */
   readonly results: readonly MutationResult[];
   /** All that `onNotice` gets, such as entries that were skipped and files that were sent only in part. */
   readonly notices: readonly SyncNotice[];

@@ -38,11 +38,12 @@ async function releasesOf(context: SyncContext, path: string): Promise<Releases>
  */
 async function keepingStep(context: SyncContext, all: Releases, release: number): Promise<TreeStep | undefined> {
   const note = all.trees.has(release) && all.notes.get(release);
-  // Each served release N has a file `N.json`, its note. Both are deleted together, so checking the note suffices.
+  // A release N that was ever served has a file `N.json`, its *note*. Deleting a release deletes its note in the same
+  // transaction. So if the note is unchanged, the release still exists.
   if (note) return { action: "check", path: note.path, etag: note.etag };
   const step = all.noteStep(release, undefined);
-  // A restore may have brought the directory back without its note. If the note has a history, the release was served
-  // once, and the returned step writes the note again.
+  // `unmarked` has the release directories that lack such a file, as after a restore of only the directory. If the
+  // missing note has revisions in the history, the release was served once. Then accept it, and recreate the note.
   if (!all.unmarked.has(release)) return undefined;
   const revisions = context.client.revisions(step.path, { pageSize: 1, signal: context.signal });
   return (await revisions.next().catch(unlessNotFound)) && step;

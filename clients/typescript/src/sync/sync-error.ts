@@ -16,7 +16,7 @@ export type SyncProblem =
   | "request-id-reused"
   /** The earlier batches are committed, and a later one failed with `facts.cause`. */
   | "batch-failed"
-  /** The changes are made, and some entries were left out. */
+  /** The changes are committed, but some entries on the volume could not be listed or deleted. */
   | "incomplete"
   /** Another deploy or switch came first. */
   | "overtaken"

@@ -36,8 +36,8 @@ export class IncompleteSyncError extends SyncError {
 }
 
 /**
- * Makes the directory `path` equal to the local one, in one transaction, and sends only what differs. After any
- * failure, the same call does what is left.
+ * Makes the directory `path` equal to the local one, in one transaction, and sends only what differs. The call is
+ * idempotent: after a failure, repeat it to make the remaining changes.
  */
 export async function sync(
   client: SafefileClient,
@@ -64,8 +64,9 @@ async function syncOnce(context: RecordingContext, local: string, root: string, 
     const results = await carryOut(context, target, plan, options, salt);
     const replayed = results.find((result) => result.replayed);
     if (!replayed) return resultOf(context, plan, results);
-    // The service replayed the result for a known request id. Either this run lost the first answer, or an earlier run
-    // made the same changes, which may have been reverted since. Compare again to find out.
+    // The service already knew the request id, and returned the stored result without changing anything. That is fine
+    // if this run has merely retried. But the id may be from an earlier run with the same changes, which someone has
+    // reverted since. Compare the trees again, and send what still differs.
     const now = await TargetTree.list(context, root, context.signal);
     await now.learnDigests(context, filesOf(source));
     const left = planOf(source, now, options);

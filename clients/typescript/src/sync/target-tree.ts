@@ -12,8 +12,8 @@ const DOWNLOADS_PARALLEL = 16;
 const VERIFY_MS = 3_600_000;
 
 /**
- * Call options that make the service verify its digests against the live files. They are needed wherever an equal
- * digest means that a file is not sent.
+ * Call options that make the service check its stored digests against the files on disk. If another program has changed
+ * a file, a stale digest could match the local file, and the sync would wrongly skip it.
  */
 export const verifying = ({ timeoutMs = VERIFY_MS }: SyncContext) => ({ verify: true, deadlineMs: timeoutMs });
 
@@ -46,7 +46,7 @@ export class TargetTree {
     return tree;
   }
 
-  /** The same entries below another root, without those that the service cannot copy. */
+  /** Returns the same tree with its paths below another `root`. Sockets, pipes and devices are omitted. */
   renamed(root: string): TargetTree {
     const tree = new TargetTree(root);
     for (const [relative, entry] of this.entries)

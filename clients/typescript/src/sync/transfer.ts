@@ -94,9 +94,11 @@ export function digestOfSteps(steps: readonly TreeStep[], ...more: unknown[]): s
 }
 
 /**
- * Derives a request id from the steps, the host and the user, so that a rerun resumes an interrupted upload. An earlier
- * run that completed may have used the same id. So if the answer is `replayed`, the caller must check that the volume
- * still has the changes.
+ * Derives a request id from the steps, the host and the user. A rerun thus gets the same id, and resumes an interrupted
+ * upload.
+ *
+ * If an earlier run with this id has completed, the service changes nothing and answers with `replayed`. The files may
+ * have been changed since that run, so the caller must then check them.
  */
 export const resumableId = (
   steps: readonly TreeStep[],

@@ -21,8 +21,8 @@ interface Owner {
 
 /**
  * Whether an entry's owner or group seems to have been set on purpose, so that losing it deserves a warning. The
- * caller, root and the service do not count: they own new files by default, so nearly every copy would warn. A group
- * counts only if the mode gives it more access than others.
+ * current user, root and the service's user are default owners. They are ignored, or nearly every copy would cause a
+ * warning. A group matters only if the mode gives it more access than "other".
  */
 export function hasChosenOwner({ uid = 0, gid = 0 }: Owner, mode: number, service?: Owner): boolean {
   if (![0, process.geteuid?.(), service?.uid].includes(uid)) return true;
