@@ -162,6 +162,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const notices = new Notices(new Ledger(volume, config.incidentsMax), config, (incident, error) =>
     log.warn({ incident, error: String(error) }, "an incident cannot be recorded"),
   );
+  notices.volumeFailed.subscribe((err, traceId) => log.warn({ err, traceId }, "a call on the volume has failed"));
   const watched = notices.observer(isMeasured ? observer : unobserved);
   const timeNotes = new ExpendableFiles(volume, "clock");
   const built = await buildEngine(

@@ -43,6 +43,8 @@ export class Notices {
   readonly obstacles = new Map<string, SafeOperationError>();
   /** Emits whether all committed changes are visible. */
   readonly publication = new Emitter<[isPublished: boolean]>();
+  /** Emits the I/O error that opens an incident about the volume. The incident itself has only the error's code. */
+  readonly volumeFailed = new Emitter<[cause: unknown, traceId: string]>();
 
   constructor(ledger: Ledger, limits: IncidentLimits, onError: (incident: string, error: unknown) => void) {
     this.incidents = new Incidents(ledger, limits, onError);
@@ -85,6 +87,8 @@ export class Notices {
     if (volume && !isWaiting) {
       const { errno } = failure.metadata;
       const message = failure.reason === "VOLUME_UNAVAILABLE" && errno ? `${volume} The first was ${errno}.` : volume;
+      if (failure.reason === "VOLUME_UNAVAILABLE" && !this.incidents.isOpen(failure.reason))
+        this.volumeFailed.emit(failure.cause, traceId);
       this.incidents.open(failure.reason, { kind: "VOLUME", message, traceId });
     }
     if (failure.reason === "LOCK_UNAVAILABLE") {

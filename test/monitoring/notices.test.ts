@@ -20,6 +20,9 @@ test("a call that waits for an older replica opens no incident about the volume"
   assert.match(String(refusal), /needs format 3/);
   notices.failed(refusal);
   assert.equal(opened.length, 0);
-  notices.failed(errnoError("EIO", new Error("EIO")));
+  const logged: unknown[] = [];
+  notices.volumeFailed.subscribe((cause) => void logged.push(String(cause)));
+  for (const call of ["read", "write"]) notices.failed(errnoError("EIO", new Error(`EIO: ${call}`)));
+  assert.deepEqual(logged, ["Error: EIO: read"]);
   assert.deepEqual(opened, ["The volume answers with errors. The first was EIO."]);
 });
