@@ -69,7 +69,7 @@ export interface RevisionInfo {
    * enough to tell: a new directory is MAKE_DIRECTORY whether the service or another program created it.
    */
   readonly isCaptured?: boolean;
-  /** Only the modification time or the hard links changed. */
+  /** The bytes are unchanged, and only details such as the modification time or the hard links differ. */
   readonly isMinor?: true | undefined;
   /** The record of `operation`. */
   readonly record: OperationRecord;

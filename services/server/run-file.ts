@@ -122,7 +122,15 @@ export class RunFile {
 async function endOrphan(child: ProcessName, { command, notices }: Launcher): Promise<void> {
   if (!isAlive(child)) return;
   notices.write(`Ending process ${child.pid}, which an earlier \`${command}\` left behind.\n`);
-  process.kill(child.pid, "SIGTERM");
+  signalUnlessGone(child, "SIGTERM");
   for (const untilMs = performance.now() + ORPHAN_STOP_MS_MAX; isAlive(child); await sleep(50))
-    if (performance.now() > untilMs) process.kill(child.pid, "SIGKILL");
+    if (performance.now() > untilMs) signalUnlessGone(child, "SIGKILL");
+}
+
+function signalUnlessGone({ pid }: ProcessName, signal: NodeJS.Signals): void {
+  try {
+    process.kill(pid, signal);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+  }
 }

@@ -29,5 +29,5 @@ export async function readBackFile({
     position += taken.length;
     if (isEnd) return { answers: [[packStat(statOfSync(fd)), digest.digest("binary"), undefined, lister?.end()]] };
   }
-  return { answers: [] };
+  return { answers: [undefined] };
 }

@@ -45,7 +45,7 @@ export async function resolveSource(
     case "bytes":
       return { chunks: chunksOf(store, undefined, source.bytes), known: undefined, attributes: before };
     case "revision":
-      return repeat(await source.find(), source.revision);
+      return repeat(await source.find(), source.revision, source.path);
     case "base":
       return repeat(before as Content, base.revision);
     case "append": {

@@ -66,6 +66,8 @@ export class Copy {
   readonly #waiting: Arriving[] = [];
   #waitingBytes = 0;
   #isFlushed = true;
+  /** The newest flush. It may still run although `#isFlushed` is true, so concurrent callers wait for it, too. */
+  #lastFlush: Promise<void> | undefined;
   #unflushedBytes = 0;
   /**
    * The running background flush. If it fails, the rejected promise stays here for `#flush` to rethrow. A later flush
@@ -264,9 +266,9 @@ export class Copy {
   }
 
   async #flush(): Promise<void> {
-    if (this.#isFlushed) return;
+    if (!this.#isFlushed) this.#lastFlush = this.#syncAll().finally(() => this.#earlyFlush);
     this.#isFlushed = true;
-    await this.#syncAll().finally(() => this.#earlyFlush);
+    await this.#lastFlush;
   }
 
   async #syncAll(): Promise<void> {
