@@ -5,9 +5,9 @@ import { eachOf } from "../model/each.js";
 import { incarnationOfChain } from "../monitoring/audit/segment.js";
 import { type MirroredSegment, mirroredSegments, pieceKey } from "./audit-pieces.js";
 import { type MirrorDependencies, TRANSFERS_PARALLEL } from "./dependencies.js";
-import { holds } from "./reader.js";
+import { holds, isOutOfReach } from "./reader.js";
 import { sealed } from "./sealed.js";
-import { filesOf, ownerOfKey } from "./state.js";
+import { filesOf, type MirrorState, ownerOfKey, type StateName } from "./state.js";
 
 const DAY_MS = 24 * 3_600_000;
 /** Matches the keys of packs, head tables and objects that Safefile uploads. Other files are never removed. */
@@ -31,9 +31,10 @@ export const NOTHING_EXPIRED: ExpiryCounts = { states: 0, files: 0, sizeBytes: 0
  * manifest in generation G + 1. So if the oldest kept state is newer than G and does not list the file, no later state
  * lists it either. Each step may therefore be interrupted, and may run concurrently with an upload.
  *
- * The invariant has two exceptions, both for states between the oldest and the newest. Such a state may lose an old
- * pack that a repair had added again. And if the state was already incomplete when it was uploaded, a manual prune may
- * remove more of its files.
+ * Only a repair can add an old pack again, and `readded` finds those packs.
+ *
+ * The invariant has one exception: if a state between the oldest and the newest was already incomplete when it was
+ * uploaded, a manual prune may remove more of its files.
  */
 export class Expiry {
   constructor(private readonly dependencies: MirrorDependencies) {}
@@ -71,6 +72,7 @@ export class Expiry {
     // The oldest state lists all needed files of earlier generations (see the class comment), unless a repair has
     // brought an old pack back. So the files of the newest state are kept explicitly, too.
     const needed = new Set([oldest, newest].flatMap(filesOf).map(({ key }) => key));
+    for await (const key of this.readded(names, oldest, signal)) needed.add(key);
     const { generation } = present ?? oldest.manifest;
     const coming = new Set([...(present?.packs ?? []), ...(present?.heads ?? [])].map(({ name }) => name));
     const files = [...inventory].filter(
@@ -86,6 +88,24 @@ export class Expiry {
       files: files.length,
       sizeBytes: files.reduce((sum, [, { sizeBytes }]) => sum + sizeBytes, 0),
     };
+  }
+
+  /**
+   * Yields the keys of the files from before the generation of `oldest` that the states after a repair list. Reading
+   * all states would take thousands of downloads. But no replica runs during a repair, so the next state's manifest is
+   * written by a new incarnation (a run of a process). It is enough to read the first state of each incarnation.
+   */
+  private async *readded(names: readonly StateName[], oldest: MirrorState, signal: AbortSignal) {
+    const writerOf = ({ manifestName }: StateName) => manifestName.split(".")[1];
+    const later = names.filter((name) => name.key > oldest.key && writerOf(name) !== writerOf(oldest)).reverse();
+    for (const ofWriter of Map.groupBy(later, writerOf).values()) {
+      const state = await this.dependencies.reader.firstOf(ofWriter, signal).catch((error: unknown) => {
+        // An archived state, or one under an unknown key, must not keep purged contents in the mirror.
+        if (!isOutOfReach(error)) throw error;
+      });
+      for (const { key } of state ? filesOf(state) : [])
+        if (numberOf(ownerOfKey(key)) < oldest.manifest.generation) yield key;
+    }
   }
 
   private async expireAudit(signal: AbortSignal): Promise<void> {

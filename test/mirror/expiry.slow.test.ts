@@ -3,6 +3,11 @@ import { randomBytes } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import test from "node:test";
 import { VolumeFullError } from "../../services/errors/index.js";
+import type { MirrorDependencies } from "../../services/mirror/dependencies.js";
+import { Expiry } from "../../services/mirror/expiry.js";
+import { sealed } from "../../services/mirror/sealed.js";
+import { encodeState, nameState } from "../../services/mirror/state.js";
+import { openStore } from "../../services/mirror/stores/open-store.js";
 import { MirrorStoreError } from "../../services/mirror/stores/store.js";
 import type { FilePath } from "../../services/model/path.js";
 import { ChainWriter } from "../../services/monitoring/audit/chain-writer.js";
@@ -159,4 +164,28 @@ test("a prune removes the earlier states even if a full volume cannot make the n
   await assert.rejects(one.mirror.prune(NEVER), /volume is too full.* earlier states are gone/);
   assert.equal(fixture.files("manifests/*").length, 1);
   assert.deepEqual(await fixture.newest(one), ["a@1=1", "a@2=2"]);
+});
+
+test("an old pack that a repair has added again stays as long as a state lists it", async (t) => {
+  const fixture = await Fixture.start(t);
+  const { write, ship, reader, volumeId, incarnation } = await fixture.member();
+  await write("a", "1");
+  await ship();
+  const first = (await reader.newest())!;
+  const store = await openStore(fixture.url);
+  const sealer = { volumeId, keys: [], nextOperation: () => incarnation.nextOperation() };
+  const put = async (later: number, writer: string, packs: typeof first.manifest.packs) => {
+    const manifestName = `${first.epoch + later}.${writer}.${later}`;
+    const name = nameState({ ...first, manifestName, timeMs: first.timeMs + later });
+    const manifest = { ...first.manifest, generation: first.manifest.generation + later, packs };
+    await store.put(name.key, sealed(sealer, name.key, [encodeState({ ...first, ...name, manifest })]), NEVER);
+  };
+  const afterRepair = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
+  await put(1, incarnation.id, []);
+  await put(2, afterRepair, first.manifest.packs);
+  await put(3, afterRepair, []);
+  const expiry = new Expiry({ reader, store, sealer } as unknown as MirrorDependencies);
+  await expiry.removeStates(first.timeMs + 1, NEVER);
+  assert.equal((await listOf(wholeStates(reader, assert.fail))).length, 3);
+  assert.equal((await expiry.removeStates(first.timeMs + 3, NEVER)).files, first.manifest.packs.length);
 });
