@@ -250,7 +250,9 @@ const isConflict = (error: unknown): error is SafeOperationError =>
 export const isInDoubt = (error: unknown): boolean =>
   error instanceof SafeOperationError && error.outcome === "UNKNOWN";
 
-export function doneBy(step: Step, record: OperationRecord | undefined): Step {
+export function doneBy(planned: Step, record: OperationRecord | undefined): Step {
+  // Only a large transaction discards a file. Any other record is from the retry in `afterConflict`, which keeps it.
+  const step = planned.discards && !record?.large ? { ...planned, discards: false } : planned;
   const { revision = 0, content } = (record && changeOf(record, step.path)) ?? {};
   const other = step.change?.hardLink?.of;
   if (!other || !content || content.hardLink !== undefined) return { ...step, revision };

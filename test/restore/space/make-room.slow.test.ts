@@ -10,6 +10,8 @@ import type { FilePath } from "../../../services/model/path.js";
 import type { Role } from "../../../services/model/snapshot.js";
 import { buildRestores } from "../../../services/replica/restore-jobs.js";
 import type { RestoreRequest } from "../../../services/restore/request.js";
+import { Restoring } from "../../../services/restore/restoring.js";
+import { Transacting } from "../../../services/restore/transacting.js";
 import { all } from "../../support/all.js";
 import { type Tamper, World } from "../../support/core.js";
 import { spillFrom } from "../../support/small-spills.js";
@@ -83,7 +85,7 @@ async function fixture(t: TestContext, sizesMib: Record<string, number>) {
     assert.deepEqual(fs.readdirSync(at("")).sort(), [...photos.keys()].sort());
     for (const [name, bytes] of photos) assert(bytes.equals(fs.readFileSync(at(name))), name);
   };
-  return { core, at, write, capture, snapshot, restore, isKept, assertBack };
+  return { core, disk, at, write, capture, snapshot, restore, isKept, assertBack };
 }
 
 type Fixture = Awaited<ReturnType<typeof fixture>>;
@@ -177,6 +179,30 @@ test("a file that a capture stores after the dry run is restored, and kept", asy
   assert.deepEqual([(await restore(2, { planId: id })).dropped, await isKept("a", 2)], [[], true]);
   assertBack();
 });
+
+for (const isCaptured of [true, false])
+  test(`a resumed job logs ${isCaptured ? "no drop of a captured file" : "a committed drop"}`, async (t) => {
+    const { disk, write, capture, restore, isKept, assertBack } = await fixture(t, { a: 1 });
+    write("a", noise());
+    t.mock.method(Transacting.prototype, "carryOut", async () => new Map());
+    const { carryOut } = Restoring.prototype;
+    let stops = 0;
+    t.mock.method(
+      Restoring.prototype,
+      "carryOut",
+      async function (this: Restoring, ...given: Parameters<typeof carryOut>) {
+        disk.freeBytes = 1024 * MIB;
+        if (isCaptured && given[0].discards) await capture();
+        const result = await carryOut.apply(this, given);
+        if (given[0].discards && stops++ === 0) throw new Error("stopped between the commit and the log");
+        return result;
+      },
+    );
+    const { dropped, progress } = await restore(2, { allowWriters: true });
+    assert.deepEqual(dropped, isCaptured ? [] : ["top/a@0"]);
+    assert.deepEqual([stops, progress.filesLeft, await isKept("a", 2)], [1, 0, isCaptured]);
+    assertBack();
+  });
 
 const stored = async ({ write, capture }: Fixture) => {
   write("a", noise(2));
