@@ -131,7 +131,7 @@ export class Planner {
       last = await this.ofPoint();
     }
     const { steps, after, drops } = this.job.request.planId ? first : last;
-    return { steps: reopening.applyTo(steps), after, drops };
+    return { steps: await reopening.applyTo(steps), after, drops };
   }
 
   private async outline(): Promise<Outline> {

@@ -2,7 +2,7 @@ import { hash } from "node:crypto";
 import { BATCH } from "../model/batches.js";
 import { batchesOf, eachOf } from "../model/each.js";
 import type { FilePath } from "../model/path.js";
-import { type Items, mapped } from "../model/sequences.js";
+import { chained, type Items, mapped } from "../model/sequences.js";
 import { hasCapability } from "../volume/capabilities.js";
 import type { Spill, SpillMap } from "../volume/spill/spill.js";
 import { volumeUser } from "../volume/user.js";
@@ -75,13 +75,21 @@ export class Reopening {
   /**
    * Returns the plan `steps` without the work that `run` has already done. If `run` has executed the step for a
    * directory, that step is replaced by its outcome. The restore then reports the outcome, and does not repeat the
-   * step.
+   * step. The plan of a dry run has no such step for a directory below an inaccessible one, and at most reports it as
+   * LEFT. The outcome is then added, in place of that report.
    */
-  applyTo(steps: Items<Step>): Items<Step> {
+  async applyTo(steps: Items<Step>): Promise<Items<Step>> {
     if (this.results.size === 0) return steps;
-    return mapped(steps, async (step) => {
-      const result = step.type === "directory" && (await this.results.get(step.path));
-      return result ? itemOf(result) : step;
+    const planned = await this.spill.setOf(steps, ({ path, type }) => (type === "directory" ? [path] : []));
+    const added = mapped(this.results, async ([path, result]) =>
+      (await planned.has(path)) ? undefined : itemOf(result),
+    );
+    const updated = mapped(steps, async (step) => {
+      const result = (step.type === "directory" || step.action === "LEFT") && (await this.results.get(step.path));
+      if (!result) return step;
+      if (step.type === "directory") return itemOf(result);
+      return (await planned.has(step.path)) ? step : undefined;
     });
+    return chained<Step>(added, updated);
   }
 }

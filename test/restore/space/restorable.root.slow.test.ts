@@ -11,7 +11,8 @@ import { MAIN, NODE, safefile } from "../../support/cli.js";
 import { ORDINARY_USER } from "../../support/ordinary-user.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
-import { assertTree, treeOf } from "../jobs.js";
+import { connect } from "../../support/world.js";
+import { assertTree, planOf, run as runJob, treeOf } from "../jobs.js";
 
 test("a replica that is not root", { skip: whyNoDisk("xfs") }, async (t) => {
   const cleanup = Cleanup.of(t);
@@ -50,6 +51,22 @@ test("a replica that is not root", { skip: whyNoDisk("xfs") }, async (t) => {
     shell("chmod 644 docs");
     assert.match(await run("restore docs --snapshot docs --dry-run", 7), /cannot list what is below/);
     assert.equal(shell("stat -c %a docs"), "644\n");
+  });
+
+  await t.test("reports each closed directory whose mode an applied plan restores", async () => {
+    shell("mkdir -p nested/a/b; echo 1 > nested/a/b/1; chmod -R 750 nested");
+    await run("snapshot create nested nested");
+    shell("chmod 644 nested/a/b nested/a nested");
+    const [planId] = /[0-9A-Z]{26}/.exec(await run("restore nested --snapshot nested --dry-run --json", 7)) ?? [];
+    const { lines } = await runJob(connect(cleanup, replica).client, planOf(planId!));
+    assert.equal(shell("stat -c %a nested/a/b"), "750\n");
+    assert.deepEqual(lines, [
+      "LEFT nested",
+      "LEFT nested/a/b/1",
+      "RESTORED nested",
+      "RESTORED nested/a",
+      "RESTORED nested/a/b",
+    ]);
   });
 
   await t.test("names a directory that it could not restore", async () => {
