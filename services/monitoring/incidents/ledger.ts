@@ -159,8 +159,9 @@ export class Ledger {
     const entries = await this.readAll();
     for (const { incident } of entries.slice(Math.floor(this.incidentsMax * KEPT_PART))) {
       if (incident.alarm && incident.resolveTimeMs === undefined) continue;
-      await succeeded(this.volume.unlink(this.name(`${incident.id}${RESOLVED}`)), ["ENOENT"]);
+      // Remove the incident first. Without its second file, it would count as open again.
       await succeeded(this.volume.unlink(this.name(incident.id)), ["ENOENT"]);
+      await succeeded(this.volume.unlink(this.name(`${incident.id}${RESOLVED}`)), ["ENOENT"]);
     }
   }
 }

@@ -93,9 +93,12 @@ export async function* watchIncidents(
     using _listening = { [Symbol.dispose]: incidents.listen(() => woken.resolve()) };
     const dueMs = performance.now() + limits.watchPollMs;
     const entries = await abandoning(ledger.all(), signal);
-    const oldestMs = Math.min(...entries.map(({ recordedMs }) => recordedMs));
+    const keptCount = Math.floor(ledger.incidentsMax * KEPT_PART);
+    // An alarm outlasts pruning while it is open, so an old one does not prove that all later incidents are there.
+    const contiguous = entries.filter(({ incident }, at) => at < keptCount || !incident.alarm);
+    const oldestMs = Math.min(...contiguous.map(({ recordedMs }) => recordedMs));
     // Pruning keeps KEPT_PART of the limit. So a ledger with fewer incidents than that has never been pruned.
-    const wasPruned = entries.length >= Math.floor(ledger.incidentsMax * KEPT_PART);
+    const wasPruned = entries.length >= keptCount;
     if (wasPruned && position.atMs > 0 && position.atMs < oldestMs) {
       position = new Position(oldestMs, []);
       yield { position: position.toString(), event: "gap" };
