@@ -15,7 +15,11 @@ export class TokenCommand {
 
   token(isRefused: boolean): Promise<string> {
     // When a token expires, several concurrent calls are rejected at once. They all share one run of the command.
-    if (this.#token === undefined || (isRefused && !this.#isRunning)) this.#token = this.#run();
+    if (this.#token === undefined || (isRefused && !this.#isRunning))
+      this.#token = this.#run().catch((error: unknown) => {
+        this.#token = undefined;
+        throw error;
+      });
     return this.#token;
   }
 
