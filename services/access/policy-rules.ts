@@ -74,7 +74,8 @@ function textsOf(text: string): Record<string, string> {
     throw new PolicyError([`line ${lineAt(text, text.indexOf(template))}: is a template, which nothing would fill in`]);
   // Refuse an empty file, which would deny every call. It is either still being written, or a mistake.
   if (parts.policies.length === 0) throw new PolicyError(["there is no rule, so nobody could do anything"]);
-  const texts: Record<string, string> = {};
+  // The object has no prototype, since a rule may be called "constructor" or "__proto__".
+  const texts: Record<string, string> = Object.create(null);
   const ends = new Map<string, number>();
   for (const rule of parts.policies) {
     const start = text.indexOf(rule, ends.get(rule));

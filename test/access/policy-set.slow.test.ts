@@ -87,6 +87,13 @@ test("rules on one line need no names", () => {
   assert.deepEqual(policies.decide(nobody, "read", "b/c").rules, ["line 1, rule 2", "line 1, rule 3"]);
 });
 
+test("a rule may be named like a property of every object", () => {
+  for (const name of ["constructor", "toString", "__proto__"]) {
+    const policies = Policies.of(`${permit("")} @id("${name}") forbid (principal, action, resource);`, "main");
+    assert.deepEqual(policies.decide(nobody, "read", "a"), { isAllowed: false, rules: [name] });
+  }
+});
+
 test("names of all languages can be written", () => {
   for (const name of ["team/отчёты", "見積書v2", "a — b…", "📁", "été"])
     assert.equal(
