@@ -13,6 +13,8 @@ export interface LocalOptions {
 /** A block of zeros of this size becomes a hole, so that a sparse file stays sparse. */
 const HOLE_BYTES = 64 * 1024;
 const ZEROS = Buffer.alloc(HOLE_BYTES);
+/** Bounds the search for abandoned temporary files, so that a huge directory does not slow down each download. */
+const EXAMINED_ENTRIES_MAX = 1_000;
 
 /**
  * Writes a local file atomically: to a temporary name in the same directory, synced, then renamed. When the source
@@ -23,7 +25,7 @@ export async function replaceLocal(
   source: AsyncIterable<Uint8Array>,
   { mode, mtimeNs, onBytes }: LocalOptions,
 ): Promise<void> {
-  removeAbandoned(path.dirname(file));
+  removeAbandoned(path.dirname(file), EXAMINED_ENTRIES_MAX);
   const staged = stagedBeside(file);
   const handle = await open(onDisk(staged), "wx", 0o600);
   try {

@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from "node:crypto";
-import { lstatSync, readdirSync, readlinkSync, unlinkSync } from "node:fs";
+import { lstatSync, opendirSync, readlinkSync, unlinkSync } from "node:fs";
 import { hostname } from "node:os";
 import path from "node:path";
 import { onDisk } from "./names.js";
@@ -16,9 +16,12 @@ let stagedCount = 0;
 /** A temporary name in the directory of `file`. It is not made from that name, which may have the maximum length. */
 export const stagedBeside = (file: string): string => `${path.dirname(file)}${path.sep}${PREFIX}${++stagedCount}.part`;
 
-/** Removes the temporary files that killed commands have left in a directory, as far as the caller may. */
-export function removeAbandoned(directory: string): void {
-  for (const name of namesIn(directory)) {
+/**
+ * Removes the temporary files that killed commands have left in a directory, as far as the caller may. Examines only
+ * the first `entriesMax` entries.
+ */
+export function removeAbandoned(directory: string, entriesMax = Number.POSITIVE_INFINITY): void {
+  for (const name of namesIn(directory, entriesMax)) {
     const [, host, pid] = STAGED.exec(name) ?? [];
     if (!host) continue;
     const file = onDisk(`${directory}${path.sep}${name}`);
@@ -31,9 +34,17 @@ export function removeAbandoned(directory: string): void {
   }
 }
 
-function namesIn(directory: string): string[] {
+function namesIn(directory: string, entriesMax: number): string[] {
   try {
-    return readdirSync(onDisk(directory));
+    const listing = opendirSync(onDisk(directory));
+    try {
+      const names: string[] = [];
+      for (let entry = listing.readSync(); entry && names.length < entriesMax; entry = listing.readSync())
+        names.push(entry.name);
+      return names;
+    } finally {
+      listing.closeSync();
+    }
   } catch {
     return []; // A directory may be writable without being readable.
   }
