@@ -1,3 +1,5 @@
+import { stat } from "node:fs/promises";
+import path from "node:path";
 import type { TestContext } from "node:test";
 import { type Core, type CoreOptions, World } from "../../support/core.js";
 import { ForgetfulDisk } from "./copy.js";
@@ -15,3 +17,10 @@ export async function beforeCut(t: TestContext, options: CoreOptions = {}) {
   const found = (root: string, more: CoreOptions = {}): Promise<Core> => world.on(root).core(more);
   return { world, disk, core, found };
 }
+
+/** The octal mode of a directory, or else "file" or "nothing". */
+export const typeAt = (root: string, file: string): Promise<string> =>
+  stat(path.join(root, file)).then(
+    (stats) => (stats.isDirectory() ? (stats.mode & 0o777).toString(8) : "file"),
+    () => "nothing",
+  );

@@ -11,7 +11,7 @@ import { isFinished } from "../../../services/storage/protocol/batons.js";
 import { NotPlainError } from "../../../services/volume/volume.js";
 import { type Core, ioError, refusal, toRemove, toWrite } from "../../support/core.js";
 import { endLeases } from "../../support/leases.js";
-import { beforeCut } from "./after-cut.js";
+import { beforeCut, typeAt } from "./after-cut.js";
 
 const toMake = (at: string, mode?: number): Intent => ({
   path: at as FilePath,
@@ -23,11 +23,6 @@ const toMake = (at: string, mode?: number): Intent => ({
 const read = (root: string, file: string): Promise<string> => readFile(path.join(root, file), "utf8");
 const isPublish = (source: string, target: string): boolean =>
   source.includes("/staging/") && !/\/(fenced|committed|checkpoints)\//.test(target);
-const typeAt = (root: string, file: string): Promise<string> =>
-  stat(path.join(root, file)).then(
-    (stats) => (stats.isDirectory() ? (stats.mode & 0o777).toString(8) : "file"),
-    () => "nothing",
-  );
 const foundIn = (root: string): Promise<string[]> => readdir(path.join(root, ".safefile/found")).catch(() => []);
 const batonOf = (core: Core, file: string) => core.batons.probe(file as FilePath);
 const batonNames = async (root: string, file: string): Promise<string[]> => {
