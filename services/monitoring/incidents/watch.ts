@@ -98,10 +98,13 @@ export async function* watchIncidents(
     using _listening = { [Symbol.dispose]: incidents.listen(() => woken.resolve()) };
     const dueMs = performance.now() + limits.watchPollMs;
     const entries = await abandoning(ledger.all(), signal);
-    const oldestMs = Math.min(...entries.map(({ recordedMs }) => recordedMs));
-    // Report a gap if pruning may have deleted incidents after the watch's position. Pruning leaves the fraction
-    // KEPT_PART of `incidentsMax`, so it cannot have run if there are fewer incidents than that.
-    const wasPruned = entries.length >= Math.floor(ledger.incidentsMax * KEPT_PART);
+    const keptCount = Math.floor(ledger.incidentsMax * KEPT_PART);
+    // An alarm outlasts pruning while it is open, so an old one does not prove that all later incidents are there.
+    const contiguous = entries.filter(({ incident }, at) => at < keptCount || !incident.alarm);
+    const oldestMs = Math.min(...contiguous.map(({ recordedMs }) => recordedMs));
+    // Report a gap if pruning may have deleted incidents after the watch's position. Pruning leaves `keptCount`
+    // incidents, so it cannot have run if there are fewer.
+    const wasPruned = entries.length >= keptCount;
     if (wasPruned && position.atMs > 0 && position.atMs < oldestMs) {
       position = new Position(oldestMs, []);
       yield { position: position.toString(), event: "gap" };
