@@ -63,7 +63,7 @@ test("in the history of a tree, a person", { skip: whyNoBrowser, timeout: 600_00
     await tab.row(/runbook.md.*token:ci changed it afterwards.*Leave alone/).waitFor();
     assert.match(await onVolume(GATEWAY), /timeout: 3s/);
     await tab.press("Apply 1 change");
-    await tab.sees("Succeeded");
+    await tab.sees("Incomplete");
     assert.deepEqual([await onVolume(GATEWAY), await onVolume("docs/runbook.md")], [gateway, "later\n"]);
   });
 
@@ -84,7 +84,7 @@ test("in the history of a tree, a person", { skip: whyNoBrowser, timeout: 600_00
     await tab.sees("Delete", tab.row("docs/pages.md"));
     await writeFile(at("web/robots.txt"), "by hand\n");
     await tab.press("Apply 8 changes");
-    await tab.sees("Succeeded");
+    await tab.sees("Incomplete");
     await tab.sees("Left alone", tab.row("robots.txt"));
     assert.equal(await onVolume("web/robots.txt"), "by hand\n");
     assert.equal(await onVolume("web/style.css"), "good web/style.css\n");
