@@ -46,8 +46,16 @@ INSIDE
 } >"$machine/init"
 chmod +x "$machine/init"
 
+preload=
+if grep -qw amx_tile /proc/cpuinfo; then
+  need cc gcc
+  preload=$machine/uml-xstate.so
+  cc -O2 -shared -fPIC -o "$preload" scripts/uml-xstate.c
+fi
+
 # It has one processor, and each system call is a switch between two processes here: that is fastest on one core.
 core=$(taskset -cp $$ | grep -o '[0-9]*$')
-TMPDIR=/dev/shm taskset -c "$core" "$kernel/usr/bin/linux.uml" mem=4G "ubda=$machine/disk" root=/dev/root rootfstype=hostfs \
+LD_PRELOAD=$preload TMPDIR=/dev/shm taskset -c "$core" \
+  "$kernel/usr/bin/linux.uml" mem=4G "ubda=$machine/disk" root=/dev/root rootfstype=hostfs \
   rootflags=/ ro "init=$machine/init" "uml_dir=$machine" con=null con0=null,fd:1 quiet </dev/null 2>&1 | tee "$machine/output"
 grep -q '^exit code 0' "$machine/output"
