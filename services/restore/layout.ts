@@ -22,8 +22,9 @@ export interface LayoutRules {
   /** Whether a file or link may replace a directory, and a directory may replace a file or link. */
   readonly mayReplace: boolean;
   /**
-   * Set only for an undo. Returns the value of `StepChange.undoTo` for a step that removes the entry at `path` because
-   * it is in the way. That value tells later undos which revisions this step has reverted.
+   * Set only for an undo, whose steps each record the revision that they go back to. A later undo treats the revisions
+   * after that one as reverted. This returns the revision to record if the entry at `path` is removed only because it
+   * is in the way: the path's newest, so that none counts as reverted.
    */
   clearedAt?(path: FilePath): Promise<number>;
   /** Whether this empty directory must be kept, even though that prevents the removal of its parent. */

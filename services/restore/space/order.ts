@@ -12,7 +12,7 @@ import type { Cost } from "./cost.js";
 /** The number of ranks, and so of runs in each phase. */
 export const RANKS = 3;
 /**
- * The number of a special run that precedes all phases. It deletes the files that `--make-room` discards early to free
+ * The index of a special run that precedes all phases. It deletes the files that `--make-room` discards early to free
  * space (`Cost.isAhead`). Only run 0 comes before it, with the plan's leading steps that neither create nor remove
  * anything.
  */
@@ -28,8 +28,9 @@ export interface Ranked {
 }
 
 /**
- * Rank 0: the step needs no space. Rank 1: it deletes a file, or frees at least as much as it takes. Rank 2: all
- * others. Directories always get rank 2, which preserves their order.
+ * A step takes space for its new file (`written`), and for a backup of the old file if the history lacks that (`kept`).
+ * Rank 0: the step takes none. Rank 1: it takes space only for the backup, as a deletion may, or it frees at least as
+ * much as it takes. Rank 2: all others. Directories always get rank 2, which preserves their order.
  */
 function rankOf({ step, written, freed, kept, erased }: Cost): 0 | 1 | 2 {
   if (!phaseOf(step) || !isFileState(step.seen)) return 2;
