@@ -88,7 +88,7 @@ const bridge: Script = (redis, prefix, [generation, ...rest]) => {
  */
 export const SCRIPTS: Readonly<Record<string, Script>> = {
   // LOOK_UP
-  "5b35c5a48fddd8a701ab2450cf6693230e8aac21": (redis, prefix, keys) => [
+  "080b83824f438959ab657c622ca1bc72f2b4cd62": (redis, prefix, keys) => [
     redis.get(`${prefix}ready`),
     ...keys.map(text).map((key) => (key.startsWith("r") ? redis.get(prefix + key) : redis.hget(prefix + key, "h"))),
     redis.hget(`${prefix}counts`, "stamp") ?? "0",
@@ -99,12 +99,12 @@ export const SCRIPTS: Readonly<Record<string, Script>> = {
   // TELL
   "85eee13b8604e82377a5afc94372e5207480e9c9": () => 0,
   // READY
-  "5518cc5d9c9649c33f5c946ea0bc468589e35559": (redis, prefix) => redis.get(`${prefix}ready`),
+  "1e3c0864711c5b19b578dc253a172426bb450594": (redis, prefix) => redis.get(`${prefix}ready`),
   // PATHS
-  b6081fbb6f6ca34783aa8e2669057e6a410b9b65: (redis, prefix, [from, to, count]) =>
+  "7bafd750e0a3909947ee3d4e85a43bfb212857ed": (redis, prefix, [from, to, count]) =>
     redis.get(`${prefix}ready`) === null ? null : redis.range(`${prefix}paths`, text(from), text(to), Number(count)),
   // ANNOUNCE
-  e08e3a339ebea6cf7cbd019b95a301670d4854fd: announce,
+  "81914eedcfbd5f2f78493e5c8806aba129d6294a": announce,
   // CLAIM_REBUILD
   "4b3e3df2aa87b3e76d39361d9efb25f26371585d": (redis, prefix, [claim, ms]) => {
     if (redis.get(`${prefix}rebuilder`) !== null) return 0;
@@ -133,7 +133,7 @@ export const SCRIPTS: Readonly<Record<string, Script>> = {
     return 1;
   },
   // TEND
-  a008413e7f0f30af0233c089a27baf6d38000570: (redis, prefix) => [
+  eda36609da835529c8bf2c5e83badeb768e0b72c: (redis, prefix) => [
     redis.get(`${prefix}ready`),
     isBounded(redis, prefix) ? sizeOf(redis, prefix) : null,
     Number(redis.hget(`${prefix}counts`, "refill")),
@@ -142,7 +142,7 @@ export const SCRIPTS: Readonly<Record<string, Script>> = {
   // RELEASE
   "745078339cc25ece4c63f7ce340b59a220b3eddc": release,
   // COVER
-  a53383a0f436e8cd3025856f93af4523c12c4532: (redis, prefix, [generation]) => {
+  cf3da1953c7660e38ce3a9abefb83b31014dc40b: (redis, prefix, [generation]) => {
     if (redis.get(`${prefix}ready`) === null) return 0;
     redis.hset(`${prefix}counts`, "covered", text(generation));
     return 1;
