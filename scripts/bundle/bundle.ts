@@ -98,8 +98,7 @@ export function replaceFiles(to: string, files: ReadonlyMap<string, string>): vo
     writeFileSync(`${file}.new`, text, { mode: text.startsWith("#!") ? 0o755 : 0o644 });
     renameSync(`${file}.new`, file);
   }
-  for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
-    const file = path.join(entry.parentPath, entry.name);
-    if (entry.isFile() && !files.has(path.relative(folder, file))) rmSync(file);
-  }
+  for (const name of readdirSync(folder, { recursive: true, encoding: "utf8" }))
+    if (![...files.keys()].some((each) => each === name || each.startsWith(`${name}/`)))
+      rmSync(path.join(folder, name), { recursive: true, force: true });
 }
