@@ -31,6 +31,7 @@ import { ExpendableFiles } from "../volume/expendable.js";
 import type { OnDurabilityError } from "../volume/handle.js";
 import type { PosixVolume } from "../volume/posix.js";
 import { thisHost } from "../volume/process.js";
+import { Reserve } from "../volume/reserve.js";
 import { codeOf, type DurabilityError } from "../volume/volume.js";
 import { ContentRules } from "../write/content-rules/content-rules.js";
 import { notPublished } from "../write/pipeline/published.js";
@@ -159,7 +160,9 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
     connect,
   );
   watchLeases(() => leases.counts);
-  const notices = new Notices(new Ledger(volume, config.incidentsMax), config, (incident, error) =>
+  // The ledger needs the space reserve, because an alarm must open and close on a full volume (I20).
+  const reserve = await Reserve.open(volume, config);
+  const notices = new Notices(new Ledger(reserve.volume, config.incidentsMax), config, (incident, error) =>
     log.warn({ incident, error: String(error) }, "an incident cannot be recorded"),
   );
   notices.volumeFailed.subscribe((err, traceId) => log.warn({ err, traceId }, "a call on the volume has failed"));
@@ -168,6 +171,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const built = await buildEngine(
     {
       volume,
+      reserve,
       host: thisHost(volume.bootId),
       index,
       leases,

@@ -67,6 +67,8 @@ import { assertServable, openStorage, type StorageOptions } from "./storage.js";
 /** What the engine works on. A replica passes real volumes and servers, a simulation passes models of them. */
 export interface EngineDependencies {
   readonly volume: Volume;
+  /** The space reserve of `volume`, if a part that was built earlier uses it, too. */
+  readonly reserve?: Reserve;
   readonly host: Host;
   readonly index: Index;
   readonly leases: Leases;
@@ -117,7 +119,7 @@ export type Engine = Awaited<ReturnType<typeof buildEngine>>;
 
 /** Builds all that lies between the API and the volume: stages, journal, index, reads. It recovers nothing yet. */
 export async function buildEngine(dependencies: EngineDependencies, config: Config, listener: EngineListener) {
-  const reserve = await Reserve.open(dependencies.volume, config);
+  const reserve = dependencies.reserve ?? (await Reserve.open(dependencies.volume, config));
   const { volume } = reserve;
   const { host, index, leases, observer, contentRules, lockRecords = new LockRecords(volume) } = dependencies;
   await assertServable(volume, dependencies.packs);

@@ -1,5 +1,6 @@
 import { ulid } from "ulid";
 import { Emitter } from "../../model/emitter.js";
+import { withoutReserve } from "../../volume/reserve-use.js";
 import type { Incident, IncidentKind, Noticed } from "./incident.js";
 import type { Ledger } from "./ledger.js";
 
@@ -228,7 +229,8 @@ export class Incidents {
 
   private async attempt(what: string, work: () => Promise<unknown>): Promise<void> {
     try {
-      await work();
+      // Only alarms may use the space reserve. Other incidents must not inherit that right from the work that met them.
+      await withoutReserve(work);
       this.notify();
     } catch (error) {
       this.onError(what, error);
