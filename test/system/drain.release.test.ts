@@ -225,7 +225,9 @@ test("a second SIGTERM ends the replica at once", async (t) => {
   while ((await health(first.raw)) === "SERVING") await sleep(10);
   one.signal("SIGTERM");
   assert.deepEqual(await one.exited, { code: 75, signal: null });
-  assert.equal((await waiting).code, "UNAVAILABLE");
+  // Bare grpc-js may report a connection that breaks after a GOAWAY as a reset stream. Our client repeats both.
+  const { code, message } = await waiting;
+  assert.match(`${code} ${message}`, /^(UNAVAILABLE|INTERNAL Received RST_STREAM with code [02])\b/);
 });
 
 test("the only replica of a volume answers reads while it drains, and refuses changes", async (t) => {
