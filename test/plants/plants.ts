@@ -341,7 +341,7 @@ export const PLANTS: readonly Plant[] = [
     text: "await this.clientLocks.assertInForce(",
     planted: "void (",
     suite: "survival",
-    says: /LOCK_FENCED/,
+    says: /'OK' !== 'LOCK_LOST'/,
     by: { only: "file is gone" },
   },
   {
