@@ -358,7 +358,7 @@ export class Index {
   }
 
   /**
-   * Removes the whole index; changes are refused until `endRebuild`. Returns false when the claim was lost, since the
+   * Removes the whole index; changes wait until `endRebuild`. Returns false when the claim was lost, since the
    * keys may then belong to the rebuild of another replica.
    */
   async clear(claim: string): Promise<boolean> {
