@@ -1,15 +1,27 @@
 import { constants } from "node:fs";
 import { type DirectoryRights, hasEntries } from "../model/acl.js";
 import { ancestorsOf, baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../model/path.js";
+import type { Caches } from "./caches.js";
 import type { FileCalls } from "./calls.js";
 import { deniedAt, naming } from "./denied.js";
 import { release } from "./handle.js";
 import { HeldName } from "./held-name.js";
 import type { ModeOverrides, Needed } from "./mode-overrides.js";
 import { O_PATH } from "./native.js";
+import { untilFreshAt } from "./network-calls.js";
 import { moveToProject } from "./project-move.js";
 import { readRights } from "./rights.js";
-import { codeOf, type LiveEntry, type Name, NotPlainError, type Stat, succeeded, unless } from "./volume.js";
+import { untilFresh } from "./stale-names.js";
+import {
+  codeOf,
+  ignoreNotPlain,
+  type LiveEntry,
+  type Name,
+  NotPlainError,
+  type Stat,
+  succeeded,
+  unless,
+} from "./volume.js";
 
 export const OPEN_DIRECTORY = O_PATH | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 /** Permission bits of parents that are made for a file. */
@@ -23,9 +35,39 @@ export class LiveDirectories {
     private readonly calls: FileCalls,
     private readonly root: number,
     private readonly modeOverrides: ModeOverrides,
-    /** The descriptor of `.safefile` on a network volume; undefined on a local one. */
-    private readonly control: number | undefined,
+    /** The descriptor of `.safefile` and the client's caches on a network volume; undefined on a local one. */
+    private readonly network: { readonly control: number; readonly caches: Caches } | undefined,
   ) {}
+
+  /** Runs `call` with a descriptor of the directory. It must be idempotent, because it is repeated after ESTALE. */
+  use<Result>(path: string, call: (fd: number) => Promise<Result>): Promise<Result> {
+    return this.untilFresh(path, async () => {
+      const fd = await this.open(path);
+      return await call(fd).finally(() => release(this.calls, fd));
+    });
+  }
+
+  /** Retries `call`, which opens the directory `path`, if the client had cached one that another host has removed. */
+  private untilFresh<Result>(path: string, call: () => Promise<Result>): Promise<Result> {
+    return this.network ? untilFresh(call, () => this.refresh(path).then(() => true)) : call();
+  }
+
+  async refresh(path: string): Promise<void> {
+    await this.network?.caches.refresh(`/proc/self/fd/${this.root}`, path);
+  }
+
+  /** The name for `path`. It takes over `directory`, a descriptor of the parent. */
+  hold(path: FilePath, directory: number): HeldName {
+    return new HeldName(path, this.calls, directory, this.network && (() => this.openCurrent(parentOf(path))));
+  }
+
+  /** Opens a directory past the client's cache. Throws ENOENT if anything else has taken its place, too. */
+  private async openCurrent(path: string): Promise<number> {
+    await this.refresh(path);
+    const fd = await this.untilFresh(path, () => this.open(path)).catch(ignoreNotPlain);
+    if (fd === undefined) throw Object.assign(new Error(`ENOENT: the directory ${path} is gone`), { code: "ENOENT" });
+    return fd;
+  }
 
   async open(path: string): Promise<number> {
     return (path === "" ? undefined : await this.calls.openBeneath(this.root, path)) ?? (await this.walk(path));
@@ -61,9 +103,9 @@ export class LiveDirectories {
    * shows the name in every directory, so it also appears in `.safefile`.
    */
   private async isServersOwn(name: string, { owner, mode }: Stat): Promise<boolean> {
-    if (this.control === undefined || !hasSnapshotsName(name)) return false;
+    if (!this.network || !hasSnapshotsName(name)) return false;
     if (owner.uid === 0 && (mode & WRITE_BITS) === 0) return true;
-    return await succeeded(this.calls.lstat(`/proc/self/fd/${this.control}/${name}`), ["ENOENT"]);
+    return await succeeded(this.calls.lstat(`/proc/self/fd/${this.network.control}/${name}`), ["ENOENT"]);
   }
 
   /** Sets `isSnapshots` on those `entries` of `directory` that are the file system's own snapshot directories. */
@@ -92,7 +134,11 @@ export class LiveDirectories {
       if (fd !== undefined) needed.push({ fd, places: names.map(locationOf) });
       await this.modeOverrides.repeat(refusal, needed, call).finally(() => fd !== undefined && release(this.calls, fd));
     };
-    return call().catch((refusal: unknown) => overridden(refusal).catch(naming(live[0]?.path)));
+    const attempt = () => call().catch((refusal: unknown) => overridden(refusal).catch(naming(live[0]?.path)));
+    if (!this.network) return attempt();
+    // The kernel can refuse a call by the cached mode of a removed directory. Then only the override meets ESTALE.
+    const paths = names.map(({ at }) => at);
+    return untilFreshAt(paths, attempt);
   }
 
   /**
@@ -104,7 +150,7 @@ export class LiveDirectories {
     try {
       await attempt();
     } catch (error) {
-      const isStagedLocally = this.control === undefined && !("path" in source);
+      const isStagedLocally = !this.network && !("path" in source);
       if (codeOf(error) !== "EXDEV" || !isStagedLocally || !(target instanceof HeldName)) throw error;
       if (!(await moveToProject(source.at, target.directory))) throw error;
       await attempt();
@@ -112,17 +158,18 @@ export class LiveDirectories {
   }
 
   async locate(path: FilePath): Promise<HeldName> {
-    return new HeldName(path, this.calls, await this.open(parentOf(path)));
+    const parent = parentOf(path);
+    return this.hold(path, await this.untilFresh(parent, () => this.open(parent)));
   }
 
   async locateWithParents(path: FilePath, isGuarded = false): Promise<{ live: HeldName; made: FilePath[] }> {
     const made: FilePath[] = [];
     const parent = parentOf(path) as FilePath;
     const directory = parent === "" ? undefined : await this.calls.openBeneath(this.root, parent);
-    if (directory !== undefined) return { live: new HeldName(path, this.calls, directory), made };
+    if (directory !== undefined) return { live: this.hold(path, directory), made };
     // Create the missing directories, starting at the first missing one. The loop below is the fallback: it starts at
     // the root, which costs several calls for each existing component.
-    const missing = await this.firstMissing(parent);
+    const missing = await this.untilFresh(parent, () => this.firstMissing(parent));
     if (missing) await unless(["ENOENT"], this.make(parent, missing.split("/").length, made, isGuarded));
     for (let attempt = 1; ; attempt++) {
       try {
@@ -174,13 +221,8 @@ export class LiveDirectories {
   async rights(directory: FilePath | ""): Promise<DirectoryRights | undefined> {
     const known = await this.calls.rightsBeneath(this.root, directory || ".");
     if (known) return known;
-    const fd = await unless(["ENOENT"], this.open(directory));
-    if (fd === undefined) return undefined;
-    try {
-      return await readRights(`/proc/self/fd/${fd}`);
-    } finally {
-      await release(this.calls, fd);
-    }
+    const reading = this.use(directory, (fd) => readRights(`/proc/self/fd/${fd}`));
+    return await unless(["ENOENT"], reading);
   }
 }
 

@@ -27,6 +27,7 @@ const syncFileRange = libc.func("int sync_file_range(int fd, int64_t offset, int
 
 const syncfs = libc.func("int syncfs(int fd)");
 const statx = libc.func("int statx(int at, const char *path, int flags, unsigned int mask, _Out_ uint8_t *found)");
+const dup3 = libc.func("int dup3(int source, int target, int flags)");
 const faccessat = libc.func("int faccessat(int at, const char *path, int mode, int flags)");
 const fsetxattr = libc.func("int fsetxattr(int fd, const char *name, const uint8_t *value, size_t size, int flags)");
 const lsetxattr = libc.func("int lsetxattr(const char *path, const char *name, const uint8_t *value, size_t, int)");
@@ -95,6 +96,11 @@ function openAtSync(root: number, path: string, as: ReturnType<typeof how>): num
   if (hasSnapshotsName(path)) return undefined;
   const fd = Number(syscall(OPENAT2, root, cString(path), as, 24));
   return fd < 0 ? undefined : fd;
+}
+
+/** Atomically makes the descriptor `target` refer to what `source` refers to. */
+export function redirectSync(source: number, target: number): void {
+  if (dup3(source, target, O_CLOEXEC) < 0) throw lastError("dup3");
 }
 
 const BEGIN_WRITE_BACK = 2;

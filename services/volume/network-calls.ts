@@ -1,4 +1,7 @@
+import { basename } from "node:path";
+import { allOf } from "../model/each.js";
 import type { FileCalls } from "./calls.js";
+import { HeldName } from "./held-name.js";
 import { pastLateOwners } from "./late-owners.js";
 import { askForFile, askServer } from "./native.js";
 import { fill, pool } from "./pool.js";
@@ -14,20 +17,24 @@ const BELOW_DESCRIPTOR = /^(\/proc\/self\/fd\/\d+)\/(.+)$/;
 export const retryOnEstale =
   <Rest extends unknown[], Result>(call: (path: string, ...rest: Rest) => Promise<Result>) =>
   (path: string, ...rest: Rest): Promise<Result> => {
-    const ways = () => [path, ...rest].filter((each) => typeof each === "string").map(wayTo);
-    const refreshAll = async () => !(await Promise.all(ways().map(refresh))).includes(false);
+    const paths = [path, ...rest].filter((each) => typeof each === "string");
     return pastLateOwners(
-      () => ways().flat(),
-      () => untilFresh(() => call(path, ...rest), refreshAll),
+      () => paths.flatMap(wayTo),
+      () => untilFreshAt(paths, () => call(path, ...rest)),
     );
   };
 
-/** Revalidates each component, since any may be stale. False if the open base directory itself is stale. */
+/** Retries `call` on ESTALE, each time after revalidating all `paths`. */
+export const untilFreshAt = <Result>(paths: readonly string[], call: () => Promise<Result>): Promise<Result> =>
+  untilFresh(call, async () => !(await allOf(paths.map(wayTo).map(refresh))).includes(false));
+
+/** Revalidates each component, since any may be stale. False if the base directory is stale and cannot be reopened. */
 async function refresh([open, ...parts]: readonly string[]): Promise<boolean> {
   for (const part of parts) await askForFile(part);
   // `askForFile` detects a removed base directory on FUSE, but not on NFS. So also call `askServer`, which does a
   // statx.
-  return open === undefined || ((await askForFile(`${open}.`)) && (await askServer(`${open}.`)));
+  if (open === undefined || ((await askForFile(`${open}.`)) && (await askServer(`${open}.`)))) return true;
+  return await HeldName.reopen(Number(basename(open)));
 }
 
 /** The open base directory of `path`, followed by each longer prefix of `path`. */

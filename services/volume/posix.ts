@@ -12,13 +12,13 @@ import { dryRun, oncePerVerdictKey } from "./dry-run.js";
 import { ownAmong, pastForeign } from "./foreign-names.js";
 import { askForSize, withCurrentSize } from "./glusterfs.js";
 import { durabilityFailure, type OnDurabilityError, PosixHandle, release } from "./handle.js";
-import { HeldName } from "./held-name.js";
+import type { HeldName } from "./held-name.js";
 import { judge, type VolumeKind } from "./kind.js";
 import { LiveDirectories, OPEN_DIRECTORY } from "./live-directories.js";
 import { readEntries } from "./live-entries.js";
 import { ModeOverrides } from "./mode-overrides.js";
 import { CREATE, lacksXattrs, syncFileSystem } from "./native.js";
-import { networkFileCalls, retryOnEstale } from "./network-calls.js";
+import { networkFileCalls, retryOnEstale, untilFreshAt } from "./network-calls.js";
 import { onDisk } from "./on-disk.js";
 import { openPlainFd } from "./plain-file.js";
 import { ABSENT_CODES, copyFile, fsync } from "./pool.js";
@@ -81,7 +81,12 @@ export class PosixVolume implements Volume {
     this.modeOverrides = new ModeOverrides(caches ? withoutStaleNames(this) : this, (path) =>
       path.startsWith("/") ? calls.open(this.control(path).at, OPEN_DIRECTORY) : this.directories.open(path),
     );
-    this.directories = new LiveDirectories(calls, root, this.modeOverrides, caches && controlDirectory);
+    this.directories = new LiveDirectories(
+      calls,
+      root,
+      this.modeOverrides,
+      caches && { control: controlDirectory, caches },
+    );
   }
 
   /** Opens `directory` as a volume. See `openRoot` for what it refuses. */
@@ -118,7 +123,7 @@ export class PosixVolume implements Volume {
   async find(path: FilePath): Promise<{ live: LiveName; stat: Stat | undefined }> {
     const parent = parentOf(path);
     const found = parent === "" ? undefined : await this.calls.findBeneath(this.root, parent, baseNameOf(path));
-    if (found) return { live: new HeldName(path, this.calls, found.directory), stat: found.stat };
+    if (found) return { live: this.directories.hold(path, found.directory), stat: found.stat };
     const live = await this.locate(path);
     try {
       return { live, stat: await this.stat(live) };
@@ -132,8 +137,8 @@ export class PosixVolume implements Volume {
     return this.caches?.holdsSizes === true;
   }
 
-  async refresh(path: FilePath): Promise<void> {
-    await this.caches?.refresh(`/proc/self/fd/${this.root}`, path);
+  refresh(path: FilePath): Promise<void> {
+    return this.directories.refresh(path);
   }
 
   async peek(path: FilePath): Promise<Stat | undefined> {
@@ -348,7 +353,8 @@ export class PosixVolume implements Volume {
 
   async extended(name: Name): Promise<LiveAttributes> {
     if (await this.calls.isBare(name.at)) return NO_ATTRIBUTES;
-    return (await xattrsAt(name.at).catch(namingLive(name))).extended;
+    const reading = untilFreshAt([name.at], () => xattrsAt(name.at));
+    return (await unless(["ENOENT"], reading).catch(namingLive(name)))?.extended ?? NO_ATTRIBUTES;
   }
 
   isBare(name: Name): Promise<boolean> {
@@ -364,9 +370,9 @@ export class PosixVolume implements Volume {
   }
 
   async giveRights(directory: FilePath, mode: number, rights: DirectoryRights): Promise<void> {
-    const fd = await this.directories.open(directory);
-    const giving = this.modeOverrides.between(fd, () => giveRights(fd, mode, rights));
-    await giving.catch(naming(directory)).finally(() => release(this.calls, fd));
+    await this.directories.use(directory, (fd) =>
+      this.modeOverrides.between(fd, () => giveRights(fd, mode, rights)).catch(naming(directory)),
+    );
   }
 
   lowerModes(): Promise<void> {
@@ -374,8 +380,7 @@ export class PosixVolume implements Volume {
   }
 
   async dateDirectory(directory: FilePath, mtimeNs: bigint): Promise<void> {
-    const fd = await this.directories.open(directory);
-    await retryOnEstale(setTimeAt)(`/proc/self/fd/${fd}/.`, mtimeNs).finally(() => release(this.calls, fd));
+    await this.directories.use(directory, (fd) => retryOnEstale(setTimeAt)(`/proc/self/fd/${fd}/.`, mtimeNs));
   }
 
   async syncAll(): Promise<void> {

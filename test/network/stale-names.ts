@@ -1,6 +1,7 @@
 /** Files and directories of the store that one host replaces or removes while the other one uses them. */
 
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { type FilePath, parentOf } from "../../services/model/path.js";
 import { removeTree } from "../../services/storage/protocol/names.js";
@@ -87,11 +88,51 @@ export const STALE_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>
         await volume.stat(live);
         await rm(`${roots[0]}/${removed}`, { recursive: true });
         await make();
-        // A name whose held directory is gone cannot be looked up again.
-        if (removed === top && call === "extended") continue;
         if (await look(live).then(() => false, isStale)) stale.push(removed);
       }
     assert.deepEqual(stale, []);
+  },
+
+  async "a live name outlasts its open directory, which the other host has removed, or made again"({
+    roots,
+    other: { volume },
+  }) {
+    const staged = async (): Promise<Name> => {
+      const name = volume.control(`fenced/${randomUUID()}`);
+      await volume.createWith(name, "staged", false);
+      return name;
+    };
+    const below = ({ path }: LiveName) => `${parentOf(path)}/new/f` as FilePath;
+    const calls: Record<string, (live: LiveName) => Promise<unknown>> = {
+      extended: (live) => volume.extended(live),
+      unlink: (live) => volume.unlink(live),
+      renameTo: async (live) => volume.rename(await staged(), live),
+      renameFrom: (live) => volume.rename(live, volume.control(`fenced/${randomUUID()}`)),
+      parents: async (live) => (await volume.locateWithParents(below(live))).live[Symbol.asyncDispose](),
+      removeEmpty: ({ path }) => volume.removeEmpty([parentOf(path) as FilePath]),
+      date: ({ path }) => volume.dateDirectory(parentOf(path) as FilePath, 0n),
+      giveRights: async ({ path }) => volume.giveRights(parentOf(path) as FilePath, 0o750, (await volume.rights(""))!),
+    };
+    const wrong: string[] = [];
+    for (const [call, run] of Object.entries(calls))
+      for (let round = 0; round <= ROUNDS; round++) {
+        const isMadeAgain = round > 0;
+        const top = `${call}-${round}`;
+        const path = `${top}/in/f` as FilePath;
+        const make = async (): Promise<void> => {
+          await mkdir(`${roots[0]}/${top}/in`, { recursive: true });
+          await writeFile(`${roots[0]}/${path}`, "old");
+        };
+        await make();
+        await volume.refresh(path);
+        await using live = await volume.locate(path);
+        await volume.stat(live);
+        await rm(`${roots[0]}/${top}`, { recursive: true });
+        if (isMadeAgain) await make();
+        const code = await run(live).then(() => undefined, codeOf);
+        if (code !== undefined && (isMadeAgain || code !== "ENOENT")) wrong.push(`${top}: ${code}`);
+      }
+    assert.deepEqual(wrong, []);
   },
 
   async "I7: no call is stale in a directory of the store that the other host has removed, or made again"({
