@@ -22,6 +22,7 @@ import { now } from "./jobs.js";
 
 const { signal } = new AbortController();
 const path = "top" as FilePath;
+const SAMPLES = 5;
 const NAMES = Array.from({ length: 200 }, (_, at) => `${at % 5}/${at}`);
 
 async function fixture(t: TestContext, tamper: Tamper = {}, archives?: Archives) {
@@ -142,11 +143,14 @@ test("I14: the heap does not grow with a plan, neither while it is made nor whil
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;
   let count = 0;
-  let heapBytesMax = 0;
+  let samples: number[] = [];
+  // The first sample is taken when the finished plan is stored, and the others at the next entries of the job's log.
+  // Earlier entries are written by a timer, so they would meet a varying share of the planner's bounded batches.
   const onCall = (line: string) => {
-    if (!/^link .*\/(plan\.\w+\.1|3|10|20|30)$/.test(line)) return;
+    const due = samples.length === 0 ? /^link .*\/plan\.\w+\.2$/ : /^link .*\/\d+$/;
+    if (samples.length === SAMPLES || !due.test(line)) return;
     collect();
-    heapBytesMax = Math.max(heapBytesMax, process.memoryUsage().heapUsed);
+    samples.push(process.memoryUsage().heapUsed);
   };
   // An archive gives a large plan without a file on the disk.
   const archives: Partial<Archives> = {
@@ -162,13 +166,14 @@ test("I14: the heap does not grow with a plan, neither while it is made nor whil
   spillFrom(4_000);
   const heapBytesFor = async (entries: number) => {
     count = entries;
-    heapBytesMax = 0;
+    samples = [];
     assert.equal((await run({ dryRun: true, archive: { name: "", sha256: "", keepOwners: false } })).itemCount, count);
-    assert(heapBytesMax > 0);
-    return heapBytesMax;
+    assert.equal(samples.length, SAMPLES);
+    // A plan that stays in memory is in each sample of the running job, unlike a log entry that is being written.
+    return Math.max(samples[0]!, Math.min(...samples.slice(2)));
   };
   const smallBytes = await heapBytesFor(3_000);
   const bytesEach = ((await heapBytesFor(11_000)) - smallBytes) / 8_000;
   t.diagnostic(`${bytesEach} bytes for each further step`);
-  assert(bytesEach < 1_500, "the path of a step alone takes 3,000");
+  assert(bytesEach < 1_500, `each further step takes ${bytesEach} bytes, and its path has 3,000`);
 });
