@@ -66,16 +66,30 @@ export class CaptureGuard {
     return summary;
   }
 
-  /** Runs the steps walk and judge, which work even on a full volume. Undefined if alarms are off. */
+  /**
+   * Runs the steps walk and judge, which work even on a full volume. Undefined if alarms are off, or if there is
+   * nothing to assess.
+   */
   async judge(request: CaptureRequest): Promise<AssessmentResult | undefined> {
     const { captures, history, limits } = this.dependencies;
     if (limits.alarmPercent === 0 || !(await history.tryExactTrees(request.signal))) return undefined;
+    if (await this.hasNothingToLose(request.tree)) return undefined;
     const watched = await this.watchedBy(request);
     using assessment = new LossAssessment(this.dependencies, request, watched);
     const estimate = await captures.estimate(request, assessment.see);
     await assessment.run(estimate.found);
     const { filter, versions, pendingBytes } = assessment;
     return { watched, estimate, filter, versions, pendingBytes };
+  }
+
+  /**
+   * A tree without a history cannot have lost a file, so its first capture needs only one walk. Below an open alarm it
+   * is assessed all the same, because the capture must leave space for that alarm's restore.
+   */
+  private async hasNothingToLose(tree: string): Promise<boolean> {
+    const { captures, history } = this.dependencies;
+    if (await captures.hasHistory(tree)) return false;
+    return !openAlarmsIn(await history.snapshots()).some(({ good }) => treesOverlap(good.path, tree));
   }
 
   /**

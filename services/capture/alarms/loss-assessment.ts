@@ -28,7 +28,7 @@ import { LossTally } from "./tally.js";
 const BATCH = 2048;
 
 export interface AssessmentDependencies extends ClassifierDependencies, Pick<CaptureDependencies, "revisions"> {
-  readonly captures: Pick<Captures, "capture" | "estimate" | "comparison" | "walk">;
+  readonly captures: Pick<Captures, "capture" | "estimate" | "comparison" | "walk" | "hasHistory">;
   readonly history: History;
   readonly files: LossFiles;
   readonly alarms: Pick<Alarms, "open" | "detailsOf">;

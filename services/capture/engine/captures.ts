@@ -13,7 +13,7 @@ import type { CaptureDifference } from "./difference.js";
 import { examined } from "./examined.js";
 import { differenceOf, type Item, isProven, typeOfHead } from "./item.js";
 import type { CaptureEstimate, CaptureRequest, CaptureScope, CaptureSummary, CompleteState } from "./outcome.js";
-import { tripsOf } from "./pairing.js";
+import { knownOf, tripsOf } from "./pairing.js";
 import { CaptureRun } from "./run.js";
 import { freeBytesOf, noSpaceForCapture } from "./space.js";
 import { WatchNotifier } from "./watch-notifier.js";
@@ -103,6 +103,12 @@ export class Captures {
   /** Estimates the space that a capture needs, from sizes and times alone. `see` gets each entry of `walk`. */
   estimate(scope: CaptureScope, see?: (item: Item) => void): Promise<CaptureEstimate> {
     return tracedStage("capture.scan", () => this.scan(scope, see));
+  }
+
+  /** Whether any path in `tree` has a revision. */
+  async hasHistory(tree: string): Promise<boolean> {
+    for await (const _ of knownOf(this.dependencies, tree, "")) return true;
+    return false;
   }
 
   /** The entries of a scope with their heads. It opens no file. */

@@ -31,6 +31,15 @@ test("alarms", async (t) => {
     assert.deepEqual([await alarmsOf("first"), fs.readdirSync(`${root}/.safefile/captures/losses`)], [[], []]);
   });
 
+  await t.test("cost a tree without a history no walk, unless it lies below an open alarm", async (t) => {
+    const walks = t.mock.method(core.captures, "estimate").mock;
+    await capture("young", FILL);
+    assert.equal(walks.callCount(), 0);
+    await capture("young", "rm {1..30}");
+    await capture("young/below", FILL);
+    assert.deepEqual([walks.callCount(), await countsOf("young")], [2, [[30, 0]]]);
+  });
+
   await t.test("follow a capture that broke off between its count and its alarm", async (t) => {
     await capture("broken", FILL);
     t.mock.method(alarms, "open", stop.onEstimate, { times: 1 });
