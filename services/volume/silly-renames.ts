@@ -79,6 +79,7 @@ async function putBack(volume: Volume, inode: bigint, target: LiveName): Promise
   if (await volume.stat(target)) return;
   const directory = dirname(target.at);
   const prefix = `.nfs${inode.toString(16).padStart(16, "0")}`;
-  const silly = (await volume.list({ at: directory }))?.find((name) => name.startsWith(prefix));
+  // With "/." this is a name below the open directory, which is reopened if it is stale (held-name.ts).
+  const silly = (await volume.list({ at: `${directory}/.` }))?.find((name) => name.startsWith(prefix));
   if (silly) await succeeded(volume.link({ at: `${directory}/${silly}` }, target), ["EEXIST", "ENOENT"]);
 }

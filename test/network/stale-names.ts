@@ -130,7 +130,9 @@ export const STALE_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>
         await rm(`${roots[0]}/${top}`, { recursive: true });
         if (isMadeAgain) await make();
         const code = await run(live).then(() => undefined, codeOf);
-        if (code !== undefined && (isMadeAgain || code !== "ENOENT")) wrong.push(`${top}: ${code}`);
+        // Only GlusterFS always answers ESTALE in a removed directory. Others may answer ENOENT, as a local disk does.
+        const mustSucceed = isMadeAgain && volume.keepsOldNames;
+        if (code !== undefined && (mustSucceed || code !== "ENOENT")) wrong.push(`${top}: ${code}`);
       }
     assert.deepEqual(wrong, []);
   },
