@@ -8,10 +8,11 @@ import { release } from "./handle.js";
 import { HeldName } from "./held-name.js";
 import type { ModeOverrides, Needed } from "./mode-overrides.js";
 import { O_PATH } from "./native.js";
-import { untilFreshAt } from "./network-calls.js";
+import { retryOnEstale, untilFreshAt } from "./network-calls.js";
 import { moveToProject } from "./project-move.js";
-import { readRights } from "./rights.js";
+import { giveRights, readRights } from "./rights.js";
 import { untilFresh } from "./stale-names.js";
+import { setTimeAt } from "./times.js";
 import {
   codeOf,
   ignoreNotPlain,
@@ -40,7 +41,7 @@ export class LiveDirectories {
   ) {}
 
   /** Runs `call` with a descriptor of the directory. It must be idempotent, because it is repeated after ESTALE. */
-  use<Result>(path: string, call: (fd: number) => Promise<Result>): Promise<Result> {
+  private use<Result>(path: string, call: (fd: number) => Promise<Result>): Promise<Result> {
     return this.untilFresh(path, async () => {
       const fd = await this.open(path);
       return await call(fd).finally(() => release(this.calls, fd));
@@ -216,6 +217,16 @@ export class LiveDirectories {
       const removing = this.change(() => this.calls.rmdir(held.at), [held]);
       if (!(await succeeded(removing, ["ENOTEMPTY", "EEXIST", "ENOENT"]))) return;
     }
+  }
+
+  giveRights(directory: FilePath, mode: number, rights: DirectoryRights): Promise<void> {
+    return this.use(directory, (fd) =>
+      this.modeOverrides.between(fd, () => giveRights(fd, mode, rights)).catch(naming(directory)),
+    );
+  }
+
+  setTime(directory: FilePath, mtimeNs: bigint): Promise<void> {
+    return this.use(directory, (fd) => retryOnEstale(setTimeAt)(`/proc/self/fd/${fd}/.`, mtimeNs));
   }
 
   async rights(directory: FilePath | ""): Promise<DirectoryRights | undefined> {

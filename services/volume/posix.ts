@@ -22,14 +22,13 @@ import { networkFileCalls, retryOnEstale, untilFreshAt } from "./network-calls.j
 import { onDisk } from "./on-disk.js";
 import { openPlainFd } from "./plain-file.js";
 import { ABSENT_CODES, copyFile, fsync } from "./pool.js";
-import { giveRights, setRights } from "./rights.js";
+import { setRights } from "./rights.js";
 import { CONTROL, openRoot, type Root } from "./root.js";
 import { NFS, withoutSillyRenames } from "./silly-renames.js";
 import { PosixSpace } from "./space.js";
 import { isStale, staleIfDropped, withoutStaleNames } from "./stale-names.js";
 import { makeSymlink, readLink } from "./symlinks.js";
 import { thread, threadVolumes } from "./thread.js";
-import { setTimeAt } from "./times.js";
 import {
   type Direction,
   type DryRunOptions,
@@ -81,12 +80,8 @@ export class PosixVolume implements Volume {
     this.modeOverrides = new ModeOverrides(caches ? withoutStaleNames(this) : this, (path) =>
       path.startsWith("/") ? calls.open(this.control(path).at, OPEN_DIRECTORY) : this.directories.open(path),
     );
-    this.directories = new LiveDirectories(
-      calls,
-      root,
-      this.modeOverrides,
-      caches && { control: controlDirectory, caches },
-    );
+    const network = caches && { control: controlDirectory, caches };
+    this.directories = new LiveDirectories(calls, root, this.modeOverrides, network);
   }
 
   /** Opens `directory` as a volume. See `openRoot` for what it refuses. */
@@ -370,9 +365,7 @@ export class PosixVolume implements Volume {
   }
 
   async giveRights(directory: FilePath, mode: number, rights: DirectoryRights): Promise<void> {
-    await this.directories.use(directory, (fd) =>
-      this.modeOverrides.between(fd, () => giveRights(fd, mode, rights)).catch(naming(directory)),
-    );
+    await this.directories.giveRights(directory, mode, rights);
   }
 
   lowerModes(): Promise<void> {
@@ -380,7 +373,7 @@ export class PosixVolume implements Volume {
   }
 
   async dateDirectory(directory: FilePath, mtimeNs: bigint): Promise<void> {
-    await this.directories.use(directory, (fd) => retryOnEstale(setTimeAt)(`/proc/self/fd/${fd}/.`, mtimeNs));
+    await this.directories.setTime(directory, mtimeNs);
   }
 
   async syncAll(): Promise<void> {
