@@ -98,6 +98,14 @@ export const datedName = (prefix: string, timeMs: number, id: string): string =>
 export const isCaptured = ({ uncaptured }: Lacking, path: string): boolean =>
   !uncaptured.some((tree) => isWithin(path, tree));
 
+/**
+ * Whether `--make-room` may drop revisions that this snapshot contains. That is so for automatic snapshots (those with
+ * a `role`): they may contain the same unwanted files that the restore replaces. The exception is the "good state" of
+ * an alarm, the snapshot from just before a mass deletion or overwrite was detected.
+ */
+export const givesWay = ({ role }: Snapshot): boolean =>
+  role !== undefined && !(role.is === "good state" && role.finding);
+
 /** Whether the snapshot's capture recorded every entry of the tree, so that the snapshot lacks no file. */
 export const isWhole = (snapshot: Snapshot | undefined): boolean =>
   snapshot?.leftOut === 0 && snapshot.uncaptured.length === 0;

@@ -29,6 +29,7 @@ export const MAKE_ROOM_PLANTS: readonly Plant[] = [
   {
     ...STORED,
     name: "make-room ignores the snapshots of callers",
+    file: "services/model/snapshot.js",
     text: "role !== undefined &&",
     planted: "role === undefined ||",
     says: /has dropped a caller's snapshot/,
@@ -36,8 +37,9 @@ export const MAKE_ROOM_PLANTS: readonly Plant[] = [
   {
     ...STORED,
     name: "make-room ignores the good states of alarms",
-    text: "role.finding",
-    planted: "false",
+    file: "services/model/snapshot.js",
+    text: "&& role.finding)",
+    planted: "&& false)",
     says: /has dropped an alarm's good state/,
   },
 ];

@@ -7,7 +7,7 @@
 import { drawFor } from "../../access/call-memory.js";
 import { OWN_WORK } from "../../access/shares.js";
 import { keyOf, type RevisionId } from "../../model/delta.js";
-import type { Snapshot } from "../../model/snapshot.js";
+import { givesWay } from "../../model/snapshot.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { Maintenance } from "../compaction/maintenance.js";
 import { deltasOn, memberOf } from "../deltas/dependents.js";
@@ -26,13 +26,6 @@ import { type Named, PurgeSelection } from "./selection.js";
  * replaces the record.
  */
 const RECORD_BYTES = 256;
-
-/**
- * Whether revisions may be dropped although this snapshot contains them. That is so for automatic snapshots (those with
- * a `role`): they may contain the same unwanted files that the restore replaces. The exception is the "good state" of
- * an alarm, the snapshot from just before a mass deletion or overwrite was detected.
- */
-const givesWay = ({ role }: Snapshot): boolean => role !== undefined && !(role.is === "good state" && role.finding);
 
 type Wanted = Omit<RevisionId, "operation"> & Partial<RevisionId>;
 

@@ -2,7 +2,8 @@ import { isPackDamage } from "../../history/packs/failures.js";
 import type { PackedPath } from "../../history/packs/pack.js";
 import { changeIn } from "../../history/packs/packed-change.js";
 import { type FilePath, isWithin } from "../../model/path.js";
-import type { Snapshot } from "../../model/snapshot.js";
+import { givesWay, isCaptured, type Snapshot } from "../../model/snapshot.js";
+import { globsOf } from "../../read/query/snapshot-scope.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import type { Finding } from "./finding.js";
 import type { VerifyScope } from "./scope.js";
@@ -29,7 +30,7 @@ export async function* checkSnapshots(scope: VerifyScope): AsyncGenerator<Findin
  * Checks the gaps (ranges of removed revisions) of one path. Each revision and each snapshot has a manifest generation,
  * and a snapshot needs the path's last revision at or before its own generation.
  *
- * For each gap, only the oldest snapshot at or after the gap's first generation is tested. If that snapshot needs a
+ * For each gap, the snapshots at or after the gap's first generation are tested, oldest first. If one of them needs a
  * revision after the gap, so do all later snapshots, because generations never decrease along a path's revisions (H12).
  */
 async function* checkGaps(scope: VerifyScope, { path, ranges, changes }: PackedPath): AsyncGenerator<Finding> {
@@ -37,25 +38,30 @@ async function* checkGaps(scope: VerifyScope, { path, ranges, changes }: PackedP
   const nextGenerations = new Map(changes.map((each) => [changeIn(each).baseRevision, each.generation ?? 0]));
   /** Caches the path's revision at each snapshot generation, since many gaps may lead to the same snapshot. */
   const named = new Map<number, number | undefined>();
-  for (const { first, last, isRemoved, firstGeneration = 0 } of ranges) {
-    const snapshot =
-      isRemoved && snapshots.find((each) => each.generation >= firstGeneration && isWithin(path, each.path));
-    if (!snapshot) continue;
-    const { generation } = snapshot;
-    // Fast path: the revision after the gap is no newer than the snapshot, so the snapshot needs none in the gap.
-    if ((nextGenerations.get(last) ?? Number.POSITIVE_INFINITY) <= generation) continue;
-    if (!named.has(generation)) {
-      // `spend(0)` lets other work run on the event loop. A search in cached blocks does no I/O, so a long series of
-      // searches would otherwise block the loop.
-      await scope.throttle.spend(0);
-      named.set(generation, await scope.journals.packed.revisionAt(path, generation).catch(ignoreDamage));
+  for (const { first, last, isRemoved, firstGeneration = 0 } of ranges)
+    for (const snapshot of isRemoved ? snapshots : []) {
+      if (snapshot.generation < firstGeneration || !isWithin(path, snapshot.path)) continue;
+      const { generation } = snapshot;
+      // Fast path: the revision after the gap is no newer than the snapshot, so the snapshot needs none in the gap.
+      if ((nextGenerations.get(last) ?? Number.POSITIVE_INFINITY) <= generation) break;
+      if (!named.has(generation)) {
+        // `spend(0)` lets other work run on the event loop. A search in cached blocks does no I/O, so a long series of
+        // searches would otherwise block the loop.
+        await scope.throttle.spend(0);
+        named.set(generation, await scope.journals.packed.revisionAt(path, generation).catch(ignoreDamage));
+      }
+      // For a snapshot that falls into a gap, `revisionAt` returns the gap's last revision.
+      if (named.get(generation) !== last) break;
+      if (await hasGivenUp(snapshot, path)) continue;
+      const message = `One of the removed revisions ${first} to ${last} of ${path} is still needed.`;
+      yield { problem: "MISSING", path, revision: last, message };
+      break;
     }
-    // For a snapshot that falls into a gap, `revisionAt` returns the gap's last revision.
-    if (named.get(generation) !== last) continue;
-    const message = `One of the removed revisions ${first} to ${last} of ${path} is still needed.`;
-    yield { problem: "MISSING", path, revision: last, message };
-  }
 }
+
+/** Whether an automatic snapshot states that it lacks the path, as it does after a drop by `restore --make-room`. */
+const hasGivenUp = async (snapshot: Snapshot, path: FilePath): Promise<boolean> =>
+  givesWay(snapshot) && !(isCaptured(snapshot, path) && (await globsOf(snapshot).selects(path)));
 
 /** Appends the names of the affected snapshots to the message of a finding. */
 export async function withSnapshots(scope: VerifyScope, finding: Finding): Promise<Finding> {

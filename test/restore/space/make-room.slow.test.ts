@@ -6,6 +6,7 @@ import { type TestContext, test } from "node:test";
 import { pino } from "pino";
 import { OWN_WORK } from "../../../services/access/shares.js";
 import { type Config, schema } from "../../../services/config/config.js";
+import { Verification } from "../../../services/integrity/verify/verification.js";
 import type { FilePath } from "../../../services/model/path.js";
 import type { Role } from "../../../services/model/snapshot.js";
 import { buildRestores } from "../../../services/replica/restore-jobs.js";
@@ -169,6 +170,8 @@ test("stored damage goes, also at a path that is gone, and its restore point say
     (await core.history.snapshots()).map(({ leftOut }) => leftOut),
     [0, 1],
   );
+  const wanted = { tree: "" as const, dryRun: true, bytesPerSecond: 0, recordBytesMax: 1 << 24, signal };
+  assert.deepEqual(await all(new Verification(core, wanted).findings()), []);
 });
 
 test("a file that a capture stores after the dry run is restored, and kept", async (t) => {
