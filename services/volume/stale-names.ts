@@ -13,9 +13,10 @@ import { codeOf, type Handle, type LiveName, type Name, unless, type Volume } fr
 /**
  * The pauses before each retry. Together they exceed the three seconds for which GlusterFS and the kernel cache a name.
  * A failed call refreshes the cache, but the file may be replaced again during the next pause, so each pause is
- * followed by several immediate retries.
+ * followed by several immediate retries. The last two pauses each exceed the one second of a single cache: a GlusterFS
+ * client can keep a replaced file under its name for as long as it is asked more often than that.
  */
-const PAUSES_MS = [0, 5, 10, 20, 40, 80, 160, ...Array<number>(9).fill(320)].flatMap((ms) => [ms, 0, 0, 0]);
+const PAUSES_MS = [0, 5, 10, 20, ...Array<number>(8).fill(40), 80, 160, 1_300, 1_300].flatMap((ms) => [ms, 0, 0, 0]);
 
 /** The read-only calls of `Volume` that consist of several system calls, and must be retried as a whole. */
 const READ_ONLY_CALLS = ["examine", "extended", "rights", "locate", "find", "peek", "listLive", "dryRun"] as const;

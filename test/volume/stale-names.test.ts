@@ -63,6 +63,16 @@ test("a mount that stays stale is no missing file, and repeats within repeats do
   assert.equal(opens, 65);
 });
 
+test("a stale name that each retry keeps in the cache is left alone until it has expired", async () => {
+  let askedMs = Number.POSITIVE_INFINITY;
+  const read = async (): Promise<string> => {
+    if (performance.now() - askedMs > 1_000) return "new";
+    askedMs = performance.now();
+    throw failure("ESTALE", "fsync");
+  };
+  assert.equal(await untilFresh(read), "new");
+});
+
 test("a file that is replaced during every pause is read by a repeat that follows at once", async () => {
   let calls = 0;
   let isCurrent = false;
