@@ -139,7 +139,7 @@ test("the undo of a capture parts two files that were hard-linked", async (t) =>
   assert.deepEqual([fs.statSync(at("a")).nlink, fs.readFileSync(at("b"), "utf8")], [1, "same"]);
 });
 
-test("I14: the heap does not grow with a plan, neither while it is made nor while it runs", async (t) => {
+test("I14: the heap does not grow with a plan, neither when it is stored nor while it runs", async (t) => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;
   let count = 0;
