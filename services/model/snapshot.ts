@@ -103,7 +103,7 @@ export const isCaptured = ({ uncaptured }: Lacking, path: string): boolean =>
  * a `role`): they may contain the same unwanted files that the restore replaces. The exception is the "good state" of
  * an alarm, the snapshot from just before a mass deletion or overwrite was detected.
  */
-export const givesWay = ({ role }: Snapshot): boolean =>
+export const mayLoseRevisions = ({ role }: Snapshot): boolean =>
   role !== undefined && !(role.is === "good state" && role.finding);
 
 /** Whether the snapshot's capture recorded every entry of the tree, so that the snapshot lacks no file. */

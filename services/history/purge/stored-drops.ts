@@ -7,7 +7,7 @@
 import { drawFor } from "../../access/call-memory.js";
 import { OWN_WORK } from "../../access/shares.js";
 import { keyOf, type RevisionId } from "../../model/delta.js";
-import { givesWay } from "../../model/snapshot.js";
+import { mayLoseRevisions } from "../../model/snapshot.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { Maintenance } from "../compaction/maintenance.js";
 import { deltasOn, memberOf } from "../deltas/dependents.js";
@@ -88,7 +88,7 @@ export class StoredDrops {
   private readonly keepers = (manifest: Manifest): Manifest => ({
     ...manifest,
     holds: manifest.holds.filter(({ id }) => id !== this.holdId),
-    snapshots: manifest.snapshots?.filter((each) => !givesWay(each)),
+    snapshots: manifest.snapshots?.filter((each) => !mayLoseRevisions(each)),
   });
 
   private async unprotected(manifest: Manifest, heads: readonly HeadEntry[], wanted: readonly Wanted[]) {
@@ -122,7 +122,7 @@ export class StoredDrops {
       const snapshots = [];
       for (const snapshot of now.snapshots ?? []) {
         const alone = { ...now, snapshots: [snapshot] };
-        const lost = givesWay(snapshot) ? going.filter((each) => snapshotsWith(alone, each).length > 0) : [];
+        const lost = mayLoseRevisions(snapshot) ? going.filter((each) => snapshotsWith(alone, each).length > 0) : [];
         snapshots.push(await lackingAlso(snapshot, mergeUncaptured(lost.map(({ path }) => path))));
       }
       return snapshots.some((each, at) => each !== now.snapshots?.[at]) ? { ...now, snapshots } : undefined;

@@ -2,7 +2,7 @@ import { isPackDamage } from "../../history/packs/failures.js";
 import type { PackedPath } from "../../history/packs/pack.js";
 import { changeIn } from "../../history/packs/packed-change.js";
 import { type FilePath, isWithin } from "../../model/path.js";
-import { givesWay, isCaptured, type Snapshot } from "../../model/snapshot.js";
+import { isCaptured, mayLoseRevisions, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import type { Finding } from "./finding.js";
@@ -52,7 +52,7 @@ async function* checkGaps(scope: VerifyScope, { path, ranges, changes }: PackedP
       }
       // For a snapshot that falls into a gap, `revisionAt` returns the gap's last revision.
       if (named.get(generation) !== last) break;
-      if (await hasGivenUp(snapshot, path)) continue;
+      if (await mayHaveDropped(snapshot, path)) continue;
       const message = `One of the removed revisions ${first} to ${last} of ${path} is still needed.`;
       yield { problem: "MISSING", path, revision: last, message };
       break;
@@ -60,8 +60,8 @@ async function* checkGaps(scope: VerifyScope, { path, ranges, changes }: PackedP
 }
 
 /** Whether an automatic snapshot states that it lacks the path, as it does after a drop by `restore --make-room`. */
-const hasGivenUp = async (snapshot: Snapshot, path: FilePath): Promise<boolean> =>
-  givesWay(snapshot) && !(isCaptured(snapshot, path) && (await globsOf(snapshot).selects(path)));
+const mayHaveDropped = async (snapshot: Snapshot, path: FilePath): Promise<boolean> =>
+  mayLoseRevisions(snapshot) && !(isCaptured(snapshot, path) && (await globsOf(snapshot).selects(path)));
 
 /** Appends the names of the affected snapshots to the message of a finding. */
 export async function withSnapshots(scope: VerifyScope, finding: Finding): Promise<Finding> {
