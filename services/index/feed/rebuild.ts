@@ -150,7 +150,8 @@ export class IndexRebuild {
     // before the clearing is found by that read. A later change is sent to the new index by its own replica.
     if (!(await this.index.clear(claim))) return undefined;
     const { connection } = this.index;
-    const ended = await this.checkpoints.ends(await this.journals.incarnations());
+    // All operations up to a checkpoint are resolved, so the walks below find those that have committed.
+    const checkpoints = await this.checkpoints.readAll(await this.journals.incarnations());
     await this.readOn(found);
     for await (const paths of batchesOf(found.paths, BATCH)) await this.indexPaths(paths, found);
     const { packed } = this.journals;
@@ -160,10 +161,10 @@ export class IndexRebuild {
       countPacked(found, batch);
       await this.index.reapply(batch);
     }
-    // Set the watermarks, which say how far each journal is indexed. Otherwise the next scan for unindexed records
-    // would read all that a running replica has ever committed.
-    for (const [incarnation, mark] of marks) await this.index.account(incarnation, mark?.at.sequence ?? 0, connection);
-    for (const [incarnation, sequence] of ended) await this.index.account(incarnation, sequence, connection);
+    // Set the watermarks, which say how far each journal is indexed. Otherwise the restores and listings that have
+    // waited for this rebuild would read the whole journals again, in search of unindexed records.
+    for (const [incarnation, mark] of [...marks, ...checkpoints])
+      await this.index.account(incarnation, mark?.at.sequence ?? 0, connection);
     return found;
   }
 

@@ -2,6 +2,7 @@ import { eachOf } from "../../model/each.js";
 import type { IncarnationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { type OperationRecord, withoutBytes } from "../../model/record.js";
+import { coalesced } from "../../model/serial.js";
 import type { Checkpoints } from "../../storage/checkpoint/checkpoints.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import type { PackedReceipt } from "../../storage/journal/packed.js";
@@ -20,6 +21,9 @@ const REQUESTS_MAX = 256;
  * the part of a journal after its watermark, the sequence up to which it is indexed. Only tails are read (I8).
  */
 export class Tails {
+  /** All callers that have waited for a rebuild of the index arrive at once, so they share a scan. */
+  private readonly sharedScan = coalesced(() => this.scanPaths());
+
   constructor(
     private readonly index: Index,
     private readonly journals: Journals,
@@ -33,8 +37,8 @@ export class Tails {
   /** Indexes the tails of all ended incarnations. Returns how many operations Redis had not known. */
   async indexAll(): Promise<number> {
     let count = 0;
-    const ends = await this.checkpoints.ends(await this.journals.incarnations());
-    for (const [incarnation, end] of ends) count += await this.indexTail(incarnation, end);
+    for (const [incarnation, { at, isFinal }] of await this.checkpoints.readAll(await this.journals.incarnations()))
+      if (isFinal) count += await this.indexTail(incarnation, at.sequence);
     return count;
   }
 
@@ -81,6 +85,10 @@ export class Tails {
    * The paths of all records after the watermarks, including those that running replicas have yet to send to the index.
    */
   async paths(): Promise<Set<FilePath>> {
+    return new Set(await this.sharedScan());
+  }
+
+  private async scanPaths(): Promise<Set<FilePath>> {
     const found = new Set<FilePath>();
     await eachOf(await this.journals.incarnations(), this.parallel, async (incarnation) => {
       const watermark = await this.index.watermark(incarnation);

@@ -51,14 +51,14 @@ export class Checkpoints {
     return decodeCheckpoint(frame.sequence, frame.payload);
   }
 
-  /** The sequence of the last record of each incarnation that has ended. */
-  async ends(incarnations: readonly IncarnationId[]): Promise<Map<IncarnationId, number>> {
-    const ends = new Map<IncarnationId, number>();
+  /** The checkpoints of those `incarnations` that have one. */
+  async readAll(incarnations: readonly IncarnationId[]): Promise<Map<IncarnationId, Checkpoint>> {
+    const found = new Map<IncarnationId, Checkpoint>();
     for (const incarnation of incarnations) {
       const last = await this.read(incarnation);
-      if (last?.isFinal) ends.set(incarnation, last.at.sequence);
+      if (last) found.set(incarnation, last);
     }
-    return ends;
+    return found;
   }
 
   /**

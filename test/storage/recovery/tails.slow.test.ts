@@ -105,7 +105,7 @@ test("I8: a watermark is not raised when Redis may have lost data since the reco
   assert.equal(await core.index.watermark(dead.incarnation.id), 0);
 });
 
-test("I8: a rebuild raises the watermarks of ended replicas only", async (t) => {
+test("I8: a rebuild raises no watermark beyond the checkpoint of its journal", async (t) => {
   const { world } = await start(t);
   const dead = await world.core();
   const core = await world.core();
@@ -116,4 +116,31 @@ test("I8: a rebuild raises the watermarks of ended replicas only", async (t) => 
   assert.equal(await core.index.watermark(dead.incarnation.id), 1);
   assert.equal(await core.index.watermark(core.incarnation.id), 0);
   assert.equal(await core.index.indexedRevision(F), 1);
+});
+
+test("after a rebuild, a listing reads a running replica's journal only from its checkpoint on", async (t) => {
+  const { world, redis } = await start(t);
+  const core = await world.core();
+  await core.write("f", "one");
+  await core.announced();
+  await core.checkpointer.run();
+  await core.write("g", "one");
+  await core.announced();
+  await redis.flushall();
+  await core.rebuild.run();
+  assert.deepEqual([...(await core.tails.paths())], ["g"]);
+  assert.deepEqual(await core.index.paths("", "", 10), ["f", "g"]);
+});
+
+test("concurrent listings share one scan of the journals, and each gets a set of its own", async (t) => {
+  const { world, redis } = await start(t);
+  const core = await world.core();
+  await core.write("f", "one");
+  await core.announced();
+  await forget(redis, core, ["f"], 0);
+  const scans = t.mock.method(core.journals, "scanSince");
+  const [first, ...others] = await Promise.all([core.tails.paths(), core.tails.paths(), core.tails.paths()]);
+  first.clear();
+  assert.deepEqual(others, [new Set([F]), new Set([F])]);
+  assert.equal(scans.mock.callCount(), 1);
 });
