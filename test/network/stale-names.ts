@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { mkdir, rm, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { type FilePath, parentOf } from "../../services/model/path.js";
 import { removeTree } from "../../services/storage/protocol/names.js";
 import { isStale, readWhole } from "../../services/volume/stale-names.js";
@@ -135,6 +135,27 @@ export const STALE_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>
         if (code !== undefined && (mustSucceed || code !== "ENOENT")) wrong.push(`${top}: ${code}`);
       }
     assert.deepEqual(wrong, []);
+  },
+
+  async "I12: an open directory is not reopened through a link that the other host has put in its place"({
+    roots,
+    other: { volume },
+  }) {
+    await mkdir(`${roots[0]}/private`);
+    await writeFile(`${roots[0]}/private/f`, "private");
+    for (let round = 0; round < ROUNDS; round++) {
+      const top = `${roots[0]}/linked-${round}`;
+      const path = `linked-${round}/f` as FilePath;
+      await mkdir(top);
+      await writeFile(`${top}/f`, "old");
+      await volume.refresh(path);
+      await using live = await volume.locate(path);
+      await volume.stat(live);
+      await rm(top, { recursive: true });
+      await symlink("private", top);
+      await assert.rejects(volume.unlink(live));
+      assert.equal(await readFile(`${roots[0]}/private/f`, "utf8"), "private");
+    }
   },
 
   async "I7: no call is stale in a directory of the store that the other host has removed, or made again"({
