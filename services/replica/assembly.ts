@@ -211,6 +211,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   );
   const engine = { ...built, submit: measuring(built.submit) };
   notices.incidents.incarnation = engine.incarnation.id;
+  notices.isDeclaredDead = async () => engine.incarnation.hasEntered && !(await engine.incarnation.beat());
   const peers = new Peers(engine.volume, engine.incarnation.id, config.heartbeatMs);
   const placement = new Placement(index.line, redis, peers, (url) =>
     log.warn({ server: redisServer(url) }, "the index has moved to this Redis server, and is rebuilt there"),

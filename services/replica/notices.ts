@@ -34,6 +34,8 @@ export class Notices {
   aborted = 0;
   /** Whether the outcome of every operation is certain. If one is in doubt, another replica has to resolve it (I7). */
   allResolved = true;
+  /** Whether another replica has declared this one dead. The assembly sets it once the incarnation exists. */
+  isDeclaredDead = async (): Promise<boolean> => false;
 
   readonly incidents: Incidents;
   /**
@@ -87,9 +89,14 @@ export class Notices {
     if (volume && !isWaiting) {
       const { errno } = failure.metadata;
       const message = failure.reason === "VOLUME_UNAVAILABLE" && errno ? `${volume} The first was ${errno}.` : volume;
-      if (failure.reason === "VOLUME_UNAVAILABLE" && !this.incidents.isOpen(failure.reason))
-        this.volumeFailed.emit(failure.cause, traceId);
-      this.incidents.open(failure.reason, { kind: "VOLUME", message, traceId });
+      const open = (): void => {
+        if (failure.reason === "VOLUME_UNAVAILABLE" && !this.incidents.isOpen(failure.reason))
+          this.volumeFailed.emit(failure.cause, traceId);
+        this.incidents.open(failure.reason, { kind: "VOLUME", message, traceId });
+      };
+      // A replica that was declared dead misses its files because another replica has removed them. The volume is fine.
+      if (errno === "ENOENT") this.isDeclaredDead().then((isDead) => isDead || open(), open);
+      else open();
     }
     if (failure.reason === "LOCK_UNAVAILABLE") {
       const message = `No majority of the lock servers answers.${causeIn(failure)}`;

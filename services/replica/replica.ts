@@ -301,7 +301,7 @@ export class Replica implements ReplicaState {
    * not the event loop, so health checks are still answered (I14).
    */
   private checkVolume(): void {
-    const isSilent = this.recovered && stallDetector.silentMs > this.config.volumeSilentMs;
+    const isSilent = stallDetector.sample() > this.config.volumeSilentMs && this.recovered;
     if (isSilent === this.silent) return;
     this.silent = isSilent;
     const { server, notices } = this.components;

@@ -1,3 +1,6 @@
+/** A longer time between two calls of `sample` means that the process itself was paused. */
+const SAMPLE_GAP_MS_MAX = 1_000;
+
 /**
  * Detects a hung file system, such as one that is frozen or has lost its server. Calls then block their threads and
  * report no error. The detector counts the calls in flight and notes when one last completed, so it needs no timer per
@@ -8,6 +11,7 @@ export class StallDetector {
   /** The monotonic time of the last completion. It is also reset when a call starts while no other is in flight. */
   private signMs = 0;
   private probingSinceMs: number | undefined;
+  private sampledMs = Number.POSITIVE_INFINITY;
 
   /** The number of calls, or batches of calls, in flight. */
   get pending(): number {
@@ -45,6 +49,19 @@ export class StallDetector {
     } finally {
       this.probingSinceMs = undefined;
     }
+  }
+
+  /**
+   * Returns `silentMs` without the pauses of this process, in which it could not see a completion. Call it several
+   * times a second.
+   */
+  sample(): number {
+    const nowMs = performance.now();
+    const pausedMs = Math.max(0, nowMs - this.sampledMs - SAMPLE_GAP_MS_MAX);
+    this.sampledMs = nowMs;
+    this.signMs = Math.min(nowMs, this.signMs + pausedMs);
+    if (this.probingSinceMs !== undefined) this.probingSinceMs = Math.min(nowMs, this.probingSinceMs + pausedMs);
+    return this.silentMs;
   }
 
   /** How long calls have been in flight without any completion, or the age of the running probe if that is greater. */

@@ -26,3 +26,16 @@ test("a call that waits for an older replica opens no incident about the volume"
   assert.deepEqual(logged, ["Error: EIO: read"]);
   assert.deepEqual(opened, ["The volume answers with errors. The first was EIO."]);
 });
+
+test("a missing file opens an incident about the volume, unless the replica was declared dead", async (t) => {
+  const volume = await PosixVolume.open(await tempVolume(Cleanup.of(t)), "local", assert.ifError);
+  const notices = new Notices(new Ledger(volume, 10), { incidentsPerMinuteMax: 10 }, assert.fail);
+  for (const isDead of [true, false]) {
+    const answer = Promise.resolve(isDead);
+    notices.isDeclaredDead = () => answer;
+    notices.failed(errnoError("ENOENT", new Error("ENOENT: open")));
+    await answer;
+    assert.equal(notices.incidents.isOpen("VOLUME_UNAVAILABLE"), !isDead);
+  }
+  await notices.incidents.written();
+});

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { mkdir } from "node:fs/promises";
 import test from "node:test";
-import { AdminService, OutageKind } from "@safefile/client";
+import { AdminService, IncidentKind, OutageKind } from "@safefile/client";
 import { PAGE_MS, pageName } from "../../services/monitoring/report/page.js";
 import { Relay } from "../conformance/relay.js";
 import { Cleanup } from "../support/cleanup.js";
@@ -71,4 +71,23 @@ test("a replica that is cut off, silent or dead is named until that ends, and a 
 
   await redis.kill();
   assert.match(await printed("status"), new RegExp(`Redis 127.0.0.1:${redis.port} does not answer any replica`));
+});
+
+test("a frozen replica that wakes after it was declared dead does not blame the volume", async (t) => {
+  const cleanup = Cleanup.of(t);
+  const [volume, redis] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup })]);
+  const start = () => startReplica({ cleanup, volume, redis: [redis.url], config: { ...config, checkpointMs: 1_000 } });
+  const { client } = connect(cleanup, await start());
+  const frozen = await start();
+  // So a checkpoint is due when it wakes.
+  await connect(cleanup, frozen).client.write("a", "text");
+  frozen.signal("SIGSTOP");
+  const incidentsOf = async (wanted: IncidentKind) =>
+    (await Array.fromAsync(client.incidents())).filter(({ kind }) => kind === wanted).map(({ message }) => message);
+  await eventually(async () => assert.equal((await incidentsOf(IncidentKind.REPLICA_DEAD)).length, 1));
+  frozen.signal("SIGCONT");
+  assert.equal((await frozen.exited).code, 70);
+  assert.deepEqual(await incidentsOf(IncidentKind.VOLUME), []);
+  // It may exit before an incident is written, but it logs the cause first.
+  assert.doesNotMatch(frozen.logs(), /a call on the volume has failed|the volume does not answer/);
 });
