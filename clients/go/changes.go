@@ -62,8 +62,8 @@ func (c *Client) Changes(ctx context.Context, path string, options ...WatchOptio
 func gap(path, resumeToken string) *Error {
 	return &Error{
 		Code: codes.DataLoss,
-		Message: fmt.Sprintf("Changes of %q may be missing, because the token was too old or the reader too slow. "+
-			"Read the files again, then resume after the resume_token of this error.", path),
+		Message: fmt.Sprintf("Changes of %q may be missing, because the watch was too far behind, "+
+			"or the index was rebuilt. Read the files again, then resume after the resume_token of this error.", path),
 		Metadata: map[string]string{"path": path, "resume_token": resumeToken},
 		cause:    ErrGap,
 	}

@@ -30,3 +30,9 @@ test("when no replica was reached, nothing was changed", () => {
     assert.match(failure.advice ?? "", /safefile-server DIR/);
   }
 });
+
+test("a stream that breaks in the middle names the address, and what to do", () => {
+  const failure = failureOf(new SafefileError(status.UNAVAILABLE, "Connection dropped"), "127.0.0.1:7420");
+  assert.equal(failure.exitCode, 5);
+  assert.equal(failure.advice, "The connection to a replica (127.0.0.1:7420) broke. Run the command again.");
+});

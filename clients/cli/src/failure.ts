@@ -209,6 +209,9 @@ function adviceFor(error: SafefileError, address: string): string | undefined {
     return `Check the replica at ${address}, or give it more time with --timeout.`;
   }
   if (error.retryAfterMs !== undefined) return `Try again in ${Math.ceil(error.retryAfterMs / 1_000)} s.`;
+  if (error.status === "UNAVAILABLE" && error.reason === undefined && error.outcome === undefined) {
+    return `The connection to a replica (${address}) broke. Run the command again.`;
+  }
   return undefined;
 }
 

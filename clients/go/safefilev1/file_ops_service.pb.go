@@ -3490,8 +3490,8 @@ func (x *FileChange) GetEventTime() *timestamppb.Timestamp {
 	return nil
 }
 
-// Changes may be missing here, because the token was too old or the client too slow. List the files again, then
-// continue with the watch.
+// Changes may be missing here, because the watch was too far behind, or the index was rebuilt. List the files again,
+// then continue with the watch.
 type WatchGap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields

@@ -14,7 +14,7 @@ from safefile.follow import Watch
 from safefile.v1.file_ops_service_pb2 import FileChange, WatchFilesResponse
 
 _GAP = (
-    "Changes may be missing, because the watch was too far behind. "
+    "Changes may be missing, because the watch was too far behind, or the index was rebuilt. "
     "List the files again, then watch from the resume_token in this error's metadata."
 )
 

@@ -3258,8 +3258,8 @@ pub struct FileChange {
     #[prost(message, optional, tag="2")]
     pub event_time: ::core::option::Option<::prost_types::Timestamp>,
 }
-/// Changes may be missing here, because the token was too old or the client too slow. List the files again, then
-/// continue with the watch.
+/// Changes may be missing here, because the watch was too far behind, or the index was rebuilt. List the files again,
+/// then continue with the watch.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WatchGap {
 }

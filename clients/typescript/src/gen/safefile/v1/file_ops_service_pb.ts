@@ -1933,8 +1933,8 @@ export const FileChangeSchema: GenMessage<FileChange> = /*@__PURE__*/
   messageDesc(file_safefile_v1_file_ops_service, 46);
 
 /**
- * Changes may be missing here, because the token was too old or the client too slow. List the files again, then
- * continue with the watch.
+ * Changes may be missing here, because the watch was too far behind, or the index was rebuilt. List the files again,
+ * then continue with the watch.
  *
  * @generated from message safefile.v1.WatchGap
  */

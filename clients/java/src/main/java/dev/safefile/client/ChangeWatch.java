@@ -63,8 +63,8 @@ public final class ChangeWatch implements Iterable<WatchedChange>, AutoCloseable
     private WatchedChange changeIn(WatchFilesResponse event) {
         if (event.hasGap()) {
             close();
-            String message = "Changes of \"" + path + "\" may be missing, because the token was too old or the reader"
-                    + " too slow. Read the files again, then resume with the resume_token of this error.";
+            String message = "Changes of \"" + path + "\" may be missing, because the watch was too far behind, or"
+                    + " the index was rebuilt. Read the files again, then resume with the resume_token of this error.";
             var metadata = Map.of("path", path, "resume_token", event.getResumeToken());
             throw Failures.own(Status.Code.DATA_LOSS, message, metadata, null);
         }
