@@ -49,8 +49,8 @@ export const LAYERS: readonly (readonly string[])[] = [
 /** The outside world has one door each: only these folders and files may import a module whose name matches. */
 export const DOORS: readonly { readonly module: RegExp; readonly through: readonly string[] }[] = [
   { module: /^(@grpc\/|grpc-health-check$)|^#(gen|rpc)\//, through: ["api"] },
-  // The service owns its rules. These two files share functions that the client has released.
-  { module: /^@safefile\/client/, through: ["config/text.ts", "api/capture/coverage.ts"] },
+  // The service owns its rules. These files share functions that the client has released, or a workaround for Node.
+  { module: /^@safefile\/client/, through: ["config/text.ts", "api/capture/coverage.ts", "api/grpc/server.ts"] },
   { module: /^@opentelemetry\//, through: ["monitoring/telemetry"] },
   { module: /^ioredis$/, through: ["redis", "locks/leases", "index/redis"] },
   { module: /^redlock$/, through: ["locks/leases"] },

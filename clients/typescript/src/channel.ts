@@ -16,6 +16,7 @@ import type { ClientOptions } from "./client-options.js";
 import { deferred } from "./deferred.js";
 import type { Endpoint } from "./endpoint.js";
 import { type AnyCall, Failover } from "./failover.js";
+import { keepPingingAfterGoAway } from "./keepalive.js";
 import { OwnLocks } from "./own-locks.js";
 import { Retry, type RetryPolicy } from "./retry.js";
 import { type OutcomeName, type ReasonName, SafefileError } from "./safefile-error.js";
@@ -75,6 +76,7 @@ export class Channel {
     this.#retry = retry;
     this.#token = token;
     this.#options = { interceptors: [...interceptors], ...(token && { credentials: token.credentials }) };
+    keepPingingAfterGoAway("client");
     this.#failover = new Failover(endpoint, {
       "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,
       "grpc-node.flow_control_window": receiveBytes,

@@ -1,5 +1,6 @@
 import type { DescService } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
+import { keepPingingAfterGoAway } from "@safefile/client/internal/keepalive";
 import type { TlsFiles } from "../../access/access.js";
 import { protectSocket, removeDeadSocket } from "../../access/socket-file.js";
 import type { Config } from "../../config/config.js";
@@ -50,6 +51,7 @@ export class Server {
   ) {
     this.credentials = tls ? new TlsCredentials(tls) : PLAIN;
     this.narrowWindows = widenWindows(limits.receiveWindowBytes);
+    keepPingingAfterGoAway("server");
     this.server = new grpc.Server({
       "grpc.max_receive_message_length": limits.messageBytesMax,
       "grpc.max_send_message_length": ANSWER_BYTES_MAX,
