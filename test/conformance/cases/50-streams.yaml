@@ -22,7 +22,11 @@
 - name: watch-releases
   shows: a watch follows the releases of a deployed path when it is asked to
   steps:
+    # A new watch may first get what another replica has just changed. So the link must be announced before it begins.
+    - { do: watch, with: { path: www, handle: v } }
     - { do: link, with: { path: www, target: { $base64: www.releases/1 } } }
+    - { do: watchNext, with: { handle: v, changes: 1 } }
+    - { do: watchStop, with: { handle: v } }
     - { do: watch, with: { path: www, followReleases: true, handle: w } }
     - { do: write, with: { path: www.releases/1/a, content: { text: one } } }
     - do: watchNext
@@ -30,7 +34,7 @@
       expect: { events: { $has: [{ change: { revision: { path: www/a } } }] } }
     - { do: watchStop, with: { handle: w } }
   plants:
-    - { on: WatchFiles, set: { followsReleases: false } }
+    - { on: WatchFiles, skip: 1, set: { followsReleases: false } }
 
 - name: watch-resume
   shows: a watch resumes after the last change seen
