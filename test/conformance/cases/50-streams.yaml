@@ -2,7 +2,10 @@
 - name: watch
   shows: a watch reports changes as they are committed, in order
   steps:
+    - { do: watch, with: { path: before, handle: v } }
     - { do: write, with: { path: before, content: { text: x } } }
+    - { do: watchNext, with: { handle: v, changes: 1 } }
+    - { do: watchStop, with: { handle: v } }
     - { do: watch, with: { path: ., recursive: true, handle: w } }
     - { do: write, with: { path: a, content: { text: one } } }
     - { do: append, with: { path: a, content: { text: two } } }
@@ -17,7 +20,7 @@
             - { change: { revision: { path: a, revision: 2, kind: REVISION_KIND_APPEND } } }
     - { do: watchStop, with: { handle: w } }
   plants:
-    - { on: WatchFiles, set: { change.revision.kind: REVISION_KIND_PATCH } }
+    - { on: WatchFiles, skip: 1, set: { change.revision.kind: REVISION_KIND_PATCH } }
 
 - name: watch-releases
   shows: a watch follows the releases of a deployed path when it is asked to
