@@ -61,8 +61,8 @@ async function hold({ volume, keys }: World): Promise<() => Promise<void>> {
   };
   await keys.eval(LOCK_TABLE_SCRIPT, 1, prefix, "install", entry.id, formatEntry(entry), 600_000);
   return async () => {
-    await keys.zadd(`${prefix}until`, "XX", 0, entry.id);
-    await keys.del(`${prefix}i:${entry.id}`);
+    // Both at once: a request in between would restore the first key from the second.
+    await keys.multi().zadd(`${prefix}until`, "XX", 0, entry.id).del(`${prefix}i:${entry.id}`).exec();
   };
 }
 
