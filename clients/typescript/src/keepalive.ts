@@ -18,7 +18,7 @@ export function keepPingingAfterGoAway(side: "client" | "server"): void {
   subscribe(`http2.${side}.stream.created`, (message) => {
     const { stream, headers } = message as { stream: Http2Stream; headers?: IncomingHttpHeaders };
     const { session } = stream;
-    if (session && !Object.hasOwn(session, "ping") && headers?.[":path"]?.startsWith("/safefile."))
+    if (session && !Object.hasOwn(session, "ping") && String(headers?.[":path"]).startsWith("/safefile."))
       session.ping = pingAsIfOpen;
   });
 }
