@@ -14,7 +14,10 @@ export class Watched {
 
   constructor(
     private readonly clients: () => readonly SafefileClient[],
-    /** Whether revisions may be missing where the service has reported a gap, as it does when the index moves. */
+    /**
+     * Whether the index may move. Revisions may then be missing where the service has reported a gap. One may also come
+     * again, since a watch promises each at least once.
+     */
     private readonly allowsGaps = false,
   ) {}
 
@@ -63,7 +66,10 @@ export class Watched {
   private firstDifference(path: string, history: readonly string[]): string | undefined {
     let next = 0;
     let gaps = 0;
+    const told = new Set<string>();
     for (const { name, gapsBefore } of this.reported.get(path) ?? []) {
+      if (this.allowsGaps && told.has(name)) continue;
+      told.add(name);
       if (this.allowsGaps && gapsBefore > gaps) next = Math.max(next, history.indexOf(name));
       if (name !== history[next]) return `told ${name}, and it is ${history[next]}`;
       next += 1;
