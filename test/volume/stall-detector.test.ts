@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { StallDetector } from "../../services/volume/stall-detector.js";
 
 for (const kind of ["watch", "probe"] as const)
-  test(`a pause of the process is no silence of the volume, but a hang after it is (${kind})`, (t) => {
+  test(`I14: a pause of the process is no silence of the volume, but a hang after it is (${kind})`, (t) => {
     let nowMs = 0;
     t.mock.method(performance, "now", () => nowMs);
     const detector = new StallDetector();
