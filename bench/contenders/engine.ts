@@ -6,7 +6,7 @@ import { schema } from "../../services/config/config.js";
 import { Index } from "../../services/index/redis/index.js";
 import { Leases } from "../../services/locks/leases/leases.js";
 import type { Intent } from "../../services/model/operation-request.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { buildEngine } from "../../services/replica/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { isAlone } from "../../services/storage/protocol/incarnation.js";

@@ -2,7 +2,7 @@
 import { readdir } from "node:fs/promises";
 import path from "node:path";
 import type { SafefileClient } from "@safefile/client";
-import { eachOf } from "../../services/model/each.js";
+import { eachOf } from "../../services/model/async/each.js";
 import { bytesIn } from "../contenders/job.js";
 import { startSafefile } from "../contenders/safefile.js";
 import { median } from "../load.js";

@@ -13,8 +13,8 @@ import { BlockKind } from "../../services/history/packs/block.js";
 import { sha256Of } from "../../services/history/packs/bytes.js";
 import { Throttle } from "../../services/history/packs/throttle.js";
 import { newTable } from "../../services/history/writers/new-table.js";
-import { eachOf } from "../../services/model/each.js";
-import type { FilePath } from "../../services/model/path.js";
+import { eachOf } from "../../services/model/async/each.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { type Core, World } from "../../test/support/core.js";
 import type { Figure, Measure } from "./figure.js";
 

@@ -4,7 +4,7 @@ import { lstat, readdir } from "node:fs/promises";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
-import { eachOf } from "../../services/model/each.js";
+import { eachOf } from "../../services/model/async/each.js";
 import { startSafefile } from "../contenders/safefile.js";
 import type { Measure } from "./figure.js";
 import { usedBytes } from "./revisions.js";

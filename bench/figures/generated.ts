@@ -9,7 +9,7 @@ import { Throttle } from "../../services/history/packs/throttle.js";
 import { headAfter, headsOf } from "../../services/history/writers/new-heads.js";
 import { NewPack } from "../../services/history/writers/new-pack.js";
 import { type IncarnationId, NO_OPERATION, type OperationId, operationId } from "../../services/model/operation.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import type { OperationRecord, PathChange } from "../../services/model/record.js";
 import { openStorage } from "../../services/replica/storage.js";
 import { openFormat } from "../../services/storage/protocol/format.js";

@@ -2,7 +2,7 @@ import { Redis } from "ioredis";
 import { schema } from "../../services/config/config.js";
 import { Index } from "../../services/index/redis/index.js";
 import { type IncarnationId, operationId } from "../../services/model/operation.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import type { OperationRecord } from "../../services/model/record.js";
 import { sampleRecord } from "../../test/storage/journal/sample.js";
 import type { Cleanup } from "../../test/support/cleanup.js";

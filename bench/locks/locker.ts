@@ -2,7 +2,7 @@ import { Redis } from "ioredis";
 import Redlock from "redlock";
 import { Leases } from "../../services/locks/leases/leases.js";
 import { pathTarget } from "../../services/locks/leases/target.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { etcdLocker } from "./etcd.js";
 
 /** Releases a lock. Resolves when the caller may continue. */

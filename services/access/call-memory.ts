@@ -5,7 +5,7 @@
 import { LimitExceededError, OverloadedError } from "../errors/index.js";
 import { memory } from "../memory/budget.js";
 import { CALLS } from "../memory/consumers.js";
-import { retry } from "../model/waiting.js";
+import { retry } from "../model/async/waiting.js";
 import { type Permit, type QuotaGrant, Shares } from "./shares.js";
 
 const WAIT = { msMax: 30_000, pauseMs: 100 };

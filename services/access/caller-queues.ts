@@ -1,4 +1,4 @@
-import { abandoning } from "../model/waiting.js";
+import { abandoning } from "../model/async/waiting.js";
 import type { Permit } from "./shares.js";
 
 /**

@@ -3,8 +3,8 @@ import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } f
 import { trusting } from "../config/pem.js";
 import { exchange } from "../config/proxy.js";
 import { CredentialsUncheckedError } from "../errors/index.js";
+import { SingleFlight } from "../model/async/serial.js";
 import type { DependencyReport } from "../model/dependency-report.js";
-import { SingleFlight } from "../model/serial.js";
 
 /** Cached keys expire after this time, so that a key which the issuer has withdrawn is no longer accepted. */
 const FRESH_MS = 600_000;

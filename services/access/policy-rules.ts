@@ -6,7 +6,7 @@ import {
   type ValidationError,
   validate,
 } from "@cedar-policy/cedar-wasm/nodejs";
-import { problemOfPath } from "../model/path-problem.js";
+import { problemOfPath } from "../model/paths/path-problem.js";
 import { isGroup, isIdentity } from "./names.js";
 import { ANONYMOUS, type Entity, SCHEMA, typeOf } from "./policy-schema.js";
 

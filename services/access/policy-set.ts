@@ -1,8 +1,8 @@
 import { hash } from "node:crypto";
 import { preparsePolicySet, statefulIsAuthorized } from "@cedar-policy/cedar-wasm/nodejs";
-import { ancestorsOf, type FilePath, isBelow, isWithin, parentOf } from "../model/path.js";
-import { shownOf } from "../model/release.js";
-import { comparable, hasEscapes } from "../model/spelling.js";
+import { ancestorsOf, type FilePath, isBelow, isWithin, parentOf } from "../model/paths/path.js";
+import { shownOf } from "../model/paths/release.js";
+import { comparable, hasEscapes } from "../model/paths/spelling.js";
 import { type Caller, isDoubtful, mayStandFor } from "./caller.js";
 import { type Rules, readPolicyRules } from "./policy-rules.js";
 import { type Action, ANONYMOUS, ANYBODY, typeOf } from "./policy-schema.js";

@@ -1,7 +1,7 @@
 import { LRUCache } from "lru-cache";
 import { CallerLimitError } from "../errors/index.js";
+import { pause } from "../model/async/waiting.js";
 import { entriesAtMost } from "../model/cache-limit.js";
-import { pause } from "../model/waiting.js";
 
 /** How many callers' token buckets are kept, in an LRU cache. An evicted caller starts again with a full bucket. */
 const BUCKETS_MAX = 10_000;

@@ -1,5 +1,5 @@
-import { problemOfPath } from "../model/path-problem.js";
-import { NAME_BYTES_MAX, spelled } from "../model/spelling.js";
+import { problemOfPath } from "../model/paths/path-problem.js";
+import { NAME_BYTES_MAX, spelled } from "../model/paths/spelling.js";
 import type { Action } from "./policy-schema.js";
 
 /** A permission that the caller must have before the handler sees its request. */

@@ -11,12 +11,12 @@ import {
 import { awaitMemory } from "../access/call-memory.js";
 import { OWN_WORK } from "../access/shares.js";
 import { LinkRevisionError, meaningOf, RevisionCorruptError } from "../errors/index.js";
+import { SELINUX, selinuxTypeOf } from "../model/attributes/xattrs.js";
 import { sameBytes } from "../model/content.js";
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
-import type { FilePath } from "../model/path.js";
-import { spelled } from "../model/spelling.js";
+import type { FilePath } from "../model/paths/path.js";
+import { spelled } from "../model/paths/spelling.js";
 import { spend } from "../model/spent-buffers.js";
-import { SELINUX, selinuxTypeOf } from "../model/xattrs.js";
 import type { Files } from "../read/query/files.js";
 import type { Revisions } from "../read/query/revisions.js";
 import type { Export } from "../restore/tar/exports.js";

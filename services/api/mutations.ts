@@ -15,7 +15,7 @@ import type { Leases } from "../locks/leases/leases.js";
 import { leaseTrees } from "../locks/leases/tree-lease.js";
 import type { LargeChange } from "../model/large-change.js";
 import { type Check, type Intent, isShortLived, type Lease, type Precondition } from "../model/operation-request.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { Files } from "../read/query/files.js";
 import type { Contents } from "../write/pipeline/contents.js";
 import { demandLinkTree } from "../write/pipeline/link-rule.js";

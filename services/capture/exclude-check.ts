@@ -1,7 +1,7 @@
-import { mapInSlices, yieldIfDue } from "../model/event-loop.js";
-import { GITIGNORE, isPlainGlob, parseExclude } from "../model/exclude.js";
-import { behindTree, hostWarningOf, patternsIn, syntaxWarningOf } from "../model/foreign-excludes.js";
-import { type FilePath, isBelow, problemOfPath } from "../model/path.js";
+import { mapInSlices, yieldIfDue } from "../model/async/event-loop.js";
+import { type FilePath, isBelow, problemOfPath } from "../model/paths/path.js";
+import { GITIGNORE, isPlainGlob, parseExclude } from "../model/patterns/exclude.js";
+import { behindTree, hostWarningOf, patternsIn, syntaxWarningOf } from "../model/patterns/foreign-excludes.js";
 import { TreeGlobs } from "../read/query/tree-globs.js";
 import type { CaptureDependencies } from "./engine/dependencies.js";
 import { knownOf } from "./engine/pairing.js";

@@ -1,5 +1,5 @@
 import { PathNotFoundError } from "../errors/index.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import { isDenied } from "../volume/denied.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import { NotPlainError, type Volume } from "../volume/volume.js";

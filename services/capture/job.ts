@@ -2,7 +2,7 @@
 
 import type * as jobs from "../jobs/job.js";
 import { begunBy } from "../jobs/job.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { Keep } from "../model/restore-points.js";
 import type { CaptureRoom } from "./engine/space.js";
 import type { Problem } from "./problems.js";

@@ -1,7 +1,7 @@
-import { hasEntries } from "../model/acl.js";
+import { hasEntries } from "../model/attributes/acl.js";
+import { isLabel } from "../model/attributes/xattrs.js";
 import { DIRECTORY_MODE } from "../model/operation-request.js";
-import { type FilePath, isBelow, parentOf } from "../model/path.js";
-import { isLabel } from "../model/xattrs.js";
+import { type FilePath, isBelow, parentOf } from "../model/paths/path.js";
 import type { PastParts } from "../past/dependencies.js";
 import { volumeUser } from "../volume/user.js";
 import type { PathDifference } from "./engine/difference.js";

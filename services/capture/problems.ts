@@ -1,5 +1,5 @@
-import { baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../model/path.js";
-import { bytesOfSpelling } from "../model/spelling.js";
+import { baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../model/paths/path.js";
+import { bytesOfSpelling } from "../model/paths/spelling.js";
 import type { LeftOutEntry } from "./engine/difference.js";
 
 /** How many failed entries and how many skipped entries a capture job lists by path. The rest are only counted. */

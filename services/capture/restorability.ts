@@ -1,4 +1,4 @@
-import { type FilePath, parentOf } from "../model/path.js";
+import { type FilePath, parentOf } from "../model/paths/path.js";
 import { sizeText } from "../model/size-text.js";
 import { historyOf } from "../volume/history-root.js";
 import { codeOf, type Volume } from "../volume/volume.js";

@@ -1,5 +1,5 @@
 import type { History } from "../history/history.js";
-import { shownOf } from "../model/release.js";
+import { shownOf } from "../model/paths/release.js";
 import { keptBy } from "../model/restore-points.js";
 import { datedName, type Snapshot } from "../model/snapshot.js";
 import { type CaptureJob, scheduledPathOf } from "./job.js";

@@ -1,4 +1,4 @@
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { PastParts } from "../past/dependencies.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
 import { type CaptureRoom, spaceFor } from "./engine/space.js";

@@ -1,7 +1,7 @@
 /** Loads the files that settings refer to, such as certificates and policies, and reloads them when they change. */
 import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Emitter } from "../model/emitter.js";
+import { Emitter } from "../model/async/emitter.js";
 import { TextError, textOf } from "./text.js";
 
 /** How long changed files must be stable before they are used, since a writer may not have finished. */

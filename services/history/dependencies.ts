@@ -1,5 +1,5 @@
-import type { Emitter } from "../model/emitter.js";
-import type { FilePath } from "../model/path.js";
+import type { Emitter } from "../model/async/emitter.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { Scheduler } from "../scheduler/scheduler.js";
 import type { Checkpointer } from "../storage/checkpoint/checkpointer.js";
 import type { Checkpoints } from "../storage/checkpoint/checkpoints.js";

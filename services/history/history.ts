@@ -1,9 +1,9 @@
 import { OWN_WORK, Shares } from "../access/shares.js";
 import { BackupVersionError, LimitExceededError, OlderReplicaError, SnapshotNotFoundError } from "../errors/index.js";
+import { Emitter } from "../model/async/emitter.js";
+import { mapInSlices } from "../model/async/event-loop.js";
 import type { CapturedTree } from "../model/captured-state.js";
-import { Emitter } from "../model/emitter.js";
-import { mapInSlices } from "../model/event-loop.js";
-import type { FilePath, PathHash } from "../model/path.js";
+import type { FilePath, PathHash } from "../model/paths/path.js";
 import type { Snapshot } from "../model/snapshot.js";
 import { beginFeature, beginPathOrderIfDue } from "../old-formats/features.js";
 import { firstPolicies, upgradeTo2 } from "../old-formats/upgrade-to-2.js";

@@ -1,4 +1,4 @@
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { Maintenance } from "./compaction/maintenance.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { forgetsAny } from "./manifest/deleted.js";

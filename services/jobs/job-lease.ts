@@ -3,7 +3,7 @@ import { endedUnder } from "../locks/client-locks/ended.js";
 import type { Leases } from "../locks/leases/leases.js";
 import { leaseTrees, type TreeLease } from "../locks/leases/tree-lease.js";
 import type { LeaseId } from "../model/operation.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { Job, JobRequest } from "./job.js";
 
 export interface JobLocks {

@@ -1,5 +1,5 @@
 import { decodeTime } from "ulid";
-import { allOf } from "../model/each.js";
+import { allOf } from "../model/async/each.js";
 import type { Volume } from "../volume/volume.js";
 import { hasEnded, type Job, type JobKind, type JobLogEntry } from "./job.js";
 import { ignoreDamagedJob, JobDamagedError, JobFiles } from "./job-files.js";

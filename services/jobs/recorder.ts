@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { Serial } from "../model/serial.js";
+import { Serial } from "../model/async/serial.js";
 import type { Job, JobLogEntry } from "./job.js";
 
 /** Another replica has taken the job over by writing its next log entry. This replica must stop working on the job. */

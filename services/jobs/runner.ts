@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { IndexUnavailableError, LockUnavailableError } from "../errors/index.js";
-import { pause } from "../model/waiting.js";
+import { pause } from "../model/async/waiting.js";
 import { annotateStage, tracedStage } from "../monitoring/telemetry/stage-span.js";
 import { cancellingLeaseWaits } from "../volume/kernel-lease.js";
 import { orFromReserve } from "../volume/reserve-use.js";

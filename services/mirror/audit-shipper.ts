@@ -1,5 +1,5 @@
 import { readAt } from "../history/packs/bytes.js";
-import { eachOf } from "../model/each.js";
+import { eachOf } from "../model/async/each.js";
 import { isCall } from "../monitoring/audit/entry.js";
 import { chainsOn, readSegment, type Segment, segmentsOf } from "../monitoring/audit/segment.js";
 import { unless } from "../volume/volume.js";

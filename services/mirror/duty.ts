@@ -1,6 +1,6 @@
 import { z } from "zod";
+import { Serial } from "../model/async/serial.js";
 import { type IncarnationId, isIncarnationId } from "../model/operation.js";
-import { Serial } from "../model/serial.js";
 import { beatMs } from "../storage/journal/members.js";
 import { ExpendableFiles } from "../volume/expendable.js";
 import { type MirrorDependencies, NOTES } from "./dependencies.js";

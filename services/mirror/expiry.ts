@@ -1,7 +1,7 @@
 import { isClosed } from "../history/coordination/members.js";
 import type { Manifest } from "../history/manifest/manifest.js";
 import { numberOf } from "../history/manifest/manifests.js";
-import { eachOf } from "../model/each.js";
+import { eachOf } from "../model/async/each.js";
 import { incarnationOfChain } from "../monitoring/audit/segment.js";
 import { type MirroredSegment, mirroredSegments, pieceKey } from "./audit-pieces.js";
 import { type MirrorDependencies, TRANSFERS_PARALLEL } from "./dependencies.js";

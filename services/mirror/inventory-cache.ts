@@ -1,4 +1,4 @@
-import { eachOf } from "../model/each.js";
+import { eachOf } from "../model/async/each.js";
 import { type MirrorDependencies, TRANSFERS_PARALLEL } from "./dependencies.js";
 import { holds, type Inventory, isOutOfReach } from "./reader.js";
 import { filesOf, type MirrorFile, type MirrorState } from "./state.js";

@@ -2,7 +2,7 @@ import path from "node:path";
 import { newerPack } from "../history/packs/envelope.js";
 import type { PackKey } from "../history/packs/keys.js";
 import { PackRefusedError } from "../history/packs/pack.js";
-import { eachOf } from "../model/each.js";
+import { eachOf } from "../model/async/each.js";
 import { succeeded, type Volume } from "../volume/volume.js";
 import { coverOf, type MirroredSegment, mirroredSegments } from "./audit-pieces.js";
 import { MirrorDamagedError } from "./blocks.js";

@@ -1,6 +1,6 @@
 import type { Fetched } from "../history/dependencies.js";
 import { isPackDamage } from "../history/packs/failures.js";
-import { Serial } from "../model/serial.js";
+import { Serial } from "../model/async/serial.js";
 import { succeeded } from "../volume/volume.js";
 import type { MirrorDependencies } from "./dependencies.js";
 import { RepairFetcher } from "./repair-fetcher.js";

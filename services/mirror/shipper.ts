@@ -3,7 +3,7 @@ import { numberOf } from "../history/manifest/manifests.js";
 import { isPackDamage } from "../history/packs/failures.js";
 import { PackDamagedError } from "../history/packs/pack.js";
 import { ScheduleFiles } from "../jobs/schedule-files.js";
-import { eachOf } from "../model/each.js";
+import { eachOf } from "../model/async/each.js";
 import { andMore } from "../monitoring/incidents/incident.js";
 import { HISTORY_ROOT, openFormat } from "../storage/protocol/format.js";
 import { orFromReserve } from "../volume/reserve-use.js";

@@ -1,6 +1,6 @@
+import type { FileMetadata } from "./attributes/file-metadata.js";
 import type { Delta, RevisionId } from "./delta.js";
-import type { FileMetadata } from "./file-metadata.js";
-import type { FilePath } from "./path.js";
+import type { FilePath } from "./paths/path.js";
 
 /** The CRC-32C of each block of an object, 4 bytes each. An *object* is a file in the store that holds one content. */
 export interface BlockSums {

@@ -1,6 +1,6 @@
 /** Deltas: contents that copy byte ranges from an earlier revision (their base), and the arithmetic of ranges. */
 import type { OperationId } from "./operation.js";
-import { type FilePath, isBelow, pathHash } from "./path.js";
+import { type FilePath, isBelow, pathHash } from "./paths/path.js";
 import { firstIndex } from "./search.js";
 
 /**

@@ -1,7 +1,7 @@
+import type { FileMetadata } from "./attributes/file-metadata.js";
 import type { Content } from "./content.js";
-import type { FileMetadata } from "./file-metadata.js";
 import type { OperationId } from "./operation.js";
-import type { FilePath } from "./path.js";
+import type { FilePath } from "./paths/path.js";
 import type { ChangeKind, OperationRecord } from "./record.js";
 
 /** What a path holds now, as StatFile and ListFiles report it. */

@@ -3,7 +3,7 @@
  * of one path.
  */
 import type { Check, Intent, Precondition, Source } from "./operation-request.js";
-import type { FilePath } from "./path.js";
+import type { FilePath } from "./paths/path.js";
 import type { StageName } from "./receipt.js";
 
 /** The limits on a large transaction's number of paths and on their total length. Both bound its memory (I14). */

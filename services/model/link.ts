@@ -1,8 +1,8 @@
 /** Helpers to store a symbolic link as a revision, like a file. docs/change.md describes the behaviour for users. */
 
 import { hash } from "node:crypto";
+import { type ExtendedAttributes, metadataOf, NO_ATTRIBUTES, sameMetadata } from "./attributes/file-metadata.js";
 import { type Content, sameBytes } from "./content.js";
-import { type ExtendedAttributes, metadataOf, NO_ATTRIBUTES, sameMetadata } from "./file-metadata.js";
 
 /** Linux gives every link these bits, and never looks at them. */
 export const LINK_MODE = 0o777;

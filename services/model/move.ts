@@ -3,7 +3,7 @@
  * two. An *intent* is the requested change of one path.
  */
 import type { Intent } from "./operation-request.js";
-import type { FilePath } from "./path.js";
+import type { FilePath } from "./paths/path.js";
 import type { PathChange } from "./record.js";
 
 /** The source of the move, if the intent is the target of one. */

@@ -1,8 +1,8 @@
-import type { DirectoryRights } from "./acl.js";
+import type { DirectoryRights } from "./attributes/acl.js";
+import type { FileMetadata } from "./attributes/file-metadata.js";
 import type { Content } from "./content.js";
-import type { FileMetadata } from "./file-metadata.js";
 import type { LeaseId, OperationId } from "./operation.js";
-import type { FilePath } from "./path.js";
+import type { FilePath } from "./paths/path.js";
 import type { ChangeKind } from "./record.js";
 
 /** Replaces `lengthBytes` bytes at `offset` by `data`. Offsets refer to the content before the first edit. */

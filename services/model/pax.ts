@@ -4,9 +4,9 @@
  * modification times.
  */
 
-import { textOfAcl } from "./acl.js";
-import { modeWithoutAcl } from "./acl-text.js";
-import { isForeignAcl, isTrivialNfs4Acl, NFS4_ACL } from "./xattrs.js";
+import { textOfAcl } from "./attributes/acl.js";
+import { modeWithoutAcl } from "./attributes/acl-text.js";
+import { isForeignAcl, isTrivialNfs4Acl, NFS4_ACL } from "./attributes/xattrs.js";
 
 export type PaxRecords = Map<string, Buffer>;
 

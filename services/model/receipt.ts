@@ -1,5 +1,5 @@
 import type { OperationId } from "./operation.js";
-import type { FilePath } from "./path.js";
+import type { FilePath } from "./paths/path.js";
 import type { OperationRecord, PathChange } from "./record.js";
 import type { Warnings } from "./warnings.js";
 

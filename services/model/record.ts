@@ -1,8 +1,8 @@
-import type { DirectoryRights } from "./acl.js";
+import type { DirectoryRights } from "./attributes/acl.js";
+import { xattrBytes } from "./attributes/xattrs.js";
 import { apart, bytesInRecord, type Content } from "./content.js";
 import type { OperationId } from "./operation.js";
-import type { FilePath } from "./path.js";
-import { xattrBytes } from "./xattrs.js";
+import type { FilePath } from "./paths/path.js";
 
 /** The kind of change that made a revision. */
 export type ChangeKind =

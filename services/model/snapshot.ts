@@ -1,5 +1,5 @@
 import type { Lacking } from "./captured-state.js";
-import { type FilePath, isWithin } from "./path.js";
+import { type FilePath, isWithin } from "./paths/path.js";
 import { shellWord } from "./shell-word.js";
 
 /**

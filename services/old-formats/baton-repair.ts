@@ -4,7 +4,7 @@
  * same.
  */
 import { NO_OPERATION, type OperationId } from "../model/operation.js";
-import { type FilePath, pathHash } from "../model/path.js";
+import { type FilePath, pathHash } from "../model/paths/path.js";
 import { type Baton, batonDirectory, batonName, shardOf } from "../storage/protocol/baton.js";
 import { makeDirectories } from "../storage/recovery/directories.js";
 import { EPOCH_MARGIN } from "../storage/recovery/lost-batons.js";

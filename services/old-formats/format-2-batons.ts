@@ -3,7 +3,7 @@
  * formats, every path that was ever changed keeps its baton, and the batons of many paths share a directory.
  */
 import { isOperationId, NO_OPERATION, type OperationId } from "../model/operation.js";
-import type { PathHash } from "../model/path.js";
+import type { PathHash } from "../model/paths/path.js";
 import {
   type Baton,
   type BatonLocation,

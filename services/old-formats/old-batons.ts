@@ -4,7 +4,7 @@
  */
 
 import type { HistoryDependencies } from "../history/dependencies.js";
-import { eachOf } from "../model/each.js";
+import { eachOf } from "../model/async/each.js";
 import { NO_OPERATION } from "../model/operation.js";
 import { batonName, shardsAmong } from "../storage/protocol/baton.js";
 import { GONE } from "../storage/protocol/baton-files.js";

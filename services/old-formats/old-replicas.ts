@@ -1,5 +1,5 @@
+import { until } from "../model/async/waiting.js";
 import type { IncarnationId } from "../model/operation.js";
-import { until } from "../model/waiting.js";
 import { membersOf, statMember } from "../storage/journal/members.js";
 import { identityOf } from "../storage/protocol/incarnation.js";
 import type { Host } from "../volume/process.js";

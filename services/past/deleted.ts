@@ -1,9 +1,9 @@
 import { PathNotFoundError } from "../errors/index.js";
-import { BATCH, rebatched } from "../model/batches.js";
-import { allOf } from "../model/each.js";
+import { BATCH, rebatched } from "../model/async/batches.js";
+import { allOf } from "../model/async/each.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import { typeOfContent } from "../model/link.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import { changeOf } from "../model/record.js";
 import { revisionsOf } from "../read/query/revisions.js";
 import type { Head } from "../storage/protocol/heads.js";

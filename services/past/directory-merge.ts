@@ -3,8 +3,8 @@
  * history. A walk of a past state needs both, since a file may have been deleted, or may never have been recorded.
  */
 import { type HeadRow, headKeyOf } from "../history/heads/entry.js";
-import { byText, yieldIfDue } from "../model/event-loop.js";
-import type { FilePath } from "../model/path.js";
+import { byText, yieldIfDue } from "../model/async/event-loop.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { EntryType } from "../volume/volume.js";
 import type { KnownEntry } from "./known-paths.js";
 

@@ -1,8 +1,8 @@
 import { LRUCache } from "lru-cache";
+import { allOf } from "../model/async/each.js";
 import { entriesAtMost } from "../model/cache-limit.js";
-import { allOf } from "../model/each.js";
 import type { FileInfo } from "../model/file-info.js";
-import { type FilePath, parentOf } from "../model/path.js";
+import { type FilePath, parentOf } from "../model/paths/path.js";
 import type { Files } from "../read/query/files.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import type { Volume } from "../volume/volume.js";

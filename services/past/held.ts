@@ -1,6 +1,6 @@
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import { storedHardLinkId } from "../model/hard-link.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { StoredRights } from "./stored-rights.js";
 
 /**

@@ -4,7 +4,7 @@
  */
 import { byKey, type HeadRow, headKeyOf, pathOfKey } from "../history/heads/entry.js";
 import type { Archive } from "../history/store/archive.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { PastParts } from "./dependencies.js";
 
 /** The page size while a head table is damaged. It is large because each page then costs a scan of all packs. */

@@ -1,5 +1,5 @@
 import { headKeyOf, pathOfKey } from "../history/heads/entry.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import { firstIndex } from "../model/search.js";
 import type { KnownPage, KnownPath, Pager } from "./known-pages.js";
 

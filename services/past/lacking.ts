@@ -4,7 +4,7 @@
  * warnings for the user.
  */
 import type { CapturedTree, Lacking } from "../model/captured-state.js";
-import { isWithin } from "../model/path.js";
+import { isWithin } from "../model/paths/path.js";
 import { isWhole } from "../model/snapshot.js";
 import { type LastCapture, PointCaptures } from "../read/query/point-captures.js";
 import type { Point } from "../read/query/timeline.js";

@@ -1,5 +1,5 @@
-import { metadataOf } from "../model/file-metadata.js";
-import type { FilePath } from "../model/path.js";
+import { metadataOf } from "../model/attributes/file-metadata.js";
+import type { FilePath } from "../model/paths/path.js";
 import { readHandle } from "../storage/objects/store.js";
 import { outsideEtagOf } from "../storage/protocol/heads.js";
 import { isStale } from "../volume/stale-names.js";

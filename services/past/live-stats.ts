@@ -1,5 +1,5 @@
-import { eachOf } from "../model/each.js";
-import type { FilePath } from "../model/path.js";
+import { eachOf } from "../model/async/each.js";
+import type { FilePath } from "../model/paths/path.js";
 import { isUntouched } from "../read/query/files.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import { ignoreNotPlain, type Stat, unless, type Volume } from "../volume/volume.js";

@@ -2,8 +2,8 @@ import { IndexUnavailableError } from "../errors/index.js";
 import type { Tails } from "../index/feed/tails.js";
 import { type FeedPosition, sameLog } from "../index/redis/changes.js";
 import type { Index } from "../index/redis/index.js";
-import { sortedInSlices } from "../model/event-loop.js";
-import { byBytes, type FilePath } from "../model/path.js";
+import { sortedInSlices } from "../model/async/event-loop.js";
+import { byBytes, type FilePath } from "../model/paths/path.js";
 import type { Revisions } from "../read/query/revisions.js";
 import { isDamage } from "../storage/protocol/heads.js";
 

@@ -1,6 +1,6 @@
 import { LRUCache } from "lru-cache";
 import { entriesAtMost } from "../model/cache-limit.js";
-import { type FilePath, parentOf } from "../model/path.js";
+import { type FilePath, parentOf } from "../model/paths/path.js";
 import type { Stat, Volume } from "../volume/volume.js";
 import { TICK_MS } from "./directory-then.js";
 import { DIRECTORIES_MAX } from "./found-directories.js";

@@ -1,10 +1,10 @@
 import { LRUCache } from "lru-cache";
 import { fromRow } from "../history/heads/entry.js";
+import { eachOf } from "../model/async/each.js";
+import { forEachInSlices } from "../model/async/event-loop.js";
 import { entriesAtMost } from "../model/cache-limit.js";
-import { eachOf } from "../model/each.js";
-import { forEachInSlices } from "../model/event-loop.js";
 import type { OperationId } from "../model/operation.js";
-import { type FilePath, isBelow } from "../model/path.js";
+import { type FilePath, isBelow } from "../model/paths/path.js";
 import { isCaptured } from "../model/snapshot.js";
 import { FIRST_MS, type Point } from "../read/query/timeline.js";
 import type { HeadEntry } from "../storage/journal/packed.js";

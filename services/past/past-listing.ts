@@ -1,5 +1,5 @@
-import { allOf } from "../model/each.js";
-import type { FilePath } from "../model/path.js";
+import { allOf } from "../model/async/each.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { Point } from "../read/query/timeline.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
 import { isObstacle, type Node, type WalkObstacle } from "./directory-merge.js";

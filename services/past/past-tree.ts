@@ -1,11 +1,11 @@
 import { WINDOW } from "../history/store/window.js";
-import { BATCH, mapBatches, rebatched } from "../model/batches.js";
+import { BATCH, mapBatches, rebatched } from "../model/async/batches.js";
+import { allOf } from "../model/async/each.js";
+import { yieldIfDue } from "../model/async/event-loop.js";
 import type { Lacking } from "../model/captured-state.js";
-import { allOf } from "../model/each.js";
-import { yieldIfDue } from "../model/event-loop.js";
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import { hasContent } from "../model/link.js";
-import { type FilePath, needsExactTrees } from "../model/path.js";
+import { type FilePath, needsExactTrees } from "../model/paths/path.js";
 import { changeOf } from "../model/record.js";
 import { isCaptured } from "../model/snapshot.js";
 import { RevisionLostError } from "../read/query/lost.js";

@@ -1,9 +1,9 @@
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
 import type { Permit } from "../access/shares.js";
-import { yieldIfDue } from "../model/event-loop.js";
-import { baseNameOf, type FilePath } from "../model/path.js";
-import { bytesOfSpelling, hasEscapes } from "../model/spelling.js";
+import { yieldIfDue } from "../model/async/event-loop.js";
+import { baseNameOf, type FilePath } from "../model/paths/path.js";
+import { bytesOfSpelling, hasEscapes } from "../model/paths/spelling.js";
 import { Diffs, SIDE_BYTES_MAX } from "../read/diff/diffs.js";
 import type { PastDependencies } from "./dependencies.js";
 import { literalHunk } from "./git-binary.js";

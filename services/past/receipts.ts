@@ -5,7 +5,7 @@ import { entriesInBlock } from "../history/packs/table.js";
 import type { Archive } from "../history/store/archive.js";
 import { fromReceipt } from "../history/store/receipt.js";
 import { Cache } from "../memory/cache.js";
-import { byText, yieldIfDue } from "../model/event-loop.js";
+import { byText, yieldIfDue } from "../model/async/event-loop.js";
 import { type OperationId, partsOf } from "../model/operation.js";
 import type { OperationRecord } from "../model/record.js";
 import { decodeOperation } from "../storage/journal/record.js";

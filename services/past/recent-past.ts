@@ -1,6 +1,6 @@
-import { allOf } from "../model/each.js";
+import { allOf } from "../model/async/each.js";
 import type { RevisionInfo } from "../model/file-info.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import { type Revisions, revisionsOf } from "../read/query/revisions.js";
 import { isFound, isPossible, type Point, type Then } from "../read/query/timeline.js";
 import type { Head } from "../storage/protocol/heads.js";

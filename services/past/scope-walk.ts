@@ -1,5 +1,5 @@
 import { PathNotFoundError, PathNotPlainError } from "../errors/index.js";
-import { byBytes, type FilePath, isReserved } from "../model/path.js";
+import { byBytes, type FilePath, isReserved } from "../model/paths/path.js";
 import { isWhole } from "../model/snapshot.js";
 import { isLeftOut } from "../read/query/listing.js";
 import { globsOf } from "../read/query/snapshot-scope.js";

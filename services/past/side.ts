@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { RevisionCorruptError } from "../errors/index.js";
 import type { Content } from "../model/content.js";
 import { linkContent } from "../model/link.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import { ContentCorruptError, type Store } from "../storage/objects/store.js";
 import type { PastDependencies } from "./dependencies.js";
 import { OvertakenReadError } from "./errors.js";

@@ -1,8 +1,8 @@
+import { shownAttributesOf, shownRightsOf } from "../model/attributes/file-metadata.js";
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
-import { shownAttributesOf, shownRightsOf } from "../model/file-metadata.js";
 import { storedHardLinkId } from "../model/hard-link.js";
 import { typeOfContent } from "../model/link.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import { etagOf, externalEtagOf } from "../storage/protocol/heads.js";
 import { isDenied } from "../volume/denied.js";
 import type { SourceRevision } from "./held.js";

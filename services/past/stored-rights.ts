@@ -1,4 +1,4 @@
-import type { DirectoryRights } from "../model/acl.js";
+import type { DirectoryRights } from "../model/attributes/acl.js";
 
 /** `DirectoryRights` in a form that can be stored as JSON: the ACLs and the extended attributes are in base64. */
 export type StoredRights = Pick<DirectoryRights, "owner" | "setgid" | "sticky"> &

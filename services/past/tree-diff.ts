@@ -1,8 +1,8 @@
 import { BackupError, PathNotFoundError } from "../errors/index.js";
-import { mapBatches, rebatched } from "../model/batches.js";
+import { mapBatches, rebatched } from "../model/async/batches.js";
+import { sameDirectoryRights, sameMetadata } from "../model/attributes/file-metadata.js";
 import { sameBytes } from "../model/content.js";
-import { sameDirectoryRights, sameMetadata } from "../model/file-metadata.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { Point } from "../read/query/timeline.js";
 import { isDenied } from "../volume/denied.js";
 import type { PastDependencies, Reader } from "./dependencies.js";

@@ -1,9 +1,9 @@
 import { BackupError } from "../errors/index.js";
 import { entriesOf, type RevisionKind } from "../index/redis/entries.js";
-import { allOf } from "../model/each.js";
+import { allOf } from "../model/async/each.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import type { OperationId } from "../model/operation.js";
-import { byBytes, type FilePath, isWithin } from "../model/path.js";
+import { byBytes, type FilePath, isWithin } from "../model/paths/path.js";
 import { bare, changeOf, type OperationRecord, type PathChange, withoutBytes } from "../model/record.js";
 import { RevisionLostError } from "../read/query/lost.js";
 import { revisionsOf } from "../read/query/revisions.js";

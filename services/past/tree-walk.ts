@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { PathNotFoundError, PathNotPlainError } from "../errors/index.js";
-import { type FilePath, isReserved, problemOfPath } from "../model/path.js";
+import { type FilePath, isReserved, problemOfPath } from "../model/paths/path.js";
 import { isWhole } from "../model/snapshot.js";
 import { isLeftOut, type LeftOut } from "../read/query/listing.js";
 import { globsOf } from "../read/query/snapshot-scope.js";

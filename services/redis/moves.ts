@@ -1,5 +1,5 @@
 import { IndexUnavailableError, LockUnavailableError, redisFailureIn } from "../errors/index.js";
-import { retry } from "../model/waiting.js";
+import { retry } from "../model/async/waiting.js";
 
 /** The pause before a refused call is retried. The cluster client of ioredis uses the same pause after TRYAGAIN. */
 const AGAIN_MS = 100;

@@ -8,8 +8,8 @@ import {
   redisServer,
   type SafeOperationError,
 } from "../errors/index.js";
+import { until } from "../model/async/waiting.js";
 import type { DependencyReport } from "../model/dependency-report.js";
-import { until } from "../model/waiting.js";
 import { type Connect, failingFast } from "./connecting.js";
 import { examine, isEvicting, RedisSettingError, settingsOf } from "./examination.js";
 

@@ -14,7 +14,7 @@ import { LockRecords } from "../locks/client-locks/records.js";
 import { Leases } from "../locks/leases/leases.js";
 import { assertNotLost } from "../mirror/lost-volume.js";
 import { openMirrorStore } from "../mirror/stores/open-store.js";
-import { within } from "../model/waiting.js";
+import { within } from "../model/async/waiting.js";
 import { Ledger } from "../monitoring/incidents/ledger.js";
 import { watchLeases } from "../monitoring/telemetry/locks.js";
 import { observer, unobserved } from "../monitoring/telemetry/observer.js";

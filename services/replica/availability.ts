@@ -1,7 +1,7 @@
 import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
 import { CutOffError, meaningOf, redisFailureIn, VolumeUnavailableError } from "../errors/index.js";
-import { pause, until, within } from "../model/waiting.js";
+import { pause, until, within } from "../model/async/waiting.js";
 import { codeOf, ignoreRefusal } from "../volume/volume.js";
 import type { Components } from "./assembly.js";
 import type { ReplicaState } from "./state.js";

@@ -16,7 +16,7 @@ import { LockRecords } from "../locks/client-locks/records.js";
 import type { Leases } from "../locks/leases/leases.js";
 import type { IncarnationId, OperationId } from "../model/operation.js";
 import { DIRECTORY_MODE, type Intent, isCreateOnly, type Operation, stagesLink } from "../model/operation-request.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import { ManagedPaths } from "../past/managed-paths.js";
 import { Files } from "../read/query/files.js";
 import { FileLineage } from "../read/query/lineage.js";

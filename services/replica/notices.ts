@@ -2,7 +2,7 @@ import { redisFailureIn, SafeOperationError } from "../errors/index.js";
 import { ManifestLostError } from "../history/manifest/witness.js";
 import type { RebuiltIndex } from "../index/feed/rebuild.js";
 import type { Broken } from "../locks/client-locks/broken.js";
-import { Emitter } from "../model/emitter.js";
+import { Emitter } from "../model/async/emitter.js";
 import type { Operation } from "../model/operation-request.js";
 import type { Receipt, StageName } from "../model/receipt.js";
 import { andMore } from "../monitoring/incidents/incident.js";

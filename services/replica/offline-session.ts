@@ -1,5 +1,5 @@
 import type { Config } from "../config/config.js";
-import { pause } from "../model/waiting.js";
+import { pause } from "../model/async/waiting.js";
 import { Incarnation } from "../storage/protocol/incarnation.js";
 import { Closing } from "../storage/recovery/closing.js";
 import { refusalIn } from "../storage/recovery/unfinished.js";

@@ -10,7 +10,7 @@ import {
   type SafeOperationError,
   VolumeUnavailableError,
 } from "../errors/index.js";
-import { retry, until, within } from "../model/waiting.js";
+import { retry, until, within } from "../model/async/waiting.js";
 import { OldReplicaError, OldReplicas } from "../old-formats/old-replicas.js";
 import { isFromFormat1 } from "../old-formats/upgrade-to-2.js";
 import type { PeriodicName } from "../scheduler/table.js";

@@ -1,7 +1,7 @@
 /** Checks and lookups for a restore request, before it becomes a job. */
 import { ArgumentInvalidError, IndexUnavailableError, NoHistoryError } from "../errors/index.js";
 import { isOperationId } from "../model/operation.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { OperationRecord } from "../model/record.js";
 import { withCaptures } from "../past/lacking.js";
 import { ignoreUnknown } from "../past/past-tree.js";

@@ -1,5 +1,5 @@
 import type { Intent } from "../model/operation-request.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { RestoreRequest } from "./request.js";
 
 export interface ArchiveEntry {

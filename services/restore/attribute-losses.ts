@@ -1,6 +1,6 @@
-import { hasExtendedAttributes, lacksAttributes } from "../model/file-metadata.js";
+import { hasExtendedAttributes, lacksAttributes } from "../model/attributes/file-metadata.js";
+import { NO_XATTRS, sameSystemXattrs } from "../model/attributes/xattrs.js";
 import type { Receipt } from "../model/receipt.js";
-import { NO_XATTRS, sameSystemXattrs } from "../model/xattrs.js";
 import { rightsOf } from "../past/stored-rights.js";
 import type { Volume } from "../volume/volume.js";
 import { type Step, unowned } from "./step.js";

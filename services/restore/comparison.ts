@@ -1,7 +1,5 @@
-import { modeWithoutGroup } from "../model/acl-text.js";
-import { sameBytes } from "../model/content.js";
-import { allOf } from "../model/each.js";
-import type { FileInfo } from "../model/file-info.js";
+import { allOf } from "../model/async/each.js";
+import { modeWithoutGroup } from "../model/attributes/acl-text.js";
 import {
   allowedForOwner,
   completedBy,
@@ -10,10 +8,12 @@ import {
   NO_ATTRIBUTES,
   sameMetadata,
   withoutPrivileges,
-} from "../model/file-metadata.js";
+} from "../model/attributes/file-metadata.js";
+import { withoutGroup } from "../model/attributes/lost-group.js";
+import { sameBytes } from "../model/content.js";
+import type { FileInfo } from "../model/file-info.js";
 import { hasContent, sameTarget } from "../model/link.js";
-import { withoutGroup } from "../model/lost-group.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { FoundDirectories } from "../past/found-directories.js";
 import type { SourceRevision } from "../past/held.js";
 import { digestOf } from "../storage/objects/store.js";

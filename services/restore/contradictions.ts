@@ -2,9 +2,10 @@
  * A restore determines the past state of each path separately, so the states of a parent and its children may
  * contradict each other. The two filters here resolve that. Both need their input in pre-order.
  */
+
+import type { Items } from "../model/async/sequences.js";
 import { hasContent } from "../model/link.js";
-import { isWithin } from "../model/path.js";
-import type { Items } from "../model/sequences.js";
+import { isWithin } from "../model/paths/path.js";
 import type { SourceRevision } from "../past/held.js";
 import type { Spill, SpillList } from "../volume/spill/spill.js";
 import type { Step } from "./step.js";

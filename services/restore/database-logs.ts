@@ -2,10 +2,11 @@
  * SQLite applies a WAL or rollback journal to whichever database file lies beside it. So a log that is not restored
  * with its database can revert or corrupt it. This file produces the warnings for that.
  */
+
+import { allOf } from "../model/async/each.js";
 import { sameBytes } from "../model/content.js";
-import { allOf } from "../model/each.js";
 import type { FileInfo } from "../model/file-info.js";
-import { type FilePath, problemOfPath } from "../model/path.js";
+import { type FilePath, problemOfPath } from "../model/paths/path.js";
 import type { SourceRevision } from "../past/held.js";
 import type { PastTree } from "../past/past-tree.js";
 import type { Files } from "../read/query/files.js";

@@ -5,7 +5,7 @@ import type { JobAction } from "../jobs/job-rights.js";
 import type { TreeLease } from "../locks/leases/tree-lease.js";
 import type { CapturedTree } from "../model/captured-state.js";
 import type { RequestName } from "../model/owned-id.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { OperationRecord } from "../model/record.js";
 import type { Snapshot } from "../model/snapshot.js";
 import type { PastParts } from "../past/dependencies.js";

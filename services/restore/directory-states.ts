@@ -1,9 +1,9 @@
 import { hash } from "node:crypto";
-import { BATCH, inBatches } from "../model/batches.js";
-import { batchesOf, eachOf } from "../model/each.js";
-import { byText, sortedInSlices } from "../model/event-loop.js";
-import { type FilePath, parentOf } from "../model/path.js";
-import type { Items } from "../model/sequences.js";
+import { BATCH, inBatches } from "../model/async/batches.js";
+import { batchesOf, eachOf } from "../model/async/each.js";
+import { byText, sortedInSlices } from "../model/async/event-loop.js";
+import type { Items } from "../model/async/sequences.js";
+import { type FilePath, parentOf } from "../model/paths/path.js";
 import type { FoundDirectories } from "../past/found-directories.js";
 import type { Spill, SpillSet } from "../volume/spill/spill.js";
 import { ignoreNotPlain, succeeded, unless } from "../volume/volume.js";

@@ -1,6 +1,6 @@
-import { inBatches } from "../model/batches.js";
-import { ancestorsOf, type FilePath, isWithin } from "../model/path.js";
-import { flattened, type Items } from "../model/sequences.js";
+import { inBatches } from "../model/async/batches.js";
+import { flattened, type Items } from "../model/async/sequences.js";
+import { ancestorsOf, type FilePath, isWithin } from "../model/paths/path.js";
 import type { FoundDirectories } from "../past/found-directories.js";
 import type { Spill, SpillMap } from "../volume/spill/spill.js";
 import type { RestoreDependencies } from "./dependencies.js";

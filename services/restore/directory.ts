@@ -1,7 +1,7 @@
-import { modeWithoutGroup } from "../model/acl-text.js";
+import { modeWithoutGroup } from "../model/attributes/acl-text.js";
+import { hasDirectoryRights } from "../model/attributes/file-metadata.js";
+import { withoutGroup } from "../model/attributes/lost-group.js";
 import type { FileInfo } from "../model/file-info.js";
-import { hasDirectoryRights } from "../model/file-metadata.js";
-import { withoutGroup } from "../model/lost-group.js";
 import { rightsOf } from "../past/stored-rights.js";
 import { isGroupLost } from "../volume/capabilities.js";
 import { volumeUser } from "../volume/user.js";

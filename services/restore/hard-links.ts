@@ -1,7 +1,7 @@
-import { byText, yieldIfDue } from "../model/event-loop.js";
+import { byText, yieldIfDue } from "../model/async/event-loop.js";
+import { type Items, mapped } from "../model/async/sequences.js";
 import { inodeOfHardLink, storedHardLinkId } from "../model/hard-link.js";
-import type { FilePath } from "../model/path.js";
-import { type Items, mapped } from "../model/sequences.js";
+import type { FilePath } from "../model/paths/path.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 import type { Spill, SpillList, SpillMap } from "../volume/spill/spill.js";
 import type { RestoreDependencies } from "./dependencies.js";

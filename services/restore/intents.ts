@@ -3,7 +3,7 @@ import { linkRightsOf } from "../jobs/job-rights.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import type { OperationId } from "../model/operation.js";
 import type { Intent, LinkRights } from "../model/operation-request.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import { liveFile } from "../past/live-file.js";
 import { rightsOf } from "../past/stored-rights.js";
 import { revisionsOf } from "../read/query/revisions.js";

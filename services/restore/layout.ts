@@ -1,9 +1,9 @@
 import { AlreadyExistsError, PathNotPlainError } from "../errors/index.js";
-import { BATCH } from "../model/batches.js";
-import { batchesOf, eachOf } from "../model/each.js";
-import { forEachInSlices, yieldIfDue } from "../model/event-loop.js";
-import { ancestorsOf, type FilePath, parentOf } from "../model/path.js";
-import type { Items } from "../model/sequences.js";
+import { BATCH } from "../model/async/batches.js";
+import { batchesOf, eachOf } from "../model/async/each.js";
+import { forEachInSlices, yieldIfDue } from "../model/async/event-loop.js";
+import type { Items } from "../model/async/sequences.js";
+import { ancestorsOf, type FilePath, parentOf } from "../model/paths/path.js";
 import { FoundDirectories } from "../past/found-directories.js";
 import { isLeftOut } from "../read/query/listing.js";
 import type { Spill, SpillList, SpillMap } from "../volume/spill/spill.js";

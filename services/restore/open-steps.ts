@@ -1,4 +1,4 @@
-import type { Items } from "../model/sequences.js";
+import type { Items } from "../model/async/sequences.js";
 import type { Step } from "./step.js";
 import { BULK, type IndexedStep } from "./transactions.js";
 import { waveOf } from "./waves.js";

@@ -1,5 +1,5 @@
-import type { FilePath } from "../model/path.js";
-import { type Items, mapped } from "../model/sequences.js";
+import { type Items, mapped } from "../model/async/sequences.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { SourceRevision } from "../past/held.js";
 import type { PastTree } from "../past/past-tree.js";
 import type { Spill, SpillSet } from "../volume/spill/spill.js";

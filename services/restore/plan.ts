@@ -1,7 +1,7 @@
-import { BATCH, mapBatches } from "../model/batches.js";
-import { batchesOf } from "../model/each.js";
-import type { FilePath } from "../model/path.js";
-import { chained, flattened, type Items, mapped, repeatable } from "../model/sequences.js";
+import { BATCH, mapBatches } from "../model/async/batches.js";
+import { batchesOf } from "../model/async/each.js";
+import { chained, flattened, type Items, mapped, repeatable } from "../model/async/sequences.js";
+import type { FilePath } from "../model/paths/path.js";
 import { FoundDirectories } from "../past/found-directories.js";
 import { noteOn } from "../past/lacking.js";
 import { PastTree } from "../past/past-tree.js";

@@ -4,9 +4,9 @@
  */
 
 import { AlreadyExistsError } from "../errors/index.js";
-import type { DirectoryRights } from "../model/acl.js";
+import type { DirectoryRights } from "../model/attributes/acl.js";
 import type { Intent } from "../model/operation-request.js";
-import { ancestorsOf, type FilePath } from "../model/path.js";
+import { ancestorsOf, type FilePath } from "../model/paths/path.js";
 import { changeOf } from "../model/record.js";
 import type { Files } from "../read/query/files.js";
 import type { Revisions } from "../read/query/revisions.js";

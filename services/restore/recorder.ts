@@ -1,5 +1,5 @@
 import { Recorder } from "../jobs/recorder.js";
-import { SingleFlight } from "../model/serial.js";
+import { SingleFlight } from "../model/async/serial.js";
 import { FAILURES_MAX, type RestoreLogEntry, type RestoreProgress, type RestoreStatus } from "./job.js";
 import type { RestoreRequest } from "./request.js";
 import { type Drop, itemOf, type RestoreItem, type Step } from "./step.js";

@@ -4,11 +4,11 @@
  * the job's lease does not cover them.
  */
 import { hash } from "node:crypto";
+import { chained, type Items, mapped } from "../model/async/sequences.js";
 import type { Intent } from "../model/operation-request.js";
-import type { FilePath } from "../model/path.js";
-import { releaseNote, releaseTarget } from "../model/release.js";
-import { chained, type Items, mapped } from "../model/sequences.js";
-import { bytesOfSpelling } from "../model/spelling.js";
+import type { FilePath } from "../model/paths/path.js";
+import { releaseNote, releaseTarget } from "../model/paths/release.js";
+import { bytesOfSpelling } from "../model/paths/spelling.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreRequest } from "./request.js";
 import { blank, left, type Step, stateOf } from "./step.js";

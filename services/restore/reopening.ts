@@ -1,8 +1,8 @@
 import { hash } from "node:crypto";
-import { BATCH } from "../model/batches.js";
-import { batchesOf, eachOf } from "../model/each.js";
-import type { FilePath } from "../model/path.js";
-import { chained, type Items, mapped } from "../model/sequences.js";
+import { BATCH } from "../model/async/batches.js";
+import { batchesOf, eachOf } from "../model/async/each.js";
+import { chained, type Items, mapped } from "../model/async/sequences.js";
+import type { FilePath } from "../model/paths/path.js";
 import { hasCapability } from "../volume/capabilities.js";
 import type { Spill, SpillMap } from "../volume/spill/spill.js";
 import { volumeUser } from "../volume/user.js";

@@ -1,5 +1,5 @@
 import type { LeaseId } from "../model/operation.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { Snapshot } from "../model/snapshot.js";
 
 export type Overwrite = "always" | "never" | "if-changed" | "if-newer";

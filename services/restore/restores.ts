@@ -1,7 +1,7 @@
 import { Shares } from "../access/shares.js";
 import { ArgumentInvalidError } from "../errors/index.js";
 import { Jobs } from "../jobs/jobs.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { OperationRecord } from "../model/record.js";
 import type { ManagedPaths } from "../past/managed-paths.js";
 import { checkPath, findRecord, isKnown } from "./admission.js";

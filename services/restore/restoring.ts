@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { SafeOperationError } from "../errors/index.js";
 import { isLockOver, mayPassAfterMs } from "../jobs/obstacles.js";
-import { BATCH } from "../model/batches.js";
-import { batchesOf, eachOf } from "../model/each.js";
-import { filterInSlices } from "../model/event-loop.js";
+import { BATCH } from "../model/async/batches.js";
+import { batchesOf, eachOf } from "../model/async/each.js";
+import { filterInSlices } from "../model/async/event-loop.js";
 import { PART_CHANGES_MAX, type TreeIntent } from "../model/large-change.js";
 import type { Intent, Lease } from "../model/operation-request.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import { changeOf, type OperationRecord } from "../model/record.js";
 import { etagOf, outsideEtagOf } from "../storage/protocol/heads.js";
 import type { Spill, SpillMap } from "../volume/spill/spill.js";

@@ -1,7 +1,7 @@
-import { mapInSlices } from "../model/event-loop.js";
-import { GITIGNORE } from "../model/exclude.js";
-import { otherReadingsOf, patternsIn } from "../model/foreign-excludes.js";
-import { isBelow } from "../model/path.js";
+import { mapInSlices } from "../model/async/event-loop.js";
+import { isBelow } from "../model/paths/path.js";
+import { GITIGNORE } from "../model/patterns/exclude.js";
+import { otherReadingsOf, patternsIn } from "../model/patterns/foreign-excludes.js";
 import { type PathScope, TreeGlobs } from "../read/query/tree-globs.js";
 import type { Step } from "./step.js";
 

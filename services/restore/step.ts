@@ -1,10 +1,10 @@
 /** The types that make up the plan of a restore, an undo or an import. All of them are stored as JSON. */
 import { errorOf, type StoredError, storedError } from "../jobs/stored-error.js";
+import type { Items } from "../model/async/sequences.js";
 import { UNSTEADY } from "../model/content.js";
 import type { FileInfo } from "../model/file-info.js";
 import type { OperationId } from "../model/operation.js";
-import type { FilePath } from "../model/path.js";
-import type { Items } from "../model/sequences.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { StoredRights } from "../past/stored-rights.js";
 
 /** The planned or actual result for one file or directory. */

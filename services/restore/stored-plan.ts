@@ -1,7 +1,7 @@
 import { ulid } from "ulid";
 import type { JobFiles } from "../jobs/job-files.js";
-import { inSlices } from "../model/event-loop.js";
-import { repeatable } from "../model/sequences.js";
+import { inSlices } from "../model/async/event-loop.js";
+import { repeatable } from "../model/async/sequences.js";
 import { weightOf } from "../volume/spill/weight.js";
 import type { RestoreStatus } from "./job.js";
 import type { DirectoryState, Drop, RestorePlan, Step } from "./step.js";

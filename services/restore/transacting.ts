@@ -1,8 +1,8 @@
 import { SafeOperationError } from "../errors/index.js";
 import { mayPassAfterMs } from "../jobs/obstacles.js";
-import { inSlices } from "../model/event-loop.js";
+import { inSlices } from "../model/async/event-loop.js";
 import type { LargeProgress, TreeIntent } from "../model/large-change.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { Receipt } from "../model/receipt.js";
 import type { OperationRecord } from "../model/record.js";
 import { withLosses } from "./attribute-losses.js";

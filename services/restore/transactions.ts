@@ -1,7 +1,7 @@
-import { byText } from "../model/event-loop.js";
+import { byText } from "../model/async/event-loop.js";
+import { type Items, runsOf } from "../model/async/sequences.js";
 import { NAMED_CHANGES_MAX, PART_CHANGES_MAX, type TreeIntent } from "../model/large-change.js";
 import type { Intent } from "../model/operation-request.js";
-import { type Items, runsOf } from "../model/sequences.js";
 import type { Spill } from "../volume/spill/spill.js";
 import type { Step } from "./step.js";
 

@@ -1,7 +1,7 @@
 import { BackupError, ValidationError } from "../errors/index.js";
+import { yieldIfDue } from "../model/async/event-loop.js";
 import { type CapturedTree, capturedUntil } from "../model/captured-state.js";
-import { yieldIfDue } from "../model/event-loop.js";
-import { type FilePath, isWithin } from "../model/path.js";
+import { type FilePath, isWithin } from "../model/paths/path.js";
 import type { OperationRecord } from "../model/record.js";
 import { ignoreUnknown } from "../past/past-tree.js";
 import { PointCaptures } from "../read/query/point-captures.js";

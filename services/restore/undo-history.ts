@@ -1,6 +1,6 @@
 import { isJobId } from "../jobs/job-store.js";
 import type { RevisionInfo } from "../model/file-info.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import { changeOf } from "../model/record.js";
 import { type Held, heldFrom, NOTHING } from "../past/held.js";
 import { type StoredRights, storedRights } from "../past/stored-rights.js";

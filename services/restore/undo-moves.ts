@@ -1,7 +1,7 @@
-import { byText, yieldIfDue } from "../model/event-loop.js";
+import { byText, yieldIfDue } from "../model/async/event-loop.js";
+import { type Items, mapped } from "../model/async/sequences.js";
 import type { OperationId } from "../model/operation.js";
-import { ancestorsOf, type FilePath } from "../model/path.js";
-import { type Items, mapped } from "../model/sequences.js";
+import { ancestorsOf, type FilePath } from "../model/paths/path.js";
 import type { Spill, SpillList, SpillMap, SpillSet } from "../volume/spill/spill.js";
 import { left, type Step } from "./step.js";
 

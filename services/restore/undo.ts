@@ -1,12 +1,12 @@
 import { AccessDeniedError } from "../errors/index.js";
-import { inBatches } from "../model/batches.js";
-import { byText, yieldIfDue } from "../model/event-loop.js";
+import { inBatches } from "../model/async/batches.js";
+import { byText, yieldIfDue } from "../model/async/event-loop.js";
+import { chained, flattened, type Items, mapped } from "../model/async/sequences.js";
 import type { FileInfo } from "../model/file-info.js";
 import { hasContent } from "../model/link.js";
 import type { OperationId } from "../model/operation.js";
-import { type FilePath, isWithin } from "../model/path.js";
+import { type FilePath, isWithin } from "../model/paths/path.js";
 import type { OperationRecord } from "../model/record.js";
-import { chained, flattened, type Items, mapped } from "../model/sequences.js";
 import { FoundDirectories } from "../past/found-directories.js";
 import type { Held } from "../past/held.js";
 import { ignoreUnknown } from "../past/past-tree.js";

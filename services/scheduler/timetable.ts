@@ -1,4 +1,4 @@
-import { pause } from "../model/waiting.js";
+import { pause } from "../model/async/waiting.js";
 import type { Scheduler } from "./scheduler.js";
 import { PERIODIC, type PeriodicName, type PeriodSetting, type StartPhase, type TaskPeriod } from "./table.js";
 

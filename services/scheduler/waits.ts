@@ -2,7 +2,7 @@
  * A task that writes packs holds the replica's "history mutex" (scheduler.ts). These functions release that mutex while
  * the current task waits, so that other tasks can run. Outside a task they just wait.
  */
-import { type RetryLimits, until } from "../model/waiting.js";
+import { type RetryLimits, until } from "../model/async/waiting.js";
 import { WAITS, type WaitName } from "./table.js";
 import { type Awaited, currentTask } from "./task.js";
 

@@ -1,5 +1,5 @@
 import type { ChildProcess } from "node:child_process";
-import { waitFor } from "../model/waiting.js";
+import { waitFor } from "../model/async/waiting.js";
 
 /** Resolves with the exit code or signal once a process has ended, or with the reason why it could not start. */
 export function ended(child: ChildProcess): Promise<string> {

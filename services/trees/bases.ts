@@ -6,11 +6,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ChangedMeanwhileError } from "../errors/index.js";
 import type { PackedBody } from "../history/packs/pack.js";
+import { eachOf } from "../model/async/each.js";
+import { metadataOf, NO_ATTRIBUTES, sameMetadata } from "../model/attributes/file-metadata.js";
 import { type Content, sameBytes } from "../model/content.js";
-import { eachOf } from "../model/each.js";
-import { metadataOf, NO_ATTRIBUTES, sameMetadata } from "../model/file-metadata.js";
 import { hasContent, typeOfContent } from "../model/link.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import { digestOf } from "../storage/objects/store.js";
 import { type Head, ignoreDamage, outsideEtagOf } from "../storage/protocol/heads.js";

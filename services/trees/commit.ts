@@ -15,7 +15,7 @@ import type { RevisionId } from "../model/delta.js";
 import type { TreeIntent } from "../model/large-change.js";
 import { movesIn } from "../model/move.js";
 import type { OperationId } from "../model/operation.js";
-import { type FilePath, isWithin } from "../model/path.js";
+import { type FilePath, isWithin } from "../model/paths/path.js";
 import { succeeded } from "../volume/volume.js";
 import type { TreeDependencies } from "./dependencies.js";
 

@@ -1,8 +1,8 @@
 import { VolumeUnavailableError } from "../errors/index.js";
 import { hotAmong } from "../history/coordination/reservation.js";
-import { batchesOf, eachOf } from "../model/each.js";
-import { type FilePath, pathHash } from "../model/path.js";
-import { abandoning } from "../model/waiting.js";
+import { batchesOf, eachOf } from "../model/async/each.js";
+import { abandoning } from "../model/async/waiting.js";
+import { type FilePath, pathHash } from "../model/paths/path.js";
 import { isFinished } from "../storage/protocol/baton.js";
 import type { TreeDependencies } from "./dependencies.js";
 import type { TreeIntents } from "./intents.js";

@@ -1,6 +1,6 @@
-import { forEachInSlices } from "../model/event-loop.js";
+import { forEachInSlices } from "../model/async/event-loop.js";
 import type { LargeChange } from "../model/large-change.js";
-import { type FilePath, treesAbove } from "../model/path.js";
+import { type FilePath, treesAbove } from "../model/paths/path.js";
 
 /**
  * The maximum number of subtrees that a large transaction locks. The list must stay short, because it is sent to every

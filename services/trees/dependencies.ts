@@ -4,7 +4,7 @@ import type { History } from "../history/history.js";
 import type { Index } from "../index/redis/index.js";
 import type { ClientLocks } from "../locks/client-locks/client-locks.js";
 import type { Leases } from "../locks/leases/leases.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { Revisions } from "../read/query/revisions.js";
 import type { Clock } from "../storage/protocol/clock.js";
 import type { Fence } from "../storage/protocol/fence.js";

@@ -3,11 +3,11 @@
  * staged under a temporary name, and its revision is written into a pack of the history.
  */
 import { type MoveTarget, type Rename, seenOf } from "../history/claims/work-dir.js";
-import { eachOf } from "../model/each.js";
-import { sortedInSlices } from "../model/event-loop.js";
+import { eachOf } from "../model/async/each.js";
+import { sortedInSlices } from "../model/async/event-loop.js";
 import type { SpecialFile, TreeIntent } from "../model/large-change.js";
 import { hasContent } from "../model/link.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { Identified } from "../storage/protocol/moved-files.js";
 import type { Stat } from "../volume/volume.js";
 import { type Bases, type CurrentFile, isExternal, type TreeBase } from "./bases.js";

@@ -3,12 +3,12 @@
  * path. Special files (sockets, pipes and devices) have no history, and are listed separately.
  */
 import { AlreadyExistsError, ArgumentInvalidError, PathInvalidError, PathNotFoundError } from "../errors/index.js";
-import { eachOf } from "../model/each.js";
-import { forEachInSlices } from "../model/event-loop.js";
+import { eachOf } from "../model/async/each.js";
+import { forEachInSlices } from "../model/async/event-loop.js";
 import type { LargeChange, Load, SpecialFile, SubtreeIntent, TreeIntent } from "../model/large-change.js";
 import { depthIn } from "../model/move.js";
 import { type Intent, isConditional, type Precondition } from "../model/operation-request.js";
-import { type FilePath, problemOfPath } from "../model/path.js";
+import { type FilePath, problemOfPath } from "../model/paths/path.js";
 import type { Warnings } from "../model/warnings.js";
 import { entriesIn, peekAnew, type TreeEntry, type WalkedEntry } from "../read/query/tree.js";
 import type { Volume } from "../volume/volume.js";

@@ -1,8 +1,8 @@
 import { ArgumentInvalidError } from "../errors/index.js";
-import { byText, forEachInSlices, sortedInSlices } from "../model/event-loop.js";
+import { byText, forEachInSlices, sortedInSlices } from "../model/async/event-loop.js";
 import type { SpecialFile, TreeIntent } from "../model/large-change.js";
 import type { Check } from "../model/operation-request.js";
-import { ancestorsOf, type FilePath, parentOf } from "../model/path.js";
+import { ancestorsOf, type FilePath, parentOf } from "../model/paths/path.js";
 import { firstIndex } from "../model/search.js";
 
 /** Whether the path holds something after this change. */

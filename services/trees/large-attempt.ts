@@ -7,7 +7,7 @@ import { DrainingError, LockFencedError, OutcomeUnknownError } from "../errors/i
 import { DIRECTORIES, PlanWriter, TREES, workDirOf } from "../history/claims/work-dir.js";
 import { claimOf } from "../history/manifest/tree-claim.js";
 import { Throttle } from "../history/packs/throttle.js";
-import { eachOf } from "../model/each.js";
+import { eachOf } from "../model/async/each.js";
 import type { LargeChange, LargeProgress } from "../model/large-change.js";
 import type { Lease, Operation } from "../model/operation-request.js";
 import type { Receipt } from "../model/receipt.js";

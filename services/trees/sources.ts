@@ -4,13 +4,13 @@
  */
 import { RevisionCorruptError } from "../errors/index.js";
 import type { PackedBody } from "../history/packs/pack.js";
+import { eachOf } from "../model/async/each.js";
+import { metadataOf } from "../model/attributes/file-metadata.js";
 import type { Content } from "../model/content.js";
 import type { RevisionId } from "../model/delta.js";
-import { eachOf } from "../model/each.js";
-import { metadataOf } from "../model/file-metadata.js";
 import type { LargeChange, SentRange } from "../model/large-change.js";
 import type { Copied, Source } from "../model/operation-request.js";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import { freeBuffer, spend } from "../model/spent-buffers.js";
 import { ContentCorruptError, ownerOf } from "../storage/objects/store.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";

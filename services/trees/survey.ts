@@ -8,13 +8,13 @@ import {
   PathNotFoundError,
   PathNotPlainError,
 } from "../errors/index.js";
-import type { DirectoryRights } from "../model/acl.js";
-import { eachOf } from "../model/each.js";
-import { hasDirectoryRights } from "../model/file-metadata.js";
+import { eachOf } from "../model/async/each.js";
+import type { DirectoryRights } from "../model/attributes/acl.js";
+import { hasDirectoryRights } from "../model/attributes/file-metadata.js";
 import type { SpecialFile, TreeIntent } from "../model/large-change.js";
 import { hasContent } from "../model/link.js";
 import type { Check, Intent } from "../model/operation-request.js";
-import { type FilePath, parentOf } from "../model/path.js";
+import { type FilePath, parentOf } from "../model/paths/path.js";
 import { peekAnew } from "../read/query/tree.js";
 import type { RestoredEntry, Stat, Volume } from "../volume/volume.js";
 import { checkCondition, checkPreconditions, foundOf } from "../write/pipeline/preconditions.js";

@@ -4,11 +4,16 @@
  */
 import { AlreadyExistsError } from "../errors/index.js";
 import type { ObservedEntry, PlanWriter } from "../history/claims/work-dir.js";
-import { type DirectoryRights, hasEntries, NO_ACL, withMode } from "../model/acl.js";
-import { hasDirectoryRights, lacksAttributes, recordsAllOf, sameDirectoryRights } from "../model/file-metadata.js";
+import { type DirectoryRights, hasEntries, NO_ACL, withMode } from "../model/attributes/acl.js";
+import {
+  hasDirectoryRights,
+  lacksAttributes,
+  recordsAllOf,
+  sameDirectoryRights,
+} from "../model/attributes/file-metadata.js";
+import { NO_XATTRS } from "../model/attributes/xattrs.js";
 import { TREE_PATHS_MAX, type TreeIntent } from "../model/large-change.js";
-import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
-import { NO_XATTRS } from "../model/xattrs.js";
+import { baseNameOf, type FilePath, parentOf } from "../model/paths/path.js";
 import { peekAnew } from "../read/query/tree.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import { volumeUser } from "../volume/user.js";

@@ -1,5 +1,5 @@
-import type { DirectoryRights } from "../model/acl.js";
-import type { FilePath } from "../model/path.js";
+import type { DirectoryRights } from "../model/attributes/acl.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { StatInDirectory } from "./stat.js";
 import type { Direction, FileOwner, Inspected, Stat, StatAndBytes, Surveyed } from "./volume.js";
 

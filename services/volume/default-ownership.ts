@@ -1,4 +1,4 @@
-import { SELINUX, selinuxTypeOf } from "../model/xattrs.js";
+import { SELINUX, selinuxTypeOf } from "../model/attributes/xattrs.js";
 import { volumeUser } from "./user.js";
 import type { FileOwner } from "./volume.js";
 import { tryXattrsOfSync } from "./xattrs.js";

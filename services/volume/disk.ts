@@ -1,5 +1,5 @@
-import type { DirectoryRights } from "../model/acl.js";
-import type { FilePath } from "../model/path.js";
+import type { DirectoryRights } from "../model/attributes/acl.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { VolumeKind } from "./kind.js";
 import type { Attributes, Direction, Handle, Inspected, Name, Stat } from "./volume.js";
 

@@ -1,4 +1,4 @@
-import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
+import { baseNameOf, type FilePath, parentOf } from "../model/paths/path.js";
 import { hasCapability } from "./capabilities.js";
 import { canOverrideMode } from "./mode-overrides.js";
 import { assertWritable, type ExtendedStat, extendedStatOf, isWritableSync, statusSync } from "./native.js";

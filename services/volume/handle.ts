@@ -1,7 +1,7 @@
 import { constants } from "node:fs";
-import { allOf } from "../model/each.js";
-import { allowedForOwner, hasExtendedAttributes } from "../model/file-metadata.js";
-import { withoutGroup } from "../model/lost-group.js";
+import { allOf } from "../model/async/each.js";
+import { allowedForOwner, hasExtendedAttributes } from "../model/attributes/file-metadata.js";
+import { withoutGroup } from "../model/attributes/lost-group.js";
 import type { FileCalls } from "./calls.js";
 import { pastLease } from "./kernel-lease.js";
 import { OPEN_PLAIN } from "./native.js";

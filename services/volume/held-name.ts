@@ -1,4 +1,4 @@
-import { baseNameOf, type FilePath } from "../model/path.js";
+import { baseNameOf, type FilePath } from "../model/paths/path.js";
 import type { FileCalls } from "./calls.js";
 import { release } from "./handle.js";
 import { redirectSync } from "./native.js";

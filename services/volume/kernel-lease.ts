@@ -5,7 +5,7 @@
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import { type RetryLimits, retry } from "../model/waiting.js";
+import { type RetryLimits, retry } from "../model/async/waiting.js";
 import { codeOf } from "./volume.js";
 
 /**

@@ -8,7 +8,7 @@ import { hash } from "node:crypto";
 import fs from "node:fs";
 import { createRequire } from "node:module";
 import { parentPort, type TransferListItem } from "node:worker_threads";
-import { type FilePath, parentOf } from "../model/path.js";
+import { type FilePath, parentOf } from "../model/paths/path.js";
 import type { ExaminedEntry, FileCalls } from "./calls.js";
 import { isChangeableSync } from "./dry-run.js";
 import { hasXattrsSync, isBareSync, openBeneathSync, openFileSync, writeBackSync } from "./native.js";

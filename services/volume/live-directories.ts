@@ -1,6 +1,6 @@
 import { constants } from "node:fs";
-import { type DirectoryRights, hasEntries } from "../model/acl.js";
-import { ancestorsOf, baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../model/path.js";
+import { type DirectoryRights, hasEntries } from "../model/attributes/acl.js";
+import { ancestorsOf, baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../model/paths/path.js";
 import type { Caches } from "./caches.js";
 import type { FileCalls } from "./calls.js";
 import { deniedAt, naming } from "./denied.js";

@@ -1,7 +1,7 @@
 import { type Dirent, readdir } from "node:fs";
 import { promisify } from "node:util";
-import { mapInSlices } from "../model/event-loop.js";
-import { spelled } from "../model/spelling.js";
+import { mapInSlices } from "../model/async/event-loop.js";
+import { spelled } from "../model/paths/spelling.js";
 import { onDisk } from "./on-disk.js";
 import { stallDetector } from "./stall-detector.js";
 import { type EntryType, type LiveEntry, unless } from "./volume.js";

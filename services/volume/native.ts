@@ -8,7 +8,7 @@ import fs, { constants } from "node:fs";
 import { constants as osConstants } from "node:os";
 import { promisify } from "node:util";
 import koffi from "koffi";
-import { hasSnapshotsName } from "../model/path.js";
+import { hasSnapshotsName } from "../model/paths/path.js";
 import { hasCapability } from "./capabilities.js";
 import { cString } from "./on-disk.js";
 import { stallDetector } from "./stall-detector.js";

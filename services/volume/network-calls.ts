@@ -1,5 +1,5 @@
 import { basename } from "node:path";
-import { allOf } from "../model/each.js";
+import { allOf } from "../model/async/each.js";
 import type { FileCalls } from "./calls.js";
 import { HeldName } from "./held-name.js";
 import { pastLateOwners } from "./late-owners.js";

@@ -1,10 +1,10 @@
 /**
  * A file name on disk need not be valid UTF-8. The service holds such a name as a string with escapes, called a
- * *spelling* (model/spelling.ts). This file converts between spellings and the raw bytes that the kernel uses.
+ * *spelling* (model/paths/spelling.ts). This file converts between spellings and the raw bytes that the kernel uses.
  */
 import fs from "node:fs";
 import { promisify } from "node:util";
-import { bytesOfSpelling, hasEscapes, spelled } from "../model/spelling.js";
+import { bytesOfSpelling, hasEscapes, spelled } from "../model/paths/spelling.js";
 
 const readDirectory = promisify(fs.readdir);
 

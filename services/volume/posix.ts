@@ -1,8 +1,8 @@
 import { constants, readFileSync } from "node:fs";
 import * as nodePath from "node:path";
-import type { DirectoryRights } from "../model/acl.js";
-import { type LiveAttributes, NO_ATTRIBUTES } from "../model/file-metadata.js";
-import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
+import type { DirectoryRights } from "../model/attributes/acl.js";
+import { type LiveAttributes, NO_ATTRIBUTES } from "../model/attributes/file-metadata.js";
+import { baseNameOf, type FilePath, parentOf } from "../model/paths/path.js";
 import { Caches } from "./caches.js";
 import type { FileCalls } from "./calls.js";
 import { cephCalls, isOnCephFs } from "./cephfs.js";

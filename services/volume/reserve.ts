@@ -1,6 +1,6 @@
 import { VolumeFullError } from "../errors/index.js";
-import { Emitter } from "../model/emitter.js";
-import { SingleFlight } from "../model/serial.js";
+import { Emitter } from "../model/async/emitter.js";
+import { SingleFlight } from "../model/async/serial.js";
 import { ReserveCalls } from "./reserve-calls.js";
 import { largeBytesOf, slotsOf, stepBytesOf } from "./reserve-size.js";
 import { afterReserveUse, mayUseReserve, withoutReserve } from "./reserve-use.js";

@@ -1,11 +1,11 @@
 /** Reads and sets a directory's *rights*: its owner, setgid and sticky bits, ACLs (acl(5)) and extended attributes. */
 
 import fs, { constants } from "node:fs";
-import { type DirectoryRights, hasEntries, NO_ACL, withMode } from "../model/acl.js";
-import { allOf } from "../model/each.js";
-import { hasDirectoryRights, sameDirectoryRights, sameOwner } from "../model/file-metadata.js";
-import { withoutGroup } from "../model/lost-group.js";
-import { hasAnyXattr, hasXattr, isLabel, isSystemXattr } from "../model/xattrs.js";
+import { allOf } from "../model/async/each.js";
+import { type DirectoryRights, hasEntries, NO_ACL, withMode } from "../model/attributes/acl.js";
+import { hasDirectoryRights, sameDirectoryRights, sameOwner } from "../model/attributes/file-metadata.js";
+import { withoutGroup } from "../model/attributes/lost-group.js";
+import { hasAnyXattr, hasXattr, isLabel, isSystemXattr } from "../model/attributes/xattrs.js";
 import { keepsSetgid } from "./capabilities.js";
 import { removeXattr, setXattr } from "./native.js";
 import { onDisk } from "./on-disk.js";

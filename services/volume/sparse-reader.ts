@@ -1,7 +1,7 @@
 /** Reads files without reading their holes. */
 import fs from "node:fs";
 import { promisify } from "node:util";
-import { yieldIfDue } from "../model/event-loop.js";
+import { yieldIfDue } from "../model/async/event-loop.js";
 import { PosixHandle } from "./handle.js";
 import { nextData, nextHole } from "./scan/untouched.js";
 import { tracked } from "./stall-detector.js";

@@ -7,7 +7,7 @@
  * none has.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { FilePath } from "../model/path.js";
+import type { FilePath } from "../model/paths/path.js";
 import { codeOf, type Handle, type LiveName, type Name, unless, type Volume } from "./volume.js";
 
 /**

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { type BigIntStats, constants, createReadStream } from "node:fs";
 import * as fs from "node:fs/promises";
-import { eachOf } from "../model/each.js";
+import { eachOf } from "../model/async/each.js";
 import { type Name, succeeded, unless, type Volume } from "./volume.js";
 
 const PARALLEL = 8;

@@ -1,7 +1,7 @@
 /** Stats many files in one round trip to the volume's worker thread. */
 
 import fs from "node:fs";
-import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
+import { baseNameOf, type FilePath, parentOf } from "../model/paths/path.js";
 import { openBeneathSync, STATX_BYTES, statxSync } from "./native.js";
 import { trueMode } from "./overridden-mode.js";
 import { specialBitsOf, typeOfMode } from "./stat.js";

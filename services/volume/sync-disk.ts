@@ -1,6 +1,6 @@
 import fs from "node:fs";
-import type { DirectoryRights } from "../model/acl.js";
-import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
+import type { DirectoryRights } from "../model/attributes/acl.js";
+import { baseNameOf, type FilePath, parentOf } from "../model/paths/path.js";
 import type { Disk, DiskAttributes, DiskFile, DiskLive } from "./disk.js";
 import { isChangeableSync } from "./dry-run.js";
 import { CREATE, openBeneathSync, writeBackSync } from "./native.js";

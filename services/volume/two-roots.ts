@@ -1,5 +1,5 @@
 /** A volume has two *roots* if its history is stored outside the served tree: the tree, and the history root. */
-import { allOf } from "../model/each.js";
+import { allOf } from "../model/async/each.js";
 import { isHistoryName, withinRoot } from "./history-root.js";
 import { threadVolumes } from "./thread.js";
 import type { Name, Roots, Volume } from "./volume.js";

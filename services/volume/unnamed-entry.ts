@@ -1,9 +1,9 @@
 import fs from "node:fs";
 import * as nodePath from "node:path";
 import { promisify } from "node:util";
-import type { LiveAttributes } from "../model/file-metadata.js";
-import type { FilePath } from "../model/path.js";
-import { spelled } from "../model/spelling.js";
+import type { LiveAttributes } from "../model/attributes/file-metadata.js";
+import type { FilePath } from "../model/paths/path.js";
+import { spelled } from "../model/paths/spelling.js";
 import { onDisk } from "./on-disk.js";
 import { ABSENT_CODES } from "./pool.js";
 import { stallDetector } from "./stall-detector.js";

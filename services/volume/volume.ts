@@ -4,9 +4,9 @@
  */
 
 import { errnoName, isRefusal } from "../errors/errno.js";
-import type { DirectoryRights } from "../model/acl.js";
-import type { LiveAttributes, PartialMetadata } from "../model/file-metadata.js";
-import type { FilePath } from "../model/path.js";
+import type { DirectoryRights } from "../model/attributes/acl.js";
+import type { LiveAttributes, PartialMetadata } from "../model/attributes/file-metadata.js";
+import type { FilePath } from "../model/paths/path.js";
 import type { VolumeKind } from "./kind.js";
 
 /** A name that the calls below take. `at` is opaque outside this folder. */
@@ -56,7 +56,7 @@ export type EntryType = "file" | "directory" | "symlink" | "other";
 
 /** What a directory holds at one name. */
 export interface LiveEntry {
-  /** The entry's name. Bytes that are not valid UTF-8 are escaped (model/spelling.ts). */
+  /** The entry's name. Bytes that are not valid UTF-8 are escaped (model/paths/spelling.ts). */
   readonly name: string;
   readonly type: EntryType;
   /** Set for a directory that shows the file system's own snapshots. The service refuses paths through it. */

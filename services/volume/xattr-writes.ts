@@ -4,9 +4,9 @@
  */
 
 import { dirname } from "node:path";
-import { hasEntries } from "../model/acl.js";
-import { hasOnlyModeAndOwner, modeUnder, type PartialMetadata } from "../model/file-metadata.js";
-import { isPrivilege, isSystemXattr, NFS4_ACL, NO_XATTRS } from "../model/xattrs.js";
+import { hasEntries } from "../model/attributes/acl.js";
+import { hasOnlyModeAndOwner, modeUnder, type PartialMetadata } from "../model/attributes/file-metadata.js";
+import { isPrivilege, isSystemXattr, NFS4_ACL, NO_XATTRS } from "../model/attributes/xattrs.js";
 import { setXattr, type XattrHolder } from "./native.js";
 import { statfs } from "./pool.js";
 import { type Attributes, codeOf, USER, XattrRefusedError } from "./volume.js";

@@ -1,8 +1,8 @@
 /** Reads the extended attributes and ACLs of files and directories. */
 
-import { NO_ACL } from "../model/acl.js";
-import { type LiveAttributes, NO_ATTRIBUTES } from "../model/file-metadata.js";
-import { isSystemXattr, isTrivialNfs4Acl, NFS4_ACL } from "../model/xattrs.js";
+import { NO_ACL } from "../model/attributes/acl.js";
+import { type LiveAttributes, NO_ATTRIBUTES } from "../model/attributes/file-metadata.js";
+import { isSystemXattr, isTrivialNfs4Acl, NFS4_ACL } from "../model/attributes/xattrs.js";
 import { listXattrs, listXattrsSync, readXattr, readXattrSync, type XattrHolder } from "./native.js";
 import { codeOf, USER, unless, XATTR_BYTES_MAX } from "./volume.js";
 

@@ -10,7 +10,7 @@ import { moveFile } from "../../services/api/file-ops/move-file.js";
 import type { CallContext } from "../../services/api/grpc/call.js";
 import { ALL_RIGHTS } from "../../services/api/grpc/rights.js";
 import type { Change, Mutations } from "../../services/api/mutations.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import type { Outcomes } from "../../services/read/query/outcomes.js";
 import { Trees } from "../../services/read/query/tree.js";
 import type { LargeTransactions } from "../../services/trees/large-transactions.js";

@@ -6,7 +6,7 @@ import { toGraph } from "../../services/api/locks/get-wait-graph.js";
 import type { Edge, Party } from "../../services/locks/deadlocks/cycles.js";
 import type { WaitGraph } from "../../services/locks/deadlocks/graph.js";
 import type { LeaseId } from "../../services/model/operation.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 
 const partyOf = (id: string): Party => ({
   id,

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { modeWithoutAcl } from "../../services/model/acl-text.js";
+import { modeWithoutAcl } from "../../services/model/attributes/acl-text.js";
 import {
   allowedForOwner,
   completedBy,
   metadataOf,
   NO_ATTRIBUTES,
   sameMetadata,
-} from "../../services/model/file-metadata.js";
-import { isTrivialNfs4Acl } from "../../services/model/xattrs.js";
+} from "../../services/model/attributes/file-metadata.js";
+import { isTrivialNfs4Acl } from "../../services/model/attributes/xattrs.js";
 
 const PLAIN = metadataOf({ mode: 0o644, owner: { uid: 1, gid: 1 } }, NO_ATTRIBUTES);
 const withXattr = (name: string, value: string) => ({ ...PLAIN, systemXattrs: { [name]: Buffer.from(value) } });

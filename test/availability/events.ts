@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { waitFor } from "../../services/model/waiting.js";
+import { waitFor } from "../../services/model/async/waiting.js";
 import { dropPackets } from "./network.js";
 import { hostOf, redisHostOf, type Site, THREE } from "./site.js";
 

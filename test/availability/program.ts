@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import path from "node:path";
-import { pause, until } from "../../services/model/waiting.js";
+import { pause, until } from "../../services/model/async/waiting.js";
 import type { Driver } from "../conformance/driver.js";
 
 /** Six programs then take about half of two cores. With more, their calls queue even while nothing fails. */

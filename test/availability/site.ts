@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { SafefileClient } from "@safefile/client";
-import { until } from "../../services/model/waiting.js";
+import { until } from "../../services/model/async/waiting.js";
 import { releasedVersion } from "../redis/first-version.js";
 import type { Cleanup } from "../support/cleanup.js";
 import { giveToOrdinaryUser, ORDINARY_USER } from "../support/ordinary-user.js";

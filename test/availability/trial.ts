@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { until } from "../../services/model/waiting.js";
+import { until } from "../../services/model/async/waiting.js";
 import type { Driver } from "../conformance/driver.js";
 import type { TrialEvent } from "./events.js";
 import { type Noticed, Program } from "./program.js";

@@ -6,7 +6,7 @@ import { readFileSync, rmSync } from "node:fs";
 import path from "node:path";
 import { after, before, test } from "node:test";
 import { CaptureState, IncidentKind, isReason, type SafefileClient } from "@safefile/client";
-import { allowedForOwner } from "../../services/model/file-metadata.js";
+import { allowedForOwner } from "../../services/model/attributes/file-metadata.js";
 import { collect } from "../clients/fake-server.js";
 import { until } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { Fold, type StatusEntry } from "../../services/capture/fold.js";
-import { byBytes } from "../../services/model/path.js";
+import { byBytes } from "../../services/model/paths/path.js";
 
 /** Names that sort before, between and behind the entries of the directory "a". */
 const NAMES = ["a", "a b", "a.txt", "a0", "ab", "é"];

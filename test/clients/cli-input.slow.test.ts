@@ -4,7 +4,7 @@ import fs from "node:fs";
 import { dirname } from "node:path";
 import { after, test } from "node:test";
 import { CaptureState, sync } from "@safefile/client";
-import { until } from "../../services/model/waiting.js";
+import { until } from "../../services/model/async/waiting.js";
 import { libc } from "../../services/volume/native.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";

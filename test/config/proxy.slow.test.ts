@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { KeyServers } from "../../services/access/key-servers.js";
 import type { NamedFiles } from "../../services/config/named-files.js";
 import { proxyFor } from "../../services/config/proxy.js";
-import { until } from "../../services/model/waiting.js";
+import { until } from "../../services/model/async/waiting.js";
 import { Endpoint } from "../../services/monitoring/webhook/endpoint.js";
 import { Cleanup } from "../support/cleanup.js";
 import { EnvironmentProxy, namedLocally } from "../support/environment-proxy.js";

@@ -11,7 +11,7 @@ import {
 } from "#rpc/error_details_pb.js";
 import { StatusSchema } from "#rpc/status_pb.js";
 import type { OperationId } from "../../services/model/operation.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { encodeFrameHeader, FrameType } from "../../services/storage/journal/frame.js";
 import { encodeOperation } from "../../services/storage/journal/record.js";
 import { bytesOf } from "./match.js";

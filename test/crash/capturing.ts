@@ -3,7 +3,7 @@ import { chown, mkdir, open, readdir, readFile, rename, writeFile } from "node:f
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CaptureState, RevisionKind, type SafefileClient, SafefileError } from "@safefile/client";
-import { eachOf } from "../../services/model/each.js";
+import { eachOf } from "../../services/model/async/each.js";
 import { unless } from "../../services/volume/volume.js";
 import { giveToOrdinaryUser, ORDINARY_USER } from "../support/ordinary-user.js";
 import type { Cluster } from "./cluster.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdir } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, type SafefileClient, SafefileError } from "@safefile/client";
-import { type FilePath, pathHash } from "../../services/model/path.js";
+import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { batonDirectory, batonsIn, isFinished } from "../../services/storage/protocol/baton.js";
 import { contentOf } from "../crash/content.js";
 import { type Call, closesBeside, closesUnseen, describe, endsIncarnation, type Fault } from "./fault.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { policy, prune, read } from "../history/kept.js";
 import { firstVersion } from "../redis/first-version.js";
 import { Cleanup } from "../support/cleanup.js";

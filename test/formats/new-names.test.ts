@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { test } from "node:test";
 import { ulid } from "ulid";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import type { Snapshot } from "../../services/model/snapshot.js";
 import { PastTree } from "../../services/past/past-tree.js";
 import { Selection } from "../../services/restore/selection.js";

@@ -1,4 +1,4 @@
-import { Glob, GlobError } from "../../services/model/glob.js";
+import { Glob, GlobError } from "../../services/model/patterns/glob.js";
 import { type FuzzTarget, mutated } from "./target.js";
 
 const GLOBS = [

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { OverloadedError, SafeOperationError } from "../../services/errors/index.js";
-import { allOf } from "../../services/model/each.js";
-import type { FilePath } from "../../services/model/path.js";
+import { allOf } from "../../services/model/async/each.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import type { Core } from "../support/core.js";
 import { keptOf, policy, prune, textOf, upTo } from "./kept.js";
 

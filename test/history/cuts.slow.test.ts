@@ -9,7 +9,7 @@ import type { HistoryDependencies } from "../../services/history/dependencies.js
 import { entryOf } from "../../services/history/heads/entry.js";
 import { Throttle } from "../../services/history/packs/throttle.js";
 import { type IncarnationId, NO_OPERATION, operationId } from "../../services/model/operation.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import type { OperationRecord } from "../../services/model/record.js";
 import type { Journals } from "../../services/storage/journal/journals.js";
 import type { HeadEntry } from "../../services/storage/journal/packed.js";

@@ -5,7 +5,7 @@ import { Maintenance } from "../../services/history/compaction/maintenance.js";
 import type { HistoryDependencies } from "../../services/history/dependencies.js";
 import { dueMsAfter } from "../../services/history/manifest/due.js";
 import { expiredOf, type Lifetime, nextExpiryMsOf } from "../../services/history/manifest/policy.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { type HeadEntry, NEVER_MS } from "../../services/storage/journal/packed.js";
 import type { Name } from "../../services/volume/volume.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { expiredUnpacked } from "../../services/history/retention/unpacked.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import type { OperationRecord } from "../../services/model/record.js";
 import { World } from "../support/core.js";
 import { policy, upTo } from "./kept.js";

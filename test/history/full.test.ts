@@ -11,7 +11,7 @@ import path from "node:path";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { type Core, refusal, World } from "../support/core.js";
 import { policy, prune, upTo } from "./kept.js";
 import { Quota } from "./quota.js";

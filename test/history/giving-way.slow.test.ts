@@ -5,7 +5,7 @@ import { isRewriteDraft } from "../../services/history/compaction/rewrite-draft.
 import { withDue } from "../../services/history/manifest/due.js";
 import { JUDGED_MIN } from "../../services/history/retention/scan.js";
 import { NewPack } from "../../services/history/writers/new-pack.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { currentTask } from "../../services/scheduler/task.js";
 import { type Core, World } from "../support/core.js";
 import { beside, FAST, numbersOf, purge } from "./forget/fixture.js";

@@ -7,7 +7,7 @@ import { DEFAULT_POLICY, type Policy } from "../../services/history/manifest/pol
 import type { PackedPath } from "../../services/history/packs/pack.js";
 import { changeIn, joinRanges } from "../../services/history/packs/packed-change.js";
 import type { Content } from "../../services/model/content.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import type { Engine } from "../../services/replica/engine.js";
 import { listOf } from "./packs/fixture.js";
 

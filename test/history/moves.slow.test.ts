@@ -8,7 +8,7 @@ import { CARRIED_MAX, carriedPolicies } from "../../services/history/retention/c
 import { expiredWithMove } from "../../services/history/retention/move-links.js";
 import type { ExpiredChange, RevisionRange } from "../../services/history/retention/retention.js";
 import type { Move } from "../../services/model/move.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import type { OperationRecord } from "../../services/model/record.js";
 import { MoveEndFinder } from "../../services/read/query/move-ends.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { test } from "node:test";
 import { CACHES } from "../../services/memory/consumers.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { beginFeature } from "../../services/old-formats/features.js";
 import { alarmFixture } from "../capture/alarms/fixture.js";
 import { all, plant } from "../capture/engine/fixture.js";

@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { Redis } from "ioredis";
 import type { Content } from "../../services/model/content.js";
-import { type FilePath, pathHash } from "../../services/model/path.js";
+import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { Timeline } from "../../services/read/query/timeline.js";
 import { ChangeChains } from "../../services/read/watch/chains.js";
 import { objectNameOf } from "../../services/storage/objects/store.js";

@@ -6,7 +6,7 @@ import { worthwhileMergesOf } from "../../services/history/compaction/merges.js"
 import { sizeOfAll } from "../../services/history/compaction/rewrite-policy.js";
 import type { ListedPack } from "../../services/history/manifest/manifest.js";
 import { DEFAULT_POLICY, type Policy } from "../../services/history/manifest/policy.js";
-import { type FilePath, pathHash } from "../../services/model/path.js";
+import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { World } from "../support/core.js";
 import { contentOf, Edits, readOf } from "./deltas/edits.js";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Sweep } from "../../services/history/compaction/sweep.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { RevisionRemovedError } from "../../services/read/query/removed.js";
 import type { Engine } from "../../services/replica/engine.js";
 import { toRemove, toWrite } from "../support/core.js";

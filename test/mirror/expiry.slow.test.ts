@@ -9,7 +9,7 @@ import { sealed } from "../../services/mirror/sealed.js";
 import { encodeState, nameState } from "../../services/mirror/state.js";
 import { openStore } from "../../services/mirror/stores/open-store.js";
 import { MirrorStoreError } from "../../services/mirror/stores/store.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { ChainWriter } from "../../services/monitoring/audit/chain-writer.js";
 import { listOf } from "../history/packs/fixture.js";
 import { stored } from "../integrity/verify/store.js";

@@ -7,7 +7,7 @@ import { parseKeys } from "../../services/history/packs/keys.js";
 import { MirrorReader } from "../../services/mirror/reader.js";
 import { openStore } from "../../services/mirror/stores/open-store.js";
 import { MirrorStoreError } from "../../services/mirror/stores/store.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { ChainWriter } from "../../services/monitoring/audit/chain-writer.js";
 import { listOf } from "../history/packs/fixture.js";
 import { Quota } from "../history/quota.js";

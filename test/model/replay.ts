@@ -4,7 +4,7 @@
  */
 
 import type { OperationId } from "../../services/model/operation.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import {
   type BatonWitness,
   type CommitHistory,

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { NO_OPERATION } from "../../services/model/operation.js";
-import { type FilePath, pathHash } from "../../services/model/path.js";
+import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { type Baton, batonDirectory, batonName, shardOf } from "../../services/storage/protocol/baton.js";
 import { BatonFiles } from "../../services/storage/protocol/baton-files.js";
 import { succeeded } from "../../services/volume/volume.js";

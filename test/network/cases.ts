@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { open, readdir, readFile } from "node:fs/promises";
 import type { Intent } from "../../services/model/operation-request.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { setXattr } from "../../services/volume/native.js";
 import { isStale } from "../../services/volume/stale-names.js";
 import type { Handle, Name } from "../../services/volume/volume.js";

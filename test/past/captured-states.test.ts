@@ -6,7 +6,7 @@ import { expiredWithMove } from "../../services/history/retention/move-links.js"
 import { lifetimesOf } from "../../services/history/retention/retention.js";
 import { BYTES_MAX, STATES_MAX, TREES_MAX, withState } from "../../services/history/snapshots/captured-states.js";
 import { type CapturedTree, capturedUntil } from "../../services/model/captured-state.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { PointCaptures } from "../../services/read/query/point-captures.js";
 
 const START_MS = Date.UTC(2026, 0, 1);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { headKeyOf } from "../../services/history/heads/entry.js";
-import { baseNameOf, byBytes, type FilePath } from "../../services/model/path.js";
+import { baseNameOf, byBytes, type FilePath } from "../../services/model/paths/path.js";
 import { KnownPaths } from "../../services/past/known-paths.js";
 import { collect } from "./fixture.js";
 

@@ -1,6 +1,6 @@
 /** Passes over the tree `t`, on the parts of a replica in the test's process. */
-import { collected } from "../../services/model/batches.js";
-import type { FilePath } from "../../services/model/path.js";
+import { collected } from "../../services/model/async/batches.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import type { Reader } from "../../services/past/dependencies.js";
 import { withCaptures } from "../../services/past/lacking.js";
 import { PastTree } from "../../services/past/past-tree.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { recentPast } from "../../services/past/recent-past.js";
 import { type Then, Timeline } from "../../services/read/query/timeline.js";
 import { policy, prune } from "../history/kept.js";

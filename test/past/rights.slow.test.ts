@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { Caller } from "../../services/access/caller.js";
 import { CallerLimits } from "../../services/api/grpc/caller-limits.js";
-import { until } from "../../services/model/waiting.js";
+import { until } from "../../services/model/async/waiting.js";
 import { Cleanup } from "../support/cleanup.js";
 import { file } from "../system/bad-case.js";
 import { Guarded } from "../system/guarded.js";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { open } from "node:fs/promises";
 import { test } from "node:test";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { PastTree } from "../../services/past/past-tree.js";
 import { setXattr } from "../../services/volume/native.js";
 import { plant } from "../capture/engine/fixture.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type FilePath, pathHash } from "../../services/model/path.js";
+import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { bornName } from "../../services/old-formats/format-2-batons.js";
 import { type Tamper, World } from "../support/core.js";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
-import { type FilePath, pathHash } from "../../services/model/path.js";
+import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { batonAt } from "../support/batons.js";
 import { ioError, World } from "../support/core.js";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type FilePath, pathHash } from "../../services/model/path.js";
+import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { World } from "../support/core.js";
 import { heldRedis } from "./held-redis.js";
 

@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import { toSafeOperationError } from "../../services/api/grpc/status.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import type { Handle } from "../../services/volume/volume.js";
 import { type Core, ioError, type Tamper, World } from "../support/core.js";
 

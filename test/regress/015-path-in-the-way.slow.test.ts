@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { type Core, refusal, type Tamper, toRemove, toWrite, World } from "../support/core.js";
 
 /** Runs `act` once, right after the next change of several paths has committed and before it is published. */

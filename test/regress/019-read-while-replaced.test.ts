@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { type Core, World } from "../support/core.js";
 
 test("I2: a file opened just before it is replaced is the earlier revision", async (t) => {

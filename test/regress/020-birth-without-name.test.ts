@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type FilePath, pathHash } from "../../services/model/path.js";
+import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { type Core, World } from "../support/core.js";
 
 test("I7: a path can be written even if its first writer died before it had written the birth's name", async (t) => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import { IndexUnavailableError } from "../../services/errors/index.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { ManagedPaths } from "../../services/past/managed-paths.js";
 import { type Core, toWrite, World } from "../support/core.js";
 

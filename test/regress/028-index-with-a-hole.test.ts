@@ -3,7 +3,7 @@ import { hash } from "node:crypto";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import type { OperationId } from "../../services/model/operation.js";
-import { type FilePath, pathHash } from "../../services/model/path.js";
+import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { Outcomes } from "../../services/read/query/outcomes.js";
 import { World } from "../support/core.js";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { collected } from "../../services/model/batches.js";
+import { collected } from "../../services/model/async/batches.js";
 import { MissingRecordError } from "../../services/storage/protocol/heads.js";
 import { selectionOf } from "../restore/selection.js";
 import { World } from "../support/core.js";

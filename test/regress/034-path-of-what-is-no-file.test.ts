@@ -3,7 +3,7 @@ import { mkdir, symlink } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import { PathNotPlainError } from "../../services/errors/index.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { World } from "../support/core.js";
 
 test("I12: the error for a symlink names the path that was asked for", async (t) => {

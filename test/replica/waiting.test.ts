@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { coalesced, Serial, SingleFlight } from "../../services/model/serial.js";
-import { pause, retry, until, waitFor, within } from "../../services/model/waiting.js";
+import { coalesced, Serial, SingleFlight } from "../../services/model/async/serial.js";
+import { pause, retry, until, waitFor, within } from "../../services/model/async/waiting.js";
 
 const HOUR_MS = 3_600_000;
 const never = () => new Promise<never>(() => undefined);

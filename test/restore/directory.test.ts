@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ulid } from "ulid";
 import type { RevisionInfo } from "../../services/model/file-info.js";
 import type { OperationId } from "../../services/model/operation.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { directoryThen } from "../../services/past/directory-then.js";
 import { sampleRecord } from "../storage/journal/sample.js";
 

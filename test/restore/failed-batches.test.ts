@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { collected } from "../../services/model/batches.js";
-import type { FilePath } from "../../services/model/path.js";
+import { collected } from "../../services/model/async/batches.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { FoundDirectories } from "../../services/past/found-directories.js";
 import { RestoreComparison } from "../../services/restore/comparison.js";
 import type { RestoreDependencies } from "../../services/restore/dependencies.js";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { AccessDeniedError, OutcomeUnknownError } from "../../services/errors/index.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { resultOf } from "../../services/monitoring/telemetry/reason.js";
 import type { RestoreDependencies } from "../../services/restore/dependencies.js";
 import type { RestoreJob } from "../../services/restore/job.js";

@@ -14,7 +14,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { isReason, RestoreAction, SafefileClient } from "@safefile/client";
-import { eachOf } from "../../services/model/each.js";
+import { eachOf } from "../../services/model/async/each.js";
 import { RESTORES } from "../jobs/kinds.js";
 import { Cleanup } from "../support/cleanup.js";
 import type { Replica } from "../support/replica.js";

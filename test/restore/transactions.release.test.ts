@@ -3,8 +3,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, wri
 import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { AdminService, OverwritePolicy, RestoreAction, RevisionKind, type SafefileClient } from "@safefile/client";
-import { eachOf } from "../../services/model/each.js";
-import type { FilePath } from "../../services/model/path.js";
+import { eachOf } from "../../services/model/async/each.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { blank, type Step } from "../../services/restore/step.js";
 import { withTransactions } from "../../services/restore/transactions.js";
 import { Spill } from "../../services/volume/spill/spill.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import picomatch from "picomatch";
-import { Glob, GlobError } from "../../services/model/glob.js";
+import { Glob, GlobError } from "../../services/model/patterns/glob.js";
 import { TreeGlobs } from "../../services/read/query/tree-globs.js";
 import { Globs } from "../../services/write/content-rules/globs.js";
 import { fc } from "../support/properties.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import type { OperationRecord } from "../../services/model/record.js";
 import { UndoCapture } from "../../services/restore/undo-capture.js";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { until } from "../../services/model/waiting.js";
+import { until } from "../../services/model/async/waiting.js";
 import { beside } from "../history/forget/fixture.js";
 import { safefile } from "../support/cli.js";
 import { World } from "../support/core.js";

@@ -4,7 +4,7 @@ import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { ROOT } from "../../scripts/test/files.js";
 import { schema } from "../../services/config/config.js";
-import { until } from "../../services/model/waiting.js";
+import { until } from "../../services/model/async/waiting.js";
 import { Scheduler } from "../../services/scheduler/scheduler.js";
 import { TASKS } from "../../services/scheduler/table.js";
 import { BEHIND, type PeriodicWork, Timetable } from "../../services/scheduler/timetable.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { NO_OPERATION } from "../../services/model/operation.js";
-import { type FilePath, type PathHash, pathHash } from "../../services/model/path.js";
+import { type FilePath, type PathHash, pathHash } from "../../services/model/paths/path.js";
 import { type Baton, batonDirectory, batonsIn } from "../../services/storage/protocol/baton.js";
 import type { Simulation } from "./cluster.js";
 import type { DirectorySlot } from "./fake-disk.js";

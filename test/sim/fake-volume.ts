@@ -1,6 +1,6 @@
-import { type DirectoryRights, NO_ACL } from "../../services/model/acl.js";
-import { type LiveAttributes, NO_ATTRIBUTES } from "../../services/model/file-metadata.js";
-import { baseNameOf, type FilePath, parentOf } from "../../services/model/path.js";
+import { type DirectoryRights, NO_ACL } from "../../services/model/attributes/acl.js";
+import { type LiveAttributes, NO_ATTRIBUTES } from "../../services/model/attributes/file-metadata.js";
+import { baseNameOf, type FilePath, parentOf } from "../../services/model/paths/path.js";
 import {
   type Attributes,
   codeOf,

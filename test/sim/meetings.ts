@@ -4,7 +4,7 @@
  *
  *  SEEDS=500 make sim-meetings
  */
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import type { Engine } from "../../services/replica/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { purge } from "../history/forget/fixture.js";

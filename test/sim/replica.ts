@@ -6,7 +6,7 @@ import { Index } from "../../services/index/redis/index.js";
 import { Peers } from "../../services/index/redis/peers.js";
 import { Placement } from "../../services/index/redis/placement.js";
 import { Leases } from "../../services/locks/leases/leases.js";
-import { until } from "../../services/model/waiting.js";
+import { until } from "../../services/model/async/waiting.js";
 import { buildEngine, type Engine } from "../../services/replica/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { isAlone } from "../../services/storage/protocol/incarnation.js";

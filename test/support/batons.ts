@@ -1,6 +1,6 @@
 import path from "node:path";
 import { NO_OPERATION } from "../../services/model/operation.js";
-import type { PathHash } from "../../services/model/path.js";
+import type { PathHash } from "../../services/model/paths/path.js";
 import { type Baton, newestBaton } from "../../services/storage/protocol/baton.js";
 import type { ColdPaths } from "../../services/storage/protocol/cold-paths.js";
 

@@ -12,7 +12,7 @@ import { SafeOperationError } from "../../services/errors/index.js";
 import { Index } from "../../services/index/redis/index.js";
 import { Leases } from "../../services/locks/leases/leases.js";
 import type { Check, Intent, Precondition, Source } from "../../services/model/operation-request.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import type { Receipt } from "../../services/model/receipt.js";
 import { buildEngine } from "../../services/replica/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";

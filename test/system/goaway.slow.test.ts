@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LockService, SafefileClient } from "@safefile/client";
-import { until } from "../../services/model/waiting.js";
+import { until } from "../../services/model/async/waiting.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";

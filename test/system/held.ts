@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import { until } from "../../services/model/waiting.js";
+import { until } from "../../services/model/async/waiting.js";
 import type { Cleanup } from "../support/cleanup.js";
 import { Guarded } from "./guarded.js";
 

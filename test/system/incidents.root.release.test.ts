@@ -12,7 +12,7 @@ import {
   type WatchEventsResponse,
 } from "@safefile/client";
 import { Redis } from "ioredis";
-import { type FilePath, pathHash } from "../../services/model/path.js";
+import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { Freezable, whyNoFreezing } from "../faults/frozen.js";
 import { until } from "../locks/leases/servers.js";
 import { Cleanup } from "../support/cleanup.js";

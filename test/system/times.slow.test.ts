@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { SafefileClient } from "@safefile/client";
 import type { MutationResult, Revision } from "#gen/common_pb.js";
 import { FileOpsService } from "#gen/file_ops_service_pb.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { requestSha256 } from "../../services/write/pipeline/request-digest.js";
 import { Cleanup } from "../support/cleanup.js";
 import { ask } from "../support/raw.js";

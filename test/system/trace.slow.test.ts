@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { context, propagation, ROOT_CONTEXT, SpanKind, trace } from "@opentelemetry/api";
 import { isReason } from "@safefile/client";
-import { pathHash } from "../../services/model/path.js";
+import { pathHash } from "../../services/model/paths/path.js";
 import { Cleanup } from "../support/cleanup.js";
 import { type OtlpSink, type Span, startOtlpSink } from "../support/otlp.js";
 import { startRedis } from "../support/redis.js";

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RevisionKind, SafefileClient, SafefileError, type WatchFilesResponse } from "@safefile/client";
 import { Redis } from "ioredis";
-import { eachOf } from "../../services/model/each.js";
+import { eachOf } from "../../services/model/async/each.js";
 import { Cluster, type Running } from "../crash/cluster.js";
 import { Cleanup } from "../support/cleanup.js";
 import { flush } from "../support/world.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { lstat, readFile, readlink } from "node:fs/promises";
-import { spelled } from "../../services/model/spelling.js";
+import { spelled } from "../../services/model/paths/spelling.js";
 import { onDisk, spelledNames } from "../../services/volume/on-disk.js";
 
 /**

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createCipheriv, hash } from "node:crypto";
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import type { LargeChange, SubtreeIntent, TreeIntent } from "../../services/model/large-change.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import type { Engine } from "../../services/replica/engine.js";
 import type { Volume } from "../../services/volume/volume.js";
 import type { Submission } from "../../services/write/pipeline/submit.js";

@@ -11,7 +11,7 @@ import { TableReader } from "../../services/history/heads/table-reader.js";
 import { Throttle } from "../../services/history/packs/throttle.js";
 import type { SentRange } from "../../services/model/large-change.js";
 import type { OperationId } from "../../services/model/operation.js";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { Trees } from "../../services/read/query/tree.js";
 import type { HeadEntry } from "../../services/storage/journal/packed.js";
 import { DraftHeads } from "../../services/trees/draft-heads.js";

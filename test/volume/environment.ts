@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { codeOf, type Name, NotPlainError, type Stat, type Volume } from "../../services/volume/volume.js";
 
 /** Changes to the tree that bypass the volume, as an outside program makes them. */

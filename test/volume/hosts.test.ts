@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { test } from "node:test";
 import koffi from "koffi";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { cancellable } from "../../services/volume/cancellation.js";
 import { canOverrideMode } from "../../services/volume/mode-overrides.js";
 import { PosixVolume } from "../../services/volume/posix.js";

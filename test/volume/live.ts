@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { NO_ACL } from "../../services/model/acl.js";
+import { NO_ACL } from "../../services/model/attributes/acl.js";
 import { fails, liveText, notPlain, path, put, type Rules } from "./environment.js";
 
 /** Rules for paths below the root, where other programs make changes at the same time. */

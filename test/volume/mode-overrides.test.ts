@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, readdirSync, statSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { pool } from "../../services/volume/pool.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { scannerOf } from "../../services/volume/scan/call-scanner.js";

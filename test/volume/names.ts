@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { pathHash } from "../../services/model/path.js";
+import { pathHash } from "../../services/model/paths/path.js";
 import { codeOf, type Name } from "../../services/volume/volume.js";
 import { fails, path, put, type Rules, statOf } from "./environment.js";
 

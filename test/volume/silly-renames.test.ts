@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFile, rename, stat, writeFile } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
-import type { FilePath } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/paths/path.js";
 import { NameGates } from "../../services/volume/name-gates.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { withoutSillyRenames } from "../../services/volume/silly-renames.js";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { eachOf } from "../../services/model/each.js";
-import { byText } from "../../services/model/event-loop.js";
+import { eachOf } from "../../services/model/async/each.js";
+import { byText } from "../../services/model/async/event-loop.js";
 import { Spill } from "../../services/volume/spill/spill.js";
 import type { Volume } from "../../services/volume/volume.js";
 import { all } from "../support/all.js";

@@ -1,4 +1,4 @@
-import { bytesOfSpelling, hasEscapes, spelled } from "#services/model/spelling.js";
+import { bytesOfSpelling, hasEscapes, spelled } from "#services/model/paths/spelling.js";
 import { type ChangeFlags, changeOptions, revisionLine } from "./change.js";
 import { baseName, type CommandContext, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";

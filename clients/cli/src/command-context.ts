@@ -1,5 +1,5 @@
 import type { SafefileClient } from "@safefile/client";
-import { spelled } from "#services/model/spelling.js";
+import { spelled } from "#services/model/paths/spelling.js";
 import { CliError, EXIT } from "./failure.js";
 import type { Output } from "./output.js";
 import type { ProgressOptions } from "./progress.js";

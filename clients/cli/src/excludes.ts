@@ -1,7 +1,7 @@
 import { type IsExcluded, NONE_EXCLUDED } from "@safefile/client/internal/sync/excluded";
-import { whyForeign } from "#services/model/foreign-excludes.js";
-import { Gitignore } from "#services/model/gitignore.js";
-import { comparable, rawTextOf, spelled } from "#services/model/spelling.js";
+import { comparable, rawTextOf, spelled } from "#services/model/paths/spelling.js";
+import { whyForeign } from "#services/model/patterns/foreign-excludes.js";
+import { Gitignore } from "#services/model/patterns/gitignore.js";
 import { CliError, EXIT } from "./failure.js";
 import { fromHostPath, type PatternRoot } from "./host-patterns.js";
 import { readContent } from "./local-content.js";

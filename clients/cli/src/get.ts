@@ -1,7 +1,7 @@
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import type { Download } from "@safefile/client";
-import { unspelled } from "#services/model/spelling.js";
+import { unspelled } from "#services/model/paths/spelling.js";
 import { baseName, type CommandContext, filePath, volumePath } from "./command-context.js";
 import type { PointFlags } from "./commands/point.js";
 import { noteRelease } from "./deployed-path.js";

@@ -2,7 +2,7 @@
 import { type BigIntStats, lstatSync, realpathSync } from "node:fs";
 import { posix } from "node:path";
 import { AdminService, type GetVersionResponse, SafefileError } from "@safefile/client";
-import { rawTextOf, spelled } from "#services/model/spelling.js";
+import { rawTextOf, spelled } from "#services/model/paths/spelling.js";
 import type { CommandContext } from "./command-context.js";
 import { onDisk } from "./names.js";
 import { msOf } from "./shown.js";

@@ -1,6 +1,6 @@
 import { isReason, type LeftOutEntry } from "@safefile/client";
 import { type LeftOut, typeOf } from "@safefile/client/internal/sync/left-out";
-import { spelled } from "#services/model/spelling.js";
+import { spelled } from "#services/model/paths/spelling.js";
 import type { CommandContext } from "./command-context.js";
 import { shownName, textOfName } from "./names.js";
 

@@ -1,7 +1,7 @@
 import { constants } from "node:fs";
 import { open, readlink, realpath, stat } from "node:fs/promises";
 import path from "node:path";
-import { rawTextOf } from "#services/model/spelling.js";
+import { rawTextOf } from "#services/model/paths/spelling.js";
 import { unlessInterrupted } from "./interruption.js";
 import { type LocalOptions, replaceLocal } from "./local-file.js";
 import { onDisk } from "./names.js";

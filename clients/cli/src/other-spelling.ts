@@ -3,7 +3,7 @@
  * wrote in NFD looks the same, but is a different path.
  */
 import { SafefileError } from "@safefile/client";
-import { spelled } from "#services/model/spelling.js";
+import { spelled } from "#services/model/paths/spelling.js";
 import type { CommandContext } from "./command-context.js";
 import { CliError, failureOf } from "./failure.js";
 import { shellWord } from "./names.js";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { localAttributesOf } from "@safefile/client/internal/sync/local-attributes";
 import { fileOf } from "@safefile/client/internal/sync/local-tree";
 import type { Uncopied } from "@safefile/client/internal/sync/uncopied";
-import { rawTextOf, spelled } from "#services/model/spelling.js";
+import { rawTextOf, spelled } from "#services/model/paths/spelling.js";
 import { changedLine, changeOptions } from "./change.js";
 import { baseName, type CommandContext, filePath, volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";

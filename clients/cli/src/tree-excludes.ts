@@ -3,8 +3,8 @@
  * undo and export.
  */
 import { SafefileError } from "@safefile/client";
-import { GITIGNORE, splitExclude } from "#services/model/exclude.js";
-import { isExcludeWarning } from "#services/model/foreign-excludes.js";
+import { GITIGNORE, splitExclude } from "#services/model/patterns/exclude.js";
+import { isExcludeWarning } from "#services/model/patterns/foreign-excludes.js";
 import type { CommandContext } from "./command-context.js";
 import { type ExcludeFlags, hostPathAdvice, patternsOf } from "./excludes.js";
 import { CliError, EXIT } from "./failure.js";

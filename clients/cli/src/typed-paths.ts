@@ -7,7 +7,7 @@
 import { posix } from "node:path";
 import { SafefileError } from "@safefile/client";
 import type { Command, OptionValues } from "commander";
-import { unspelled } from "#services/model/spelling.js";
+import { unspelled } from "#services/model/paths/spelling.js";
 import { type CommandContext, volumePath } from "./command-context.js";
 import { CliError, EXIT, failureOf } from "./failure.js";
 import { type HostLocation, hostEntry, locationsOf, ServedVolume } from "./host-volume.js";

@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from "node:fs";
-import { rawTextOf } from "#services/model/spelling.js";
+import { rawTextOf } from "#services/model/paths/spelling.js";
 
 /** Linux has the bytes of a process's arguments here. */
 const TYPED = "/proc/self/cmdline";

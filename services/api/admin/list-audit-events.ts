@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { type AuditEvent, AuditEventSchema } from "#gen/admin_service_pb.js";
-import { isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/paths/path.js";
 import type { CallEntry } from "../../monitoring/audit/entry.js";
 import { CHAIN } from "../../monitoring/audit/entry.js";
 import { callsBefore, type EntryKey } from "../../monitoring/audit/listing.js";

@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { EventSeverity, type WatchEventsResponse, WatchEventsResponseSchema } from "#gen/admin_service_pb.js";
-import { merged } from "../../model/merged.js";
+import { merged } from "../../model/async/merged.js";
 import type { Audit } from "../../monitoring/audit/audit.js";
 import { type FollowedEvent, Follower } from "../../monitoring/audit/follower.js";
 import type { Incident, IncidentKind } from "../../monitoring/incidents/incident.js";

@@ -1,5 +1,5 @@
 import { LimitExceededError } from "../../errors/index.js";
-import { LONG_LISTS_BYTES_MAX, longListBytesOf } from "../../model/long-excludes.js";
+import { LONG_LISTS_BYTES_MAX, longListBytesOf } from "../../model/patterns/long-excludes.js";
 import type { ApiDependencies } from "../dependencies.js";
 
 /**

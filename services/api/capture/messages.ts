@@ -6,7 +6,7 @@ import { CAPTURES, type CaptureJobRequest, type CaptureView, type JobProgress, N
 import type { Problem } from "../../capture/problems.js";
 import type { Schedule } from "../../capture/schedule-store.js";
 import type { MayFollow } from "../../jobs/jobs.js";
-import { abridgedExclude, splitExclude } from "../../model/exclude.js";
+import { abridgedExclude, splitExclude } from "../../model/patterns/exclude.js";
 import type { CallContext } from "../grpc/call.js";
 import type { Rights } from "../grpc/rights.js";
 import { followedBy, toCompletion, toJobFields } from "../jobs.js";

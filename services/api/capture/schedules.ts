@@ -1,8 +1,8 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { ulid } from "ulid";
 import type { RestorePoints } from "#gen/capture_service_pb.js";
-import { isPlainGlob } from "../../model/exclude.js";
-import { withoutLongLists } from "../../model/long-excludes.js";
+import { isPlainGlob } from "../../model/patterns/exclude.js";
+import { withoutLongLists } from "../../model/patterns/long-excludes.js";
 import { KEEP_RULES, type Keep, pointsMaxOf } from "../../model/restore-points.js";
 import { deploymentOf } from "../../read/query/link-above.js";
 import { admitNames } from "../../write/pipeline/new-names.js";

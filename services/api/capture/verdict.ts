@@ -1,7 +1,7 @@
 import { Protection, type TreeCoverage } from "#gen/capture_service_pb.js";
 import type { StatusEntry } from "../../capture/fold.js";
 import type { StatusCounts } from "../../capture/status.js";
-import { isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/paths/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 
 /**

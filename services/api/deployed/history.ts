@@ -5,7 +5,7 @@
  */
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { hasSameRules, type Policy, policyOf } from "../../history/manifest/policy.js";
-import { type FilePath, problemOfPath, treesAbove } from "../../model/path.js";
+import { type FilePath, problemOfPath, treesAbove } from "../../model/paths/path.js";
 import { deploymentOf, inRelease } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { Handler } from "../grpc/services.js";

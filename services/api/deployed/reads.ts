@@ -6,7 +6,7 @@
 import { isMessage } from "@bufbuild/protobuf";
 import { FileInfoSchema, type Point } from "#gen/common_pb.js";
 import { SafeOperationError } from "../../errors/index.js";
-import { isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/paths/path.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { Several } from "../grpc/answer-stream.js";
 import type { CallContext } from "../grpc/call.js";

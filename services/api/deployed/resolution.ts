@@ -2,9 +2,9 @@
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Point } from "#gen/common_pb.js";
-import { isWithin } from "../../model/path.js";
-import { releaseOf } from "../../model/release.js";
-import { spelled } from "../../model/spelling.js";
+import { isWithin } from "../../model/paths/path.js";
+import { releaseOf } from "../../model/paths/release.js";
+import { spelled } from "../../model/paths/spelling.js";
 import { NothingThenError } from "../../past/errors.js";
 import { inRelease, type LinkAbove, linkAbove } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";

@@ -4,7 +4,7 @@
 import type { Point } from "#gen/common_pb.js";
 import { OverwritePolicy, type StartRestoreRequest } from "#gen/recovery_service_pb.js";
 import { ReleaseDeletedError } from "../../errors/index.js";
-import { type FilePath, problemOfPath } from "../../model/path.js";
+import { type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { inRelease } from "../../read/query/link-above.js";
 import type { RestoreRequest } from "../../restore/request.js";
 import type { ApiDependencies } from "../dependencies.js";

@@ -9,8 +9,8 @@
  * - Restores and watches: see restore.ts and watch.ts. Retention and purges: see history.ts.
  */
 
-import type { FilePath } from "../../model/path.js";
-import { shownOf } from "../../model/release.js";
+import type { FilePath } from "../../model/paths/path.js";
+import { shownOf } from "../../model/paths/release.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
 import type { Services } from "../grpc/services.js";

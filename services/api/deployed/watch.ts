@@ -1,5 +1,5 @@
-import { type FilePath, isWithin } from "../../model/path.js";
-import { releaseOf, shownOf } from "../../model/release.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
+import { releaseOf, shownOf } from "../../model/paths/release.js";
 import { deploymentOf } from "../../read/query/link-above.js";
 import { isInside, type WatchScope } from "../../read/watch/scope.js";
 import type { WatchEvent } from "../../read/watch/watcher.js";

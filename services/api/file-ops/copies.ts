@@ -1,7 +1,7 @@
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { linkContent } from "../../model/link.js";
 import { type Copied, isConditional, type Precondition, type Source } from "../../model/operation-request.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { Files } from "../../read/query/files.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import { readHandle } from "../../storage/objects/store.js";

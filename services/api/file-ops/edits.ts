@@ -1,7 +1,7 @@
 /** What the handlers that change one path share. */
 import type { AppendFileRequest } from "#gen/file_ops_service_pb.js";
 import type { Intent } from "../../model/operation-request.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { canonicalPath, checkVolume, fromOptions, type Options, refuse } from "../grpc/fields.js";
 import type { Mutations } from "../mutations.js";
 

@@ -7,11 +7,11 @@ import {
   TransactionItemSchema,
   type TransactionOperation,
 } from "#gen/file_ops_service_pb.js";
+import { forEachInSlices, inSlices, mapInSlices } from "../../model/async/event-loop.js";
 import type { Content } from "../../model/content.js";
-import { forEachInSlices, inSlices, mapInSlices } from "../../model/event-loop.js";
 import type { Check, Intent } from "../../model/operation-request.js";
 import { isConditional } from "../../model/operation-request.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import { withRecordedParents } from "../../restore/recorded-parents.js";

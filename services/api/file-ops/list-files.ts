@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { FileType } from "#gen/common_pb.js";
-import { eachOf } from "../../model/each.js";
+import { eachOf } from "../../model/async/each.js";
 import type { FileInfo } from "../../model/file-info.js";
-import { isWithin, problemOfPath } from "../../model/path.js";
-import { bytesOfSpelling } from "../../model/spelling.js";
+import { isWithin, problemOfPath } from "../../model/paths/path.js";
+import { bytesOfSpelling } from "../../model/paths/spelling.js";
 import type { EntryType } from "../../volume/volume.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkPageSize, checkVolume, refuse } from "../grpc/fields.js";

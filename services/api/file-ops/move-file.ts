@@ -4,7 +4,7 @@
 import { AlreadyExistsError } from "../../errors/index.js";
 import { hasContent } from "../../model/link.js";
 import type { Intent, Lease, Precondition } from "../../model/operation-request.js";
-import { type FilePath, isBelow } from "../../model/path.js";
+import { type FilePath, isBelow } from "../../model/paths/path.js";
 import type { TreeEntry } from "../../read/query/tree.js";
 import { changeOfTree } from "../../trees/expansion.js";
 import { inlineBytesOf } from "../../write/pipeline/backup.js";

@@ -1,6 +1,6 @@
 import type { PatchFileRequest } from "#gen/file_ops_service_pb.js";
 import type { Edit } from "../../model/operation-request.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkPosition, checkSha256, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";

@@ -12,11 +12,11 @@ import {
   UploadIncompleteError,
   UploadOffsetError,
 } from "../../errors/index.js";
+import { allOf } from "../../model/async/each.js";
 import { sameBytes } from "../../model/content.js";
-import { allOf } from "../../model/each.js";
 import { isConditional, type Source } from "../../model/operation-request.js";
 import { ownedId } from "../../model/owned-id.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { changeOf } from "../../model/record.js";
 import { free, spend } from "../../model/spent-buffers.js";
 import type { Outcomes } from "../../read/query/outcomes.js";

@@ -1,7 +1,7 @@
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
-import { batchesOf } from "../../model/each.js";
+import { batchesOf } from "../../model/async/each.js";
 import type { FileInfo } from "../../model/file-info.js";
-import { type FilePath, problemOfPath } from "../../model/path.js";
+import { type FilePath, problemOfPath } from "../../model/paths/path.js";
 import type { Files } from "../../read/query/files.js";
 import {
   bytesOfPath,

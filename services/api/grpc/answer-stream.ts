@@ -1,6 +1,6 @@
 import { LimitExceededError } from "../../errors/index.js";
-import { yieldIfDue } from "../../model/event-loop.js";
-import { within } from "../../model/waiting.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
+import { within } from "../../model/async/waiting.js";
 import type { Admission } from "./admission.js";
 import type { Allowance } from "./caller-limits.js";
 import type { Ended } from "./ended.js";

@@ -4,7 +4,7 @@ import type { Callers, Credentials } from "../../access/callers.js";
 import { Rate } from "../../access/rate.js";
 import { Turns } from "../../access/turns.js";
 import { CallerLimitError } from "../../errors/index.js";
-import { forEachInSlices } from "../../model/event-loop.js";
+import { forEachInSlices } from "../../model/async/event-loop.js";
 import { CallerTally } from "../../model/tally.js";
 import { hasManyChanges } from "./method-kind.js";
 

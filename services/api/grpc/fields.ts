@@ -9,11 +9,17 @@ import {
   VolumeUnknownError,
 } from "../../errors/index.js";
 import { sameBytes } from "../../model/content.js";
-import { deflatedExclude, isPlainGlob, LINES_BYTES_MAX, parseExclude, plainExclude } from "../../model/exclude.js";
-import { withoutLongLists } from "../../model/long-excludes.js";
 import type { LeaseId } from "../../model/operation.js";
 import { isConditional, type Precondition } from "../../model/operation-request.js";
-import { type FilePath, problemOfPath, spellingOf } from "../../model/path.js";
+import { type FilePath, problemOfPath, spellingOf } from "../../model/paths/path.js";
+import {
+  deflatedExclude,
+  isPlainGlob,
+  LINES_BYTES_MAX,
+  parseExclude,
+  plainExclude,
+} from "../../model/patterns/exclude.js";
+import { withoutLongLists } from "../../model/patterns/long-excludes.js";
 import { TreeGlobs } from "../../read/query/tree-globs.js";
 
 // Each function here reads a field that several requests have. It throws INVALID_ARGUMENT for what the protos forbid.

@@ -7,11 +7,11 @@ import {
   timestampFromMs,
 } from "@bufbuild/protobuf/wkt";
 import * as v1 from "#gen/common_pb.js";
+import { plainModeOf, shownAttributesOf } from "../../model/attributes/file-metadata.js";
 import type { FileInfo, RevisionInfo } from "../../model/file-info.js";
-import { plainModeOf, shownAttributesOf } from "../../model/file-metadata.js";
 import { typeOfContent } from "../../model/link.js";
 import { UNKNOWN_OPERATION } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { StageName, StageTiming } from "../../model/receipt.js";
 import { changeOf, leavesNothing, type MoveEnd, type OperationRecord, type PathChange } from "../../model/record.js";
 import { isOutside } from "../../read/query/timeline.js";

@@ -1,5 +1,5 @@
 import { LimitExceededError } from "../../errors/index.js";
-import { within } from "../../model/waiting.js";
+import { within } from "../../model/async/waiting.js";
 
 /** The next message; undefined at the end. Throws when none comes for `idleMs`, so that every transfer ends. */
 export async function nextMessage<T>(

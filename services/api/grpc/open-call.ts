@@ -1,6 +1,6 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { Caller } from "../../access/caller.js";
-import { pause } from "../../model/waiting.js";
+import { pause } from "../../model/async/waiting.js";
 import type { RpcSpan } from "../../monitoring/telemetry/rpc.js";
 import type { Admission } from "./admission.js";
 import type { AuditedCall } from "./audited-call.js";

@@ -3,7 +3,7 @@ import type { Point as PointMessage } from "#gen/common_pb.js";
 import type { ExportTreeRequest, StartRestoreRequest } from "#gen/recovery_service_pb.js";
 import { SnapshotNotFoundError } from "../../errors/index.js";
 import type { CapturedTree } from "../../model/captured-state.js";
-import { type FilePath, isWithin } from "../../model/path.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { withCaptures } from "../../past/lacking.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";

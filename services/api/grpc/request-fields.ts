@@ -2,8 +2,8 @@ import { type DescField, type DescMessage, type Message, mergeFromBinary } from 
 import { type ReflectList, type ReflectMessage, reflect } from "@bufbuild/protobuf/reflect";
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { LimitExceededError } from "../../errors/index.js";
-import { yieldIfDue } from "../../model/event-loop.js";
-import { Serial } from "../../model/serial.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
+import { Serial } from "../../model/async/serial.js";
 
 /**
  * The most fields in a request, including nested ones. A size limit is not enough, because a list entry of two bytes on

@@ -5,8 +5,8 @@ import type { Labels, Policies } from "../../access/policy-set.js";
 import { NEEDS_MAX, type Need, REQUEST_ENTRIES_MAX, RPC_TABLE, type RpcRow } from "../../access/rpc-table.js";
 import type { Permit } from "../../access/shares.js";
 import { AccessDeniedError, SafeOperationError } from "../../errors/index.js";
-import { forEachInSlices } from "../../model/event-loop.js";
-import { type FilePath, isWithin, parentOf } from "../../model/path.js";
+import { forEachInSlices } from "../../model/async/event-loop.js";
+import { type FilePath, isWithin, parentOf } from "../../model/paths/path.js";
 import { canonicalDirectory, checkLabels, refuse } from "./fields.js";
 import { streamsRequests } from "./method-kind.js";
 

@@ -1,6 +1,6 @@
 import type { Http2Session } from "node:http2";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Serial } from "../../model/serial.js";
+import { Serial } from "../../model/async/serial.js";
 
 /**
  * How long `roundTrip` waits on a closing connection, where it cannot send an HTTP/2 PING. The time is enough for data

@@ -6,7 +6,7 @@ import { protectSocket, removeDeadSocket } from "../../access/socket-file.js";
 import type { Config } from "../../config/config.js";
 import type { Reloaded } from "../../config/named-files.js";
 import { DrainingError } from "../../errors/index.js";
-import { waitFor } from "../../model/waiting.js";
+import { waitFor } from "../../model/async/waiting.js";
 import { ConsoleServer, type Route } from "../web/console-server.js";
 import { ANSWER_BYTES_MAX } from "./answer-size.js";
 import type { AnyHandler, Calls, Handlers } from "./call.js";

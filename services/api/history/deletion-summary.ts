@@ -2,7 +2,7 @@ import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
 import { FileType, RevisionKind } from "#gen/common_pb.js";
 import type { DeletedEntry } from "#gen/history_service_pb.js";
 import type { CapturedTree } from "../../model/captured-state.js";
-import { isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/paths/path.js";
 import { type Deletion, deletedBefore } from "../../past/last-deletion.js";
 
 /**

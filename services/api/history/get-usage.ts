@@ -1,5 +1,5 @@
 import { drawFor } from "../../access/call-memory.js";
-import { batchesOf } from "../../model/each.js";
+import { batchesOf } from "../../model/async/each.js";
 import { TreeUsage, type UsageRow } from "../../past/tree-usage.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";

@@ -3,7 +3,7 @@ import { create } from "@bufbuild/protobuf";
 import { FileType } from "#gen/common_pb.js";
 import { type DeletedEntry, DeletedEntrySchema } from "#gen/history_service_pb.js";
 import type { RevisionInfo } from "../../model/file-info.js";
-import { type FilePath, problemOfPath } from "../../model/path.js";
+import { type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { DeletedPaths } from "../../past/deleted.js";
 import { TreeWalk } from "../../past/tree-walk.js";
 import type { EntryType } from "../../volume/volume.js";

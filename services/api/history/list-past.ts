@@ -4,7 +4,7 @@
 import { randomBytes } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { type ListPastRequest, ListPastResponseSchema, PathNoteSchema } from "#gen/history_service_pb.js";
-import { type FilePath, parentOf } from "../../model/path.js";
+import { type FilePath, parentOf } from "../../model/paths/path.js";
 import { noteOn, uncapturedIn, withCaptures } from "../../past/lacking.js";
 import { type ListingPosition, PastListing } from "../../past/past-listing.js";
 import { isEntry } from "../../past/state.js";

@@ -1,4 +1,4 @@
-import { isWithin, problemOfPath } from "../../model/path.js";
+import { isWithin, problemOfPath } from "../../model/paths/path.js";
 import { refuse } from "../grpc/fields.js";
 import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
 

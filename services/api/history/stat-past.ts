@@ -1,6 +1,6 @@
 import type { Point } from "#gen/common_pb.js";
-import { shownAttributesOf } from "../../model/file-metadata.js";
-import type { FilePath } from "../../model/path.js";
+import { shownAttributesOf } from "../../model/attributes/file-metadata.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { Reader } from "../../past/dependencies.js";
 import { NothingThenError, UnknownThenError } from "../../past/errors.js";
 import { leftOutIn, noteOn, uncapturedAt } from "../../past/lacking.js";

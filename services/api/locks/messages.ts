@@ -8,7 +8,7 @@ import type { LockRecord } from "../../locks/client-locks/record.js";
 import type { Owner } from "../../locks/leases/entry.js";
 import type { LockRow } from "../../locks/leases/server.js";
 import type { Target } from "../../locks/leases/target.js";
-import { type FilePath, isWithin, treesAbove } from "../../model/path.js";
+import { type FilePath, isWithin, treesAbove } from "../../model/paths/path.js";
 import { canonicalDirectory, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
 

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { type Revision, RevisionSchema } from "#gen/common_pb.js";
 import type { ListRevisionsRequest } from "#gen/recovery_service_pb.js";
-import { type FilePath, problemOfPath } from "../../model/path.js";
+import { type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { CURSORS_MAX, FollowedLog, type PathCursor } from "../../read/query/followed-log.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { ANSWER_BYTES_MAX, AnswerBudget, fitting } from "../grpc/answer-size.js";

@@ -1,6 +1,6 @@
 import { type Revision, RevisionSchema } from "#gen/common_pb.js";
 import type { ListRevisionsRequest } from "#gen/recovery_service_pb.js";
-import { eachOf } from "../../model/each.js";
+import { eachOf } from "../../model/async/each.js";
 import { revisionsOf } from "../../read/query/revisions.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { AnswerBudget, fitting } from "../grpc/answer-size.js";

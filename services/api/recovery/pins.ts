@@ -1,7 +1,7 @@
 import type { Revision } from "#gen/common_pb.js";
 import type { History } from "../../history/history.js";
-import { eachOf } from "../../model/each.js";
-import type { FilePath } from "../../model/path.js";
+import { eachOf } from "../../model/async/each.js";
+import type { FilePath } from "../../model/paths/path.js";
 
 const PARALLEL = 16;
 

@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { RestoreSchema, type WatchRestoreResponse, WatchRestoreResponseSchema } from "#gen/recovery_service_pb.js";
-import { yieldIfDue } from "../../model/event-loop.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import { hasEnded, type RestoreJob, type RestoreLogEntry } from "../../restore/job.js";
 import { RestoreStateError } from "../../restore/state-error.js";
 import type { ApiDependencies } from "../dependencies.js";

@@ -4,7 +4,7 @@ import { durationMs } from "@bufbuild/protobuf/wkt";
 import { type RetentionPolicy, RetentionPolicySchema } from "#gen/recovery_service_pb.js";
 import type { Policy } from "../../history/manifest/policy.js";
 import type { RemovedRun } from "../../history/retention/removals.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { Restores } from "../../restore/restores.js";
 import { canonicalDirectory, checkPosition, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";

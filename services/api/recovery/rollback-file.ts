@@ -1,6 +1,6 @@
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { Intent } from "../../model/operation-request.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { logsBeside } from "../../restore/database-logs.js";
 import { withRecordedParents } from "../../restore/recorded-parents.js";
 import type { ApiDependencies } from "../dependencies.js";

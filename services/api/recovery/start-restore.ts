@@ -5,7 +5,7 @@ import {
   StartRestoreRequestSchema,
   type UndoSelector,
 } from "#gen/recovery_service_pb.js";
-import { type FilePath, isWithin } from "../../model/path.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { hasEnded } from "../../restore/job.js";
 import type { Cause, Overwrite, RestoreRequest } from "../../restore/request.js";
 import type { Restores } from "../../restore/restores.js";

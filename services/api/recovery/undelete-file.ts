@@ -1,6 +1,6 @@
 import { AlreadyExistsError, BackupVersionError } from "../../errors/index.js";
 import type { RevisionInfo } from "../../model/file-info.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { RevisionLostError } from "../../read/query/lost.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import { withRecordedParents } from "../../restore/recorded-parents.js";

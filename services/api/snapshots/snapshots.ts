@@ -1,6 +1,6 @@
-import { longListOf, plainExclude } from "../../model/exclude.js";
-import { isWithin } from "../../model/path.js";
-import { shownOf } from "../../model/release.js";
+import { isWithin } from "../../model/paths/path.js";
+import { shownOf } from "../../model/paths/release.js";
+import { longListOf, plainExclude } from "../../model/patterns/exclude.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkVolume } from "../grpc/fields.js";
 import { checkSnapshotName, findSnapshot } from "../grpc/point.js";

@@ -3,7 +3,7 @@ import { crc32c } from "@node-rs/crc32";
 import type { ChangeTreeRequest, TreeHeader, TreeOperation } from "#gen/tree_service_pb.js";
 import type { Need } from "../../access/rpc-table.js";
 import { ChecksumMismatchError, NotImplementedError, SafeOperationError } from "../../errors/index.js";
-import { forEachInSlices, yieldIfDue } from "../../model/event-loop.js";
+import { forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import { type LargeChange, type Load, type SubtreeIntent, TREE_PATHS_MAX } from "../../model/large-change.js";
 import { isConditional } from "../../model/operation-request.js";
 import { ownedId } from "../../model/owned-id.js";

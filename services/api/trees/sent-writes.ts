@@ -3,7 +3,7 @@
 
 import type { SentRange, TreeIntent } from "../../model/large-change.js";
 import type { Precondition } from "../../model/operation-request.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 
 /** The offset of each field in a packed write. */
 const AT = { offset: 0, sizeBytes: 8, seconds: 16, nanos: 24, mode: 28, flags: 30, sha256: 31, end: 63 };

@@ -1,5 +1,5 @@
 import { type StartTreeJobRequest, TreeJobAction } from "#gen/tree_service_pb.js";
-import { isBelow } from "../../model/path.js";
+import { isBelow } from "../../model/paths/path.js";
 import type { TreeWork } from "../../trees/jobs/job.js";
 import { admitNames } from "../../write/pipeline/new-names.js";
 import type { ApiDependencies } from "../dependencies.js";

@@ -5,7 +5,7 @@ import { LimitExceededError } from "../../errors/index.js";
 import type { Load, SentRange, SubtreeIntent, TreeIntent } from "../../model/large-change.js";
 import { problemOfTarget } from "../../model/link.js";
 import { type Check, isConditional, type Precondition } from "../../model/operation-request.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkTarget } from "../file-ops/move-file.js";
 import { fromAttributes } from "../file-ops/set-attributes.js";

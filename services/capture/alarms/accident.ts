@@ -2,8 +2,9 @@
  * Decides whether a tree's recent file losses are an "accident": mass deletion or damage that opens an alarm. It also
  * picks the "good state", the snapshot from before the accident. A "round" is the losses that one capture has found.
  */
+
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import type { Evidence } from "../../model/damage.js";
-import { yieldIfDue } from "../../model/event-loop.js";
 import type { Losses, Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";

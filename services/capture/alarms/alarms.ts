@@ -1,7 +1,7 @@
 import { ulid } from "ulid";
 import { ArgumentInvalidError } from "../../errors/index.js";
 import type { History } from "../../history/history.js";
-import { isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/paths/path.js";
 import { type AlarmFinding, type OpenAlarm, openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
 import type { Incident } from "../../monitoring/incidents/incident.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";

@@ -1,5 +1,5 @@
 import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
-import { isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/paths/path.js";
 import { type Item, leaveOut } from "../engine/item.js";
 
 const WHY = "would take space that the cure of an open alarm needs: restore its good state, or close the alarm";

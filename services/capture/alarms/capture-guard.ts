@@ -1,6 +1,6 @@
 import { memory } from "../../memory/budget.js";
 import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
-import { isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/paths/path.js";
 import { openAlarmsIn } from "../../model/snapshot.js";
 import { sharesSpace } from "../../volume/history-root.js";
 import { isFull, unlessFull } from "../../volume/reserve-use.js";

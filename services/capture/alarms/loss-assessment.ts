@@ -1,8 +1,8 @@
 import type { History } from "../../history/history.js";
 import { memory } from "../../memory/budget.js";
-import { batchesOf } from "../../model/each.js";
-import { yieldIfDue } from "../../model/event-loop.js";
-import { type FilePath, isWithin } from "../../model/path.js";
+import { batchesOf } from "../../model/async/each.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { leavesNothing } from "../../model/record.js";
 import { type OpenAlarm, openAlarmsIn } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";

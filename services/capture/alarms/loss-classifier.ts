@@ -1,12 +1,12 @@
 import { hotAmong } from "../../history/coordination/reservation.js";
 import { isClaimed } from "../../history/manifest/tree-claim.js";
+import { eachOf } from "../../model/async/each.js";
+import { NO_ATTRIBUTES } from "../../model/attributes/file-metadata.js";
 import { sameBytes } from "../../model/content.js";
 import type { Damage } from "../../model/damage.js";
-import { eachOf } from "../../model/each.js";
-import { NO_ATTRIBUTES } from "../../model/file-metadata.js";
 import { fingerprintOf } from "../../model/fingerprints.js";
 import { linkContent } from "../../model/link.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import type { Captures } from "../engine/captures.js";

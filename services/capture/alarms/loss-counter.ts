@@ -1,5 +1,5 @@
 import { EVIDENCE_KINDS, type Evidence, type EvidenceKind } from "../../model/damage.js";
-import { ancestorsOf, type FilePath, isBelow, isWithin, parentOf } from "../../model/path.js";
+import { ancestorsOf, type FilePath, isBelow, isWithin, parentOf } from "../../model/paths/path.js";
 import { noCounts, totalOf } from "./rounds.js";
 import type { FileLoss } from "./tally.js";
 

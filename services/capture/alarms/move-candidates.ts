@@ -1,5 +1,5 @@
 import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
-import { baseNameOf, type FilePath } from "../../model/path.js";
+import { baseNameOf, type FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { Stat } from "../../volume/volume.js";
 import type { Item } from "../engine/item.js";

@@ -3,7 +3,7 @@ import type { Manifest } from "../../history/manifest/manifest.js";
 import { newestState } from "../../history/snapshots/captured-states.js";
 import { capturedUntil } from "../../model/captured-state.js";
 import type { Evidence } from "../../model/damage.js";
-import { isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/paths/path.js";
 import { type OpenAlarm, openAlarmsIn, restoreCommandOf } from "../../model/snapshot.js";
 import type { AlarmDetails } from "./accident.js";
 

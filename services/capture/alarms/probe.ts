@@ -3,7 +3,7 @@ import { constants, gunzipSync } from "node:zlib";
 import { BackupVersionError } from "../../errors/index.js";
 import { type Content, sameBytes } from "../../model/content.js";
 import { type Damage, damageOf, hasMagic, SAMPLE_BYTES } from "../../model/damage.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { ContentCorruptError, type Store } from "../../storage/objects/store.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";

@@ -5,8 +5,8 @@
  */
 import { hash } from "node:crypto";
 import { ulid } from "ulid";
+import { forEachInSlices } from "../../model/async/event-loop.js";
 import { type Damage, EVIDENCE_KINDS, LOSS_KINDS, type LossKind } from "../../model/damage.js";
-import { forEachInSlices } from "../../model/event-loop.js";
 import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
 import { openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";

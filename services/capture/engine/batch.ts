@@ -1,7 +1,7 @@
 import type { Work } from "../../history/packs/work.js";
+import { extendedBytesOf } from "../../model/attributes/file-metadata.js";
 import type { Content } from "../../model/content.js";
 import type { Delta } from "../../model/delta.js";
-import { extendedBytesOf } from "../../model/file-metadata.js";
 import { bare } from "../../model/record.js";
 import type { ScannedEntry } from "../../volume/scan/scanner.js";
 import { Blocks, type BufferedContent } from "./blocks.js";

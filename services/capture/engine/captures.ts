@@ -1,8 +1,8 @@
 import { VolumeFullError } from "../../errors/index.js";
 import { fromPack } from "../../history/packs/failures.js";
 import { memory } from "../../memory/budget.js";
-import { forEachInSlices } from "../../model/event-loop.js";
-import { isWithin } from "../../model/path.js";
+import { forEachInSlices } from "../../model/async/event-loop.js";
+import { isWithin } from "../../model/paths/path.js";
 import { tracedStage } from "../../monitoring/telemetry/stage-span.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
 import { isFull } from "../../volume/reserve-use.js";

@@ -4,7 +4,7 @@ import { WHOLE_BYTES_MAX } from "../../history/packs/chunker.js";
 import { memory } from "../../memory/budget.js";
 import { DELTA_CONTENT_BYTES_MIN, type RevisionId } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 
 /** The maximum number of heads (newest revisions of files) in the index. The last fifth is reserved for large files. */

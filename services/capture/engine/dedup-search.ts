@@ -4,7 +4,7 @@ import { Throttle } from "../../history/packs/throttle.js";
 import { Layouts } from "../../history/store/layouts.js";
 import { sameBytes } from "../../model/content.js";
 import type { RevisionId } from "../../model/delta.js";
-import { type FilePath, isWithin } from "../../model/path.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { DedupIndex, type DedupKey } from "./dedup-index.js";
 import type { CaptureDependencies } from "./dependencies.js";

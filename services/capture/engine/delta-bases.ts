@@ -4,7 +4,7 @@ import { DeltaEncoder, NoDeltaError } from "../../history/deltas/encoder.js";
 import { WHOLE_BYTES_MAX } from "../../history/packs/chunker.js";
 import { sameBytes } from "../../model/content.js";
 import { baseRange, DELTA_CONTENT_BYTES_MIN, isBaseAtAnySize, keyOf, type RevisionId } from "../../model/delta.js";
-import { pathHash } from "../../model/path.js";
+import { pathHash } from "../../model/paths/path.js";
 import { isDamage } from "../../storage/protocol/heads.js";
 import { readConsistently, type Sink } from "../../volume/scan/consistent-read.js";
 import type { ScannedEntry } from "../../volume/scan/scanner.js";

@@ -1,4 +1,4 @@
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { ScanObstacle } from "../../volume/scan/scanner.js";
 import type { Stat } from "../../volume/volume.js";
 

@@ -1,5 +1,5 @@
 /** An `Item` holds the state of one path while a capture compares the live entry with the path's history. */
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { obstacleAndRemedyOf, obstacleOf } from "../../storage/protocol/client-error.js";
 import type { Head } from "../../storage/protocol/heads.js";

@@ -1,6 +1,6 @@
 import { LockDeadlockError, LockFencedError, LockLostError, LockTimeoutError } from "../../errors/index.js";
+import { eachOf } from "../../model/async/each.js";
 import type { Content, ObjectBody } from "../../model/content.js";
-import { eachOf } from "../../model/each.js";
 import { NO_OPERATION } from "../../model/operation.js";
 import type { Operation } from "../../model/operation-request.js";
 import { byTime, type OperationRecord, onlyPath, type PathChange } from "../../model/record.js";

@@ -4,7 +4,7 @@
  */
 import { crc32c } from "@node-rs/crc32";
 import { ulid } from "ulid";
-import { forEachInSlices, yieldIfDue } from "../../model/event-loop.js";
+import { forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import { FINGERPRINTS_MAX, Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { renameOnce } from "../../volume/repeats.js";

@@ -1,7 +1,7 @@
 /** The request and result types of a capture. */
 import type { Lacking } from "../../model/captured-state.js";
 import type { LeaseId, OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { UnsteadyFiles } from "../../model/unsteady-files.js";
 import type { CaptureDifference } from "./difference.js";

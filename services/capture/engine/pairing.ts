@@ -4,7 +4,7 @@ import { isUtf8 } from "node:buffer";
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { headKeyOf } from "../../history/heads/entry.js";
 import { Throttle } from "../../history/packs/throttle.js";
-import { type FilePath, isWithin } from "../../model/path.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { TreeGlobs } from "../../read/query/tree-globs.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { OldNames } from "../../volume/scan/old-names.js";

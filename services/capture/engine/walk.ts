@@ -1,5 +1,5 @@
 import { headKeyOf } from "../../history/heads/entry.js";
-import { baseNameOf, type FilePath, isReserved, needsExactTrees, problemOfPath } from "../../model/path.js";
+import { baseNameOf, type FilePath, isReserved, needsExactTrees, problemOfPath } from "../../model/paths/path.js";
 import type { TreeGlobs } from "../../read/query/tree-globs.js";
 import {
   type ListedDirectory,

@@ -5,9 +5,9 @@
  */
 
 import { restoreAdvice } from "../../errors/index.js";
-import { Emitter } from "../../model/emitter.js";
+import { Emitter } from "../../model/async/emitter.js";
 import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
-import { ancestorsOf, type FilePath, isWithin } from "../../model/path.js";
+import { ancestorsOf, type FilePath, isWithin } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { TreeClaims } from "../../storage/protocol/cold-paths.js";
 import { DoubtError, FOUND, keepFound, noteFound } from "../../storage/protocol/found.js";

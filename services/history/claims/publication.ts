@@ -6,9 +6,9 @@
  */
 
 import { ulid } from "ulid";
-import { eachOf } from "../../model/each.js";
+import { eachOf } from "../../model/async/each.js";
 import type { OperationId } from "../../model/operation.js";
-import { baseNameOf, type FilePath, pathHash } from "../../model/path.js";
+import { baseNameOf, type FilePath, pathHash } from "../../model/paths/path.js";
 import { type DoubtError, keepFound, SetAsideError } from "../../storage/protocol/found.js";
 import { deletedName, removeTree } from "../../storage/protocol/names.js";
 import { VolumeFiller } from "../../volume/fill/filler.js";

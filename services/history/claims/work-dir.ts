@@ -3,10 +3,10 @@
  * which any replica can publish the committed transaction, that is, apply it to the live tree.
  */
 
-import type { DirectoryRights } from "../../model/acl.js";
+import type { DirectoryRights } from "../../model/attributes/acl.js";
 import { checkedText, withChecksum } from "../../model/checksummed.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { rightsFromText, rightsToText } from "../../storage/journal/record.js";
 import type { Removal } from "../../volume/fill/job.js";
 import { readWhole } from "../../volume/stale-names.js";

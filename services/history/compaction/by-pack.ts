@@ -1,4 +1,4 @@
-import type { Items } from "../../model/sequences.js";
+import type { Items } from "../../model/async/sequences.js";
 import type { Spill, SpillList } from "../../volume/spill/spill.js";
 import type { ExpiredChange } from "../retention/retention.js";
 

@@ -5,7 +5,7 @@
  */
 
 import { type IncarnationId, isOperationId, type OperationId, partsOf } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";

@@ -3,11 +3,11 @@
  * "walks" each path: it starts at the path's baton (its ownership record), and follows the changes backwards.
  */
 
-import { eachOf } from "../../model/each.js";
+import { eachOf } from "../../model/async/each.js";
+import { Serial } from "../../model/async/serial.js";
 import { isRedo, NO_OPERATION, type OperationId } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
-import { Serial } from "../../model/serial.js";
 import { type Baton, isFinished } from "../../storage/protocol/batons.js";
 import { type Head, ignoreDamage } from "../../storage/protocol/heads.js";
 import type { HistoryDependencies } from "../dependencies.js";

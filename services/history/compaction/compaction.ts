@@ -8,7 +8,7 @@ import { RevisionCorruptError } from "../../errors/index.js";
 import { memory } from "../../memory/budget.js";
 import type { Content } from "../../model/content.js";
 import { type IncarnationId, isIncarnationId, partsOf } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { allows } from "../../old-formats/capabilities.js";
 import { type HeadEntry, HistoryDamagedError } from "../../storage/journal/packed.js";
 import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";

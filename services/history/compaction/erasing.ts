@@ -5,9 +5,9 @@
  */
 
 import { memory } from "../../memory/budget.js";
-import type { FilePath } from "../../model/path.js";
+import type { Items } from "../../model/async/sequences.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { leavesNothing } from "../../model/record.js";
-import type { Items } from "../../model/sequences.js";
 import { hasColdPaths } from "../../old-formats/capabilities.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { isFull } from "../../volume/reserve-use.js";

@@ -1,4 +1,4 @@
-import { type FilePath, pathHash } from "../../model/path.js";
+import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { Reservation } from "../coordination/reservation.js";
 import { memberOf } from "../deltas/dependents.js";

@@ -6,7 +6,7 @@
  * the path's last operation, and each record names its "base", the previous operation on the path.
  */
 import { type IncarnationId, isOperationId, type OperationId, partsOf } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { allows } from "../../old-formats/capabilities.js";
 import { gapAt, type HeadEntry } from "../../storage/journal/packed.js";

@@ -1,5 +1,5 @@
 import { OverloadedError } from "../../errors/index.js";
-import { retry } from "../../model/waiting.js";
+import { retry } from "../../model/async/waiting.js";
 import { allows } from "../../old-formats/capabilities.js";
 import { giveWay, pausably, waitInTask } from "../../scheduler/waits.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";

@@ -6,7 +6,7 @@
 
 import { memory } from "../../memory/budget.js";
 import type { Content } from "../../model/content.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { deltasOn, memberOf } from "../deltas/dependents.js";
 import { type AddWhole, DeltaRebaser } from "../deltas/rebaser.js";
 import type { HistoryDependencies } from "../dependencies.js";

@@ -1,6 +1,6 @@
 /** Recovers as much as possible from damaged packs and contents, so that rewrites and compaction can continue (I18). */
 import { type Content, sameBytes } from "../../model/content.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { digestOf, readHandle } from "../../storage/objects/store.js";
 import { codeOf, NotPlainError, type Volume } from "../../volume/volume.js";

@@ -4,7 +4,7 @@
  * content of a journal record. A "hold" protects the revisions that a running restore needs.
  */
 
-import { eachOf } from "../../model/each.js";
+import { eachOf } from "../../model/async/each.js";
 import { type IncarnationId, isIncarnationId, partsOf } from "../../model/operation.js";
 import { andMore } from "../../monitoring/incidents/incident.js";
 import { journalDirectory, segmentOf } from "../../storage/journal/position.js";

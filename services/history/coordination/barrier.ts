@@ -4,9 +4,9 @@
  */
 
 import { VolumeUnavailableError } from "../../errors/index.js";
+import { Serial } from "../../model/async/serial.js";
+import { pause, type RetryLimits } from "../../model/async/waiting.js";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
-import { Serial } from "../../model/serial.js";
-import { pause, type RetryLimits } from "../../model/waiting.js";
 import type { WaitName } from "../../scheduler/table.js";
 import { waitForReplica, waitInTask } from "../../scheduler/waits.js";
 import { membersOf } from "../../storage/journal/members.js";

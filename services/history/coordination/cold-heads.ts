@@ -5,9 +5,9 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { SingleFlight } from "../../model/async/serial.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
-import { SingleFlight } from "../../model/serial.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { formatAllows, hasColdPaths } from "../../old-formats/capabilities.js";
 import type { ColdHead } from "../../storage/protocol/baton.js";
 import type { ColdGuess, ColdPaths } from "../../storage/protocol/cold-paths.js";

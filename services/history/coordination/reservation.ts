@@ -3,9 +3,9 @@
  * lock. `Reservation` explains the protocol.
  */
 
-import { eachOf } from "../../model/each.js";
-import { mapInSlices } from "../../model/event-loop.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import { eachOf } from "../../model/async/each.js";
+import { mapInSlices } from "../../model/async/event-loop.js";
+import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { shardOf } from "../../storage/protocol/baton.js";
 import type { Volume } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";

@@ -4,9 +4,9 @@
  * finished batons in rounds. Each round waits for a barrier, which flushes all journals into packs (barrier.ts).
  */
 
-import { eachOf } from "../../model/each.js";
+import { eachOf } from "../../model/async/each.js";
 import { isRedo, NO_OPERATION, partsOf } from "../../model/operation.js";
-import type { PathHash } from "../../model/path.js";
+import type { PathHash } from "../../model/paths/path.js";
 import { hasColdPaths } from "../../old-formats/capabilities.js";
 import { removeOldBatons } from "../../old-formats/old-batons.js";
 import { waitForReplica } from "../../scheduler/waits.js";

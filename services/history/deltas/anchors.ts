@@ -3,7 +3,7 @@
  * "anchors": positions that a rolling hash selects, so that equal data has the same anchors at any offset.
  */
 
-import { yieldIfDue } from "../../model/event-loop.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import { ANCHOR_BYTES, anchorsIn } from "../packs/chunker.js";
 
 /** The index is cleared when it reaches this many anchors. Each takes about 40 bytes. */

@@ -4,7 +4,7 @@
  * path, which retention keeps.
  */
 import { keyOf, type RevisionId, type Run } from "../../model/delta.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import { isPackDamage } from "../packs/failures.js";
 import { isDelta } from "../packs/pack.js";

@@ -4,8 +4,8 @@
  * hash selects, so that equal data has the same anchors at any offset.
  */
 
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import { addRun, DELTA_CONTENT_BYTES_MIN, type Delta, type Run } from "../../model/delta.js";
-import { yieldIfDue } from "../../model/event-loop.js";
 import { firstIndex } from "../../model/search.js";
 import { anchorsIn } from "../packs/chunker.js";
 import { Anchors, keyAt } from "./anchors.js";

@@ -1,5 +1,5 @@
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import { compose, isFromBase, keyOf, lengthOf, type RevisionId, type Run } from "../../model/delta.js";
-import { yieldIfDue } from "../../model/event-loop.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import type { Packs } from "../packs/packs.js";
 import type { ExpiredChange } from "../retention/retention.js";

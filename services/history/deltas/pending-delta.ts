@@ -3,6 +3,7 @@
  * delta too, which forms a chain. The "weight" of a delta is its approximate stored size (`weightOf`).
  */
 
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import { ByteReader } from "../../model/byte-reader.js";
 import { type Content, sameBytes } from "../../model/content.js";
 import {
@@ -15,7 +16,6 @@ import {
   type RevisionId,
   type Run,
 } from "../../model/delta.js";
-import { yieldIfDue } from "../../model/event-loop.js";
 import { CONTENTS_BYTES_MAX } from "../packs/block-writer.js";
 import type { AddedBody } from "../packs/writer.js";
 import { type ByteSource, isScattered, type Layouts, piecesIn, type RevisionLayout } from "../store/layouts.js";

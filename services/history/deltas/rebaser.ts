@@ -1,6 +1,6 @@
 import type { Content } from "../../model/content.js";
 import { isFromBase, keyOf, lengthOf, lostPartOf, type RevisionId, type Run } from "../../model/delta.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { allows } from "../../old-formats/capabilities.js";
 import { isPackDamage } from "../packs/failures.js";
 import { type DeltaBody, isDelta, type PackedBody } from "../packs/pack.js";

@@ -5,7 +5,7 @@
  */
 import { entriesOf } from "../../index/redis/entries.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { leavesNothing, type OperationRecord, type PathChange } from "../../model/record.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 

@@ -1,5 +1,5 @@
 /** Derives heads (each path's newest change) from packs: when head tables are absent, damaged or being built. */
-import { type FilePath, isWithin } from "../../model/path.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { PackRef } from "../packs/pack.js";
 import type { Packs, ScanOptions } from "../packs/packs.js";

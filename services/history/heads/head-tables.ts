@@ -1,4 +1,4 @@
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { ListedTable, Manifest } from "../manifest/manifest.js";
 import type { Manifests } from "../manifest/manifests.js";

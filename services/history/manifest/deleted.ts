@@ -2,7 +2,7 @@
  * Applies the retention rule `deletedMs`: that long after its deletion, a path is "forgotten", which removes its whole
  * history. A path's "head" is its newest change, and has the type "nothing" if the path is deleted.
  */
-import { isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/paths/path.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { Manifest } from "./manifest.js";
 import { type Policy, policyOf } from "./policy.js";

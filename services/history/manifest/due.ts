@@ -1,5 +1,5 @@
 /** Computes when a path is due for a retention check. This is only scheduling: the policy decides what is removed. */
-import { isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/paths/path.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import { forgetMsOf } from "./deleted.js";
 import type { Manifest } from "./manifest.js";

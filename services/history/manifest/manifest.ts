@@ -7,8 +7,8 @@
 import { z } from "zod";
 import type { CapturedTree } from "../../model/captured-state.js";
 import { checkedText, withChecksum } from "../../model/checksummed.js";
-import { withExpandedLists, withSharedLists } from "../../model/long-excludes.js";
 import { isOperationId, type OperationId, partsOf } from "../../model/operation.js";
+import { withExpandedLists, withSharedLists } from "../../model/patterns/long-excludes.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { Policy } from "./policy.js";
 import { TreeClaim } from "./tree-claim.js";

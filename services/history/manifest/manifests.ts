@@ -1,6 +1,6 @@
-import { Emitter } from "../../model/emitter.js";
+import { Emitter } from "../../model/async/emitter.js";
+import { Serial } from "../../model/async/serial.js";
 import type { OperationId } from "../../model/operation.js";
-import { Serial } from "../../model/serial.js";
 import { waitForReplica } from "../../scheduler/waits.js";
 import { removeTree } from "../../storage/protocol/names.js";
 import { inHistory } from "../../volume/history-root.js";

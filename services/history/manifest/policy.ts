@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { isWithin } from "../../model/path.js";
-import { shownOf } from "../../model/release.js";
+import { isWithin } from "../../model/paths/path.js";
+import { shownOf } from "../../model/paths/release.js";
 
 const count = z.number().int().nonnegative();
 

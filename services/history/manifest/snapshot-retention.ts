@@ -2,7 +2,7 @@
  * Decides which changes retention must keep for snapshots. A snapshot is a tree and a generation (version number) of
  * the manifest. For each path in the tree, it contains the change that was the newest in that generation.
  */
-import { isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/paths/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import type { Manifest } from "./manifest.js";
 

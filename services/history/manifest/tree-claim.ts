@@ -6,7 +6,7 @@
 
 import { z } from "zod";
 import { isOperationId, type OperationId } from "../../model/operation.js";
-import { isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/paths/path.js";
 
 const whole = z.number().int().nonnegative();
 

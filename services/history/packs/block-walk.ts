@@ -3,7 +3,7 @@
  * damaged header or directory from the other parts, so that the pack stays readable (I18).
  */
 import { crc32c } from "@node-rs/crc32";
-import { yieldIfDue } from "../../model/event-loop.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import { incarnationOf, isOperationId, type OperationId, operationId, partsOf } from "../../model/operation.js";
 import { readVolumeId } from "../../storage/protocol/format.js";
 import { type Handle, unless, type Volume } from "../../volume/volume.js";

@@ -3,7 +3,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import * as stored from "../../gen/safefile/storage/v1/pack_pb.js";
 import type { Run } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { withoutBytes } from "../../model/record.js";
 import { toWire } from "../../model/wire.js";
 import type { RevisionPeriod } from "../../storage/journal/packed.js";

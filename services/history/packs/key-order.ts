@@ -1,4 +1,4 @@
-import { type FilePath, pathHash } from "../../model/path.js";
+import { type FilePath, pathHash } from "../../model/paths/path.js";
 import type { KeyRange } from "./table.js";
 
 const HASH_BYTES = 20;

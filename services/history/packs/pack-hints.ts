@@ -1,4 +1,4 @@
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { BlockKind } from "./block.js";
 import { BY_PATH } from "./key-order.js";
 import type { PackRef } from "./pack.js";

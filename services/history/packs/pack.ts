@@ -1,7 +1,7 @@
 /** What a pack holds, as plain types. docs/internals/pack-format.md has the bytes. */
 import type { RevisionId, Run } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { RevisionPeriod } from "../../storage/journal/packed.js";
 

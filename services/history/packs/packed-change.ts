@@ -1,7 +1,7 @@
 /** Helpers for the changes in a pack. The bytes of a packed content are a list of "pieces": byte ranges in blocks. */
 
 import type { Content } from "../../model/content.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
 import { isDelta, type PackedBody, type PackedChange, type Piece } from "./pack.js";
 

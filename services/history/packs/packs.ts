@@ -11,7 +11,7 @@ import { Cache } from "../../memory/cache.js";
 import { CACHES } from "../../memory/consumers.js";
 import type { RevisionId } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { RevisionPeriod } from "../../storage/journal/packed.js";
 import { decodeOperation } from "../../storage/journal/record.js";

@@ -1,5 +1,5 @@
 /** Verifies a new pack by reading all of it back, since its sources are deleted once it is committed (I4). */
-import { eachOf } from "../../model/each.js";
+import { eachOf } from "../../model/async/each.js";
 import { BlockKind } from "./block.js";
 import type { PackLocation } from "./entries.js";
 import { PackDamagedError } from "./pack.js";

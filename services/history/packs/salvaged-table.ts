@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import type { Content } from "../../model/content.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
 import { BlockKind } from "./block.js";
 import { PackDamagedError, type PackedChange, type PackedPath, type PackRef, type Piece } from "./pack.js";

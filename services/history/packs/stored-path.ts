@@ -1,4 +1,4 @@
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { decodeChange, decodePath } from "./entries.js";
 import { BY_HASH, BY_PATH } from "./key-order.js";
 import type { PackedChange, PackedPath, PackRef } from "./pack.js";

@@ -1,4 +1,4 @@
-import { yieldIfDue } from "../../model/event-loop.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import { giveWayIfPausable } from "../../scheduler/waits.js";
 
 /** The shortest wait. Timers are not more precise than this, so a shorter wait is carried over to the next call. */

@@ -1,6 +1,6 @@
 import { availableParallelism } from "node:os";
 import { memory } from "../../memory/budget.js";
-import { Threads } from "../../model/threads.js";
+import { Threads } from "../../model/async/threads.js";
 import { buffersIn, type PackJobs, runJob } from "./jobs.js";
 
 /** Runs a CPU-heavy job on a pack block, such as compression or encryption. See `inline` and `inThread`. */

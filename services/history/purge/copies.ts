@@ -3,10 +3,10 @@
  * purge can report them. Its collections "spill": they move to disk when they outgrow memory.
  */
 
-import { byText } from "../../model/event-loop.js";
-import type { FilePath } from "../../model/path.js";
+import { byText } from "../../model/async/event-loop.js";
+import { type Items, mapped } from "../../model/async/sequences.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { contentAt } from "../../model/record.js";
-import { type Items, mapped } from "../../model/sequences.js";
 import { giveWay } from "../../scheduler/waits.js";
 import type { Spill, SpillList, SpillMap, SpillSet } from "../../volume/spill/spill.js";
 import { addToFilter, bloomHashOf, emptyFilter, mayHold } from "../heads/bloom.js";

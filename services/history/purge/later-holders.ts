@@ -1,8 +1,8 @@
 /** When a single revision is purged, searches the later revisions of the same file for the purged bytes. */
 
+import { type Items, mapped } from "../../model/async/sequences.js";
 import type { RevisionId } from "../../model/delta.js";
 import { contentAt } from "../../model/record.js";
-import { type Items, mapped } from "../../model/sequences.js";
 import { giveWay } from "../../scheduler/waits.js";
 import { ContentCorruptError } from "../../storage/objects/store.js";
 import { isDamage } from "../../storage/protocol/heads.js";

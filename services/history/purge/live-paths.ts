@@ -1,5 +1,5 @@
 /** Support for purging the history of paths whose live files remain. */
-import { isBelow, isWithin } from "../../model/path.js";
+import { isBelow, isWithin } from "../../model/paths/path.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { Needs } from "../compaction/forgetting.js";
 import type { HistoryDependencies } from "../dependencies.js";

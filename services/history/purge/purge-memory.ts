@@ -1,7 +1,7 @@
 import { drawFor } from "../../access/call-memory.js";
 import { OWN_WORK } from "../../access/shares.js";
 import { memory } from "../../memory/budget.js";
-import type { Items } from "../../model/sequences.js";
+import type { Items } from "../../model/async/sequences.js";
 import { SPILL_LIMITS } from "../../volume/spill/limits.js";
 
 /** The approximate heap size of one revision. */

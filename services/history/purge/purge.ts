@@ -5,8 +5,8 @@
  */
 
 import { ArgumentInvalidError, PathNotFoundError, SafeOperationError } from "../../errors/index.js";
-import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
-import { type Items, mapped } from "../../model/sequences.js";
+import { type Items, mapped } from "../../model/async/sequences.js";
+import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/paths/path.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { isHistoryName, shownName } from "../../volume/history-root.js";
 import { unlessFull } from "../../volume/reserve-use.js";

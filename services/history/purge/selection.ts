@@ -4,11 +4,11 @@
  */
 
 import { ArgumentInvalidError, LimitExceededError } from "../../errors/index.js";
+import { byText } from "../../model/async/event-loop.js";
+import type { Items } from "../../model/async/sequences.js";
 import type { RevisionId } from "../../model/delta.js";
-import { byText } from "../../model/event-loop.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { changeOf, contentAt } from "../../model/record.js";
-import type { Items } from "../../model/sequences.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { SpillList } from "../../volume/spill/spill.js";
 import type { HistoryDependencies } from "../dependencies.js";

@@ -1,4 +1,4 @@
-import { flattened, type Items, mapped } from "../../model/sequences.js";
+import { flattened, type Items, mapped } from "../../model/async/sequences.js";
 import type { Spill, SpillList } from "../../volume/spill/spill.js";
 import { byPack } from "../compaction/by-pack.js";
 import { holdersOf } from "../deltas/dependents.js";

@@ -2,8 +2,9 @@
  * Finds files outside the live packs that may still hold purged content, so that the purge can report them. An "object"
  * is a file with the content of one change. The "sweep" is the store's garbage collection.
  */
+
+import type { Items } from "../../model/async/sequences.js";
 import { isIncarnationId } from "../../model/operation.js";
-import type { Items } from "../../model/sequences.js";
 import { segmentName, segmentOf } from "../../storage/journal/position.js";
 import { ownerOf } from "../../storage/objects/store.js";
 import { isDamage } from "../../storage/protocol/heads.js";

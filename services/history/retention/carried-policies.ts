@@ -1,6 +1,6 @@
 /** Copies ("carries") retention policies from the source of a move to its target. docs/history.md has the rules. */
 import type { Move } from "../../model/move.js";
-import { isWithin, treesAbove } from "../../model/path.js";
+import { isWithin, treesAbove } from "../../model/paths/path.js";
 import { hasSameRules, type Policy, unionOf } from "../manifest/policy.js";
 
 /**

@@ -5,7 +5,7 @@
  */
 
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { MoveEnd } from "../../model/record.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";

@@ -4,7 +4,7 @@
  * check a path again.
  */
 
-import { type FilePath, isWithin } from "../../model/path.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { allows } from "../../old-formats/capabilities.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";

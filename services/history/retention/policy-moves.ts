@@ -5,7 +5,7 @@
  */
 import { movesIn } from "../../model/move.js";
 import type { LinkRights } from "../../model/operation-request.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { allows } from "../../old-formats/capabilities.js";
 import type { Manifest } from "../manifest/manifest.js";

@@ -1,4 +1,4 @@
-import { byText } from "../../model/event-loop.js";
+import { byText } from "../../model/async/event-loop.js";
 import type { ExpiredChange } from "./retention.js";
 
 /** The most ranges of removed revisions that are kept for the report. A response cannot hold even this many. */

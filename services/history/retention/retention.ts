@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { isBaseAtAnySize } from "../../model/delta.js";
 import { isOperationId } from "../../model/operation.js";
-import { type FilePath, isWithin, pathHash } from "../../model/path.js";
+import { type FilePath, isWithin, pathHash } from "../../model/paths/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
 import { hasColdPaths } from "../../old-formats/capabilities.js";
 import { FIRST_MS } from "../../read/query/timeline.js";

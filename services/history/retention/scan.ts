@@ -5,7 +5,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { isBelow, isWithin } from "../../model/path.js";
+import { isBelow, isWithin } from "../../model/paths/path.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { dueMsOf, fromRow, type HeadRow } from "../heads/entry.js";

@@ -1,4 +1,4 @@
-import { type FilePath, isWithin } from "../../model/path.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { allows } from "../../old-formats/capabilities.js";
 import type { Manifest } from "../manifest/manifest.js";

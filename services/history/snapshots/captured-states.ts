@@ -4,13 +4,13 @@
  * old states and evicting trees (docs/internals/captured-states.md).
  */
 import type { CapturedState, CapturedTree, Lacking } from "../../model/captured-state.js";
+import { isWithin } from "../../model/paths/path.js";
 import {
   bytesWithoutLongLists,
   LONG_LISTS_BYTES_MAX,
   longListBytesOf,
   withoutLongLists,
-} from "../../model/long-excludes.js";
-import { isWithin } from "../../model/path.js";
+} from "../../model/patterns/long-excludes.js";
 import { isCaptured, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import { Uncaptured } from "./uncaptured.js";

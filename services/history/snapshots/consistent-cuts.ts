@@ -5,8 +5,8 @@
  */
 
 import { OverloadedError } from "../../errors/index.js";
+import { pause } from "../../model/async/waiting.js";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
-import { pause } from "../../model/waiting.js";
 import { tracedStage } from "../../monitoring/telemetry/stage-span.js";
 import { membersOf } from "../../storage/journal/members.js";
 import { namesIn } from "../../storage/protocol/names.js";

@@ -1,7 +1,7 @@
 import { CallerQueues } from "../../access/caller-queues.js";
 import { type Permit, Shares } from "../../access/shares.js";
 import { SnapshotExistsError, SnapshotKeptError } from "../../errors/index.js";
-import { bytesWithoutLongLists } from "../../model/long-excludes.js";
+import { bytesWithoutLongLists } from "../../model/patterns/long-excludes.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { allows } from "../../old-formats/capabilities.js";
 import { beatMs } from "../../storage/journal/members.js";

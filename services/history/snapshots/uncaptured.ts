@@ -1,4 +1,4 @@
-import { isWithin, parentOf } from "../../model/path.js";
+import { isWithin, parentOf } from "../../model/paths/path.js";
 
 /**
  * The size limit of a list of uncaptured paths. It is small, because the manifest has such a list for each snapshot,

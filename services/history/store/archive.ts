@@ -1,10 +1,10 @@
 import { BackupVersionError } from "../../errors/index.js";
 import { Cache } from "../../memory/cache.js";
+import { Emitter } from "../../model/async/emitter.js";
 import { type Content, sameBytes } from "../../model/content.js";
 import type { RevisionId } from "../../model/delta.js";
-import { Emitter } from "../../model/emitter.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { allows, type Capability } from "../../old-formats/capabilities.js";
 import {

@@ -3,7 +3,7 @@
  * byte ranges in compressed blocks. With deduplication, several pieces can cover the same bytes.
  */
 
-import { yieldIfDue } from "../../model/event-loop.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import type { ListedPack } from "../manifest/manifest.js";
 import { BlockKind } from "../packs/block.js";
 import { isDelta, type PackedChange, type Piece } from "../packs/pack.js";

@@ -1,5 +1,5 @@
 import { isOperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
 import { type ListedPack, type Manifest, spanning } from "../manifest/manifest.js";
 import { isPackDamage } from "../packs/failures.js";

@@ -1,8 +1,8 @@
+import { eachOf } from "../../model/async/each.js";
+import { byText } from "../../model/async/event-loop.js";
+import { extendedBytesOf } from "../../model/attributes/file-metadata.js";
 import type { RevisionId } from "../../model/delta.js";
-import { eachOf } from "../../model/each.js";
-import { byText } from "../../model/event-loop.js";
-import { extendedBytesOf } from "../../model/file-metadata.js";
-import { pathHash } from "../../model/path.js";
+import { pathHash } from "../../model/paths/path.js";
 import type { PathChange } from "../../model/record.js";
 import type { Archive } from "./archive.js";
 

@@ -1,7 +1,7 @@
 import { uptime } from "node:os";
 import { z } from "zod";
+import { Serial } from "../../model/async/serial.js";
 import type { IncarnationId } from "../../model/operation.js";
-import { Serial } from "../../model/serial.js";
 import { beatMs, touchMember } from "../../storage/journal/members.js";
 import { DIFFERENCE_MS_MAX } from "../../storage/protocol/clock.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";

@@ -1,5 +1,5 @@
 /** How compaction reads and updates the head tables, which map each path to its newest packed change. */
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { entryOf } from "../heads/entry.js";

@@ -3,7 +3,7 @@ import { entriesOf } from "../../index/redis/entries.js";
 import type { ChunkList } from "../../model/chunk-list.js";
 import type { Content } from "../../model/content.js";
 import type { RevisionId } from "../../model/delta.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { HeadEntry, PackedReceipt } from "../../storage/journal/packed.js";
 import { ContentCorruptError } from "../../storage/objects/store.js";

@@ -1,8 +1,8 @@
+import { Serial } from "../../model/async/serial.js";
+import { pause, waitFor } from "../../model/async/waiting.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import { isSameRequest, type RequestName } from "../../model/owned-id.js";
 import { type OperationRecord, withoutBytes } from "../../model/record.js";
-import { Serial } from "../../model/serial.js";
-import { pause, waitFor } from "../../model/waiting.js";
 import type { OpenOperations } from "../../storage/journal/open-operations.js";
 import type { Index } from "../redis/index.js";
 import { Announcement } from "./announcement.js";

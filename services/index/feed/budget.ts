@@ -4,8 +4,8 @@
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { batchesOf } from "../../model/each.js";
-import type { FilePath } from "../../model/path.js";
+import { batchesOf } from "../../model/async/each.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Packed } from "../../storage/journal/packed.js";
 import type { IndexedRange, IndexState } from "../redis/bounds.js";

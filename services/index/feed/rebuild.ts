@@ -1,11 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { Cache } from "../../memory/cache.js";
-import { batchesOf, eachOf } from "../../model/each.js";
+import { batchesOf, eachOf } from "../../model/async/each.js";
+import { SingleFlight } from "../../model/async/serial.js";
+import { until } from "../../model/async/waiting.js";
 import { type IncarnationId, NO_OPERATION, type OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
-import { SingleFlight } from "../../model/serial.js";
-import { until } from "../../model/waiting.js";
 import type { Checkpoints } from "../../storage/checkpoint/checkpoints.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { ignoreDamagedPack } from "../../storage/journal/packed.js";

@@ -1,8 +1,8 @@
-import { eachOf } from "../../model/each.js";
+import { eachOf } from "../../model/async/each.js";
+import { coalesced } from "../../model/async/serial.js";
 import type { IncarnationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { type OperationRecord, withoutBytes } from "../../model/record.js";
-import { coalesced } from "../../model/serial.js";
 import type { Checkpoints } from "../../storage/checkpoint/checkpoints.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import type { PackedReceipt } from "../../storage/journal/packed.js";

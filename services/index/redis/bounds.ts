@@ -1,4 +1,4 @@
-import { type FilePath, pathHash, problemOfPath } from "../../model/path.js";
+import { type FilePath, pathHash, problemOfPath } from "../../model/paths/path.js";
 import { BRIDGE, COVER, EXPIRE, RELEASE, RELEASE_UNCHANGED } from "./bounds-scripts.js";
 import type { IndexConnection } from "./connection.js";
 import type { IndexedChange, IndexedRecord } from "./indexed-record.js";

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
+import { waitFor } from "../../model/async/waiting.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
-import { type FilePath, problemOfPath } from "../../model/path.js";
-import { waitFor } from "../../model/waiting.js";
+import { type FilePath, problemOfPath } from "../../model/paths/path.js";
 import type { IndexConnection } from "./connection.js";
 
 /**

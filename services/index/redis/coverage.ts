@@ -3,12 +3,12 @@
 // revisions. A journal's *watermark* is the sequence number up to which it is indexed.
 
 import { IndexUnavailableError } from "../../errors/index.js";
-import { batchesOf, eachOf } from "../../model/each.js";
+import { batchesOf, eachOf } from "../../model/async/each.js";
+import { SingleFlight } from "../../model/async/serial.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import { ownedId, type RequestName } from "../../model/owned-id.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
-import { SingleFlight } from "../../model/serial.js";
 import { ignoreDamagedPack, type Packed } from "../../storage/journal/packed.js";
 import type { Announced, Bounds } from "./bounds.js";
 import type { LookUpResult } from "./look-ups.js";

@@ -1,9 +1,9 @@
 import { Redis, type RedisOptions } from "ioredis";
 import { IndexUnavailableError, redisFailureIn } from "../../errors/index.js";
-import { Emitter } from "../../model/emitter.js";
+import { Emitter } from "../../model/async/emitter.js";
+import { type RetryLimits, retry } from "../../model/async/waiting.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
-import { byBytes, type FilePath, pathHash } from "../../model/path.js";
-import { type RetryLimits, retry } from "../../model/waiting.js";
+import { byBytes, type FilePath, pathHash } from "../../model/paths/path.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { NOTHING_PACKED } from "../../storage/journal/packed.js";
 import { Bounds } from "./bounds.js";

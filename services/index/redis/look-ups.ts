@@ -1,5 +1,5 @@
 import { isOperationId, type OperationId } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { unpackOperation } from "./entry.js";
 
 /** What the index knows before a change. These are hints, to be checked against the volume. */

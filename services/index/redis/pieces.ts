@@ -1,5 +1,5 @@
 import { ownedId } from "../../model/owned-id.js";
-import { pathHash } from "../../model/path.js";
+import { pathHash } from "../../model/paths/path.js";
 import type { Announced } from "./bounds.js";
 import { packOperation } from "./entry.js";
 import type { IndexedRecord } from "./indexed-record.js";

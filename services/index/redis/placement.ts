@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import type { Redis } from "ioredis";
-import { pause, waitFor } from "../../model/waiting.js";
+import { pause, waitFor } from "../../model/async/waiting.js";
 import { ignoreRefusal } from "../../volume/volume.js";
 import type { IndexConnection } from "./connection.js";
 import type { Peers } from "./peers.js";

@@ -2,7 +2,7 @@
  * Lists the batons of a volume for an offline repair. A baton is a path's ownership record: a file whose name says
  * which operation may write the path next. Formats 2 and 3 use different directory layouts for batons.
  */
-import type { PathHash } from "../../model/path.js";
+import type { PathHash } from "../../model/paths/path.js";
 import { type Baton, newestBaton } from "../../storage/protocol/baton.js";
 import type { Volume } from "../../volume/volume.js";
 import { listed } from "./files.js";

@@ -4,7 +4,7 @@
  */
 
 import { isRedo, partsOf } from "../../model/operation.js";
-import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
+import { type FilePath, type PathHash, pathHash } from "../../model/paths/path.js";
 import { remakeOldBaton } from "../../old-formats/baton-repair.js";
 import { hasColdPaths } from "../../old-formats/capabilities.js";
 import { type Baton, batonName, isFinished } from "../../storage/protocol/baton.js";

@@ -1,7 +1,7 @@
 import { EMPTY } from "../../history/manifest/manifest.js";
 import { heldBy } from "../../history/packs/packed-change.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { PathChange } from "../../model/record.js";
 import type { Mark } from "../../storage/journal/position.js";
 import type { Volume } from "../../volume/volume.js";

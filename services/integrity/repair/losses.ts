@@ -1,7 +1,7 @@
 /** Finds the revisions that a damaged volume has lost, and adds them to the report of a repair. */
 
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
-import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
+import { type FilePath, type PathHash, pathHash } from "../../model/paths/path.js";
 import { walk } from "../../read/query/tree.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";

@@ -15,7 +15,7 @@ import { objectOf } from "../../history/writers/loose.js";
 import { recordSizeOf, revisionRangeOf } from "../../history/writers/new-pack.js";
 import { isLostPart, type RevisionId } from "../../model/delta.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { isInPlace, type PackCopy } from "./pack-files.js";
 import { type Range, united } from "./ranges.js";
 

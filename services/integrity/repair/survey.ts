@@ -1,6 +1,6 @@
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
-import type { FilePath, PathHash } from "../../model/path.js";
+import type { FilePath, PathHash } from "../../model/paths/path.js";
 import type { PathBatons } from "./baton-survey.js";
 import type { Journaled, JournalSurvey } from "./journal-survey.js";
 import type { PackSurvey } from "./pack-survey.js";

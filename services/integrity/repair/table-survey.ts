@@ -6,7 +6,7 @@ import { isPackDamage } from "../../history/packs/failures.js";
 import { PACKS_DIRECTORY, type PackRef, PackRefusedError } from "../../history/packs/pack.js";
 import { refOf } from "../../history/packs/pack-file.js";
 import type { Packs } from "../../history/packs/packs.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { listed } from "./files.js";
 import type { JournalSurvey } from "./journal-survey.js";

@@ -4,7 +4,7 @@ import { refOf } from "../../history/packs/pack-file.js";
 import { heldBy, heldIn, type RevisionContent } from "../../history/packs/packed-change.js";
 import { asKey } from "../../history/packs/table.js";
 import type { Content } from "../../model/content.js";
-import { type FilePath, isBelow } from "../../model/path.js";
+import { type FilePath, isBelow } from "../../model/paths/path.js";
 import { objectNameOf, readHandle } from "../../storage/objects/store.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
 import { JournalScan, journalsOf } from "./journal-scan.js";

@@ -1,7 +1,7 @@
-import { batchesOf } from "../../model/each.js";
+import { batchesOf } from "../../model/async/each.js";
 import { hasContent, sameTarget, typeOfContent } from "../../model/link.js";
 import { isOperationId, isRedo, NO_OPERATION } from "../../model/operation.js";
-import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
+import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/paths/path.js";
 import { changeOf, type PathChange } from "../../model/record.js";
 import { type Baton, batonName, isFinished, isWaiting, shardsAmong } from "../../storage/protocol/baton.js";
 import { obstacleAndRemedyOf } from "../../storage/protocol/client-error.js";

@@ -12,7 +12,7 @@ import {
 } from "../../history/packs/pack.js";
 import { heldIn, type RevisionContent } from "../../history/packs/packed-change.js";
 import type { Packs } from "../../history/packs/packs.js";
-import { type FilePath, isWithin } from "../../model/path.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { codeOf } from "../../volume/volume.js";
 import { IntactCopies } from "./copies.js";
 import type { VerifyContext } from "./delta-check.js";

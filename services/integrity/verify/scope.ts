@@ -3,7 +3,7 @@ import type { History } from "../../history/history.js";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import type { Throttle } from "../../history/packs/throttle.js";
 import type { Content } from "../../model/content.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { PathChange } from "../../model/record.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import type { Journals } from "../../storage/journal/journals.js";

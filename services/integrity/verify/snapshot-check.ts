@@ -1,7 +1,7 @@
 import { isPackDamage } from "../../history/packs/failures.js";
 import type { PackedPath } from "../../history/packs/pack.js";
 import { changeIn } from "../../history/packs/packed-change.js";
-import { type FilePath, isWithin } from "../../model/path.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { isCaptured, mayLoseRevisions, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";

@@ -2,7 +2,7 @@ import { ManifestLostError } from "../../history/manifest/witness.js";
 import { fromPack } from "../../history/packs/failures.js";
 import { PACKS_DIRECTORY, type PackRef, PackRefusedError } from "../../history/packs/pack.js";
 import { Throttle } from "../../history/packs/throttle.js";
-import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
+import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/paths/path.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";
 import type { VerifyCounts, VerifyProgress } from "./bookmark.js";

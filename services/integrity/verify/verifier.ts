@@ -1,6 +1,6 @@
 import { OverloadedError } from "../../errors/index.js";
-import { merged } from "../../model/merged.js";
-import { pause } from "../../model/waiting.js";
+import { merged } from "../../model/async/merged.js";
+import { pause } from "../../model/async/waiting.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
 import { isOnDuty } from "../../scheduler/duty.js";
 import { type Bookmark, readBookmark, type VerifyCounts, writeBookmark } from "./bookmark.js";

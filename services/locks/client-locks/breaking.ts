@@ -1,6 +1,6 @@
 import { LockEndedError } from "../../errors/index.js";
 import { isOperationId, type LeaseId, type OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { Fence } from "../../storage/protocol/fence.js";
 import type { Resolution } from "../../storage/protocol/resolver.js";
 import type { LockEntry } from "../leases/entry.js";

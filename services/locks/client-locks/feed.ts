@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { until, waitFor } from "../../model/waiting.js";
+import { until, waitFor } from "../../model/async/waiting.js";
 import type { Leases } from "../leases/leases.js";
 import type { LockRow } from "../leases/server.js";
 import type { LockEvent } from "./event.js";

@@ -1,5 +1,5 @@
-import { byText } from "../../model/event-loop.js";
-import { isBelow, treesAbove } from "../../model/path.js";
+import { byText } from "../../model/async/event-loop.js";
+import { isBelow, treesAbove } from "../../model/paths/path.js";
 import { isInTheWay } from "../deadlocks/blockers.js";
 import type { LockRow } from "../leases/server.js";
 import { conflict, type Target } from "../leases/target.js";

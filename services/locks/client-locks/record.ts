@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { LeaseId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { LockEntry } from "../leases/entry.js";
 import type { Target } from "../leases/target.js";
 

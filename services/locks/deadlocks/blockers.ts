@@ -1,4 +1,4 @@
-import { treesAbove } from "../../model/path.js";
+import { treesAbove } from "../../model/paths/path.js";
 import { firstIndex } from "../../model/search.js";
 import { areCompatible, type LockEntry } from "../leases/entry.js";
 import type { LockRow } from "../leases/server.js";

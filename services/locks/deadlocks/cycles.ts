@@ -1,4 +1,4 @@
-import { byText } from "../../model/event-loop.js";
+import { byText } from "../../model/async/event-loop.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { Owner } from "../leases/entry.js";
 import type { Target } from "../leases/target.js";

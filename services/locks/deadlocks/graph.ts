@@ -1,4 +1,4 @@
-import { byText } from "../../model/event-loop.js";
+import { byText } from "../../model/async/event-loop.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { LockRow } from "../leases/server.js";
 import { Blockers, type Blocking } from "./blockers.js";

@@ -1,5 +1,5 @@
 import type { LeaseId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { Target } from "./target.js";
 
 /** Who holds a lease or waits for one. It is kept in Redis and shown in listings, so it contains no secrets (I15). */

@@ -2,7 +2,7 @@
 // *subleases* on single paths of that tree locally. A joint lease combines several subleases.
 
 import { LockTimeoutError } from "../../errors/index.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { READING_WAIT_MS } from "./reading.js";
 import type { HeldLease, LeaseRequest } from "./request.js";
 import { pathTarget } from "./target.js";

@@ -4,7 +4,7 @@
 import { LRUCache } from "lru-cache";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { LockEntry, Owner } from "./entry.js";
 import { GrantedLease } from "./granted-lease.js";
 import type { Quorum } from "./quorum.js";

@@ -1,4 +1,4 @@
-import { type FilePath, isBelow, treesAbove } from "../../model/path.js";
+import { type FilePath, isBelow, treesAbove } from "../../model/paths/path.js";
 import type { KeptTreeLease } from "./kept-tree-lease.js";
 import { conflict, subtreeTarget, type Target } from "./target.js";
 

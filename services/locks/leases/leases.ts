@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis, type RedisOptions } from "ioredis";
 import { LockLostError, LockUnavailableError, redisFailureIn } from "../../errors/index.js";
-import { Emitter } from "../../model/emitter.js";
+import { Emitter } from "../../model/async/emitter.js";
 import type { LeaseId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { isKeptTreeLease, isPathLease, soloPath } from "./entry.js";
 import { GrantedLease } from "./granted-lease.js";
 import { alonePaths, NoSubleaseError, takeSubleases } from "./joint-lease.js";

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { ArgumentInvalidError } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { type LockEntry, type Owner, soloPath } from "./entry.js";
 import type { Quorum } from "./quorum.js";
 import type { LeaseRequest } from "./request.js";

@@ -1,4 +1,4 @@
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { LockEntry } from "./entry.js";
 import type { PathLease } from "./path-lease.js";
 import { conflict, pathTarget } from "./target.js";

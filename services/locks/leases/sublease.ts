@@ -1,6 +1,6 @@
 import { LockLostError } from "../../errors/index.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { LockEntry, Owner } from "./entry.js";
 import type { GrantedLease } from "./granted-lease.js";
 import type { PathLease } from "./path-lease.js";

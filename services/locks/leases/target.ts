@@ -1,4 +1,4 @@
-import { type FilePath, isBelow, isWithin, treesAbove } from "../../model/path.js";
+import { type FilePath, isBelow, isWithin, treesAbove } from "../../model/paths/path.js";
 
 /** `subtree` covers a path and everything below it; "" is the root. */
 export type Scope = "path" | "subtree";

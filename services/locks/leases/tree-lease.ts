@@ -1,5 +1,5 @@
 import type { Lease } from "../../model/operation-request.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { LockEntry } from "./entry.js";
 import type { Leases } from "./leases.js";
 import { subtreeTarget, type Target } from "./target.js";

@@ -1,6 +1,6 @@
 import { LockUnavailableError } from "../../errors/index.js";
+import { waitFor } from "../../model/async/waiting.js";
 import type { LeaseId } from "../../model/operation.js";
-import { waitFor } from "../../model/waiting.js";
 import type { Quorum } from "./quorum.js";
 import { type LockRow, type LockServer, parseRow } from "./server.js";
 

@@ -1,4 +1,4 @@
-import { waitFor } from "../../model/waiting.js";
+import { waitFor } from "../../model/async/waiting.js";
 import type { LockEntry } from "./entry.js";
 import type { PathLease } from "./path-lease.js";
 import type { LockRow, LockServer } from "./server.js";

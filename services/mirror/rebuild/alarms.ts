@@ -7,7 +7,7 @@ import { differenceKeyOf, LossFiles, REBUILT } from "../../capture/engine/loss-f
 import type { Manifest } from "../../history/manifest/manifest.js";
 import type { Archive } from "../../history/store/archive.js";
 import { Fingerprints } from "../../model/fingerprints.js";
-import { isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/paths/path.js";
 import { openAlarmsIn, restoreCommandOf } from "../../model/snapshot.js";
 import { ignoreDamagedPack } from "../../storage/journal/packed.js";
 import type { RebuildPlan, RebuildSelection } from "./plan.js";

@@ -1,5 +1,5 @@
 /** Chooses the state from which a volume is rebuilt. A state is a manifest that was uploaded to the mirror. */
-import { allOf } from "../../model/each.js";
+import { allOf } from "../../model/async/each.js";
 import { MirrorDamagedError } from "../blocks.js";
 import { holds, type Inventory, isForeignObject, type MirrorReader } from "../reader.js";
 import { filesOf, type MirrorFile, type MirrorState, type StateName } from "../state.js";

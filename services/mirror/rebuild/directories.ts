@@ -1,5 +1,5 @@
-import { type DirectoryRights, permissionsIn } from "../../model/acl.js";
-import { ancestorsOf, type FilePath, parentOf } from "../../model/path.js";
+import { type DirectoryRights, permissionsIn } from "../../model/attributes/acl.js";
+import { ancestorsOf, type FilePath, parentOf } from "../../model/paths/path.js";
 import type { PathChange } from "../../model/record.js";
 import type { FillStep } from "../../volume/fill/job.js";
 import { volumeUser } from "../../volume/user.js";

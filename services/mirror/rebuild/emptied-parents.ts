@@ -1,6 +1,6 @@
 import { changeIn } from "../../history/packs/packed-change.js";
 import type { Archive } from "../../history/store/archive.js";
-import { ancestorsOf, type FilePath, isWithin, parentOf } from "../../model/path.js";
+import { ancestorsOf, type FilePath, isWithin, parentOf } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 

@@ -5,11 +5,11 @@ import { isDelta, PackDamagedError, type PackedBody, type Piece } from "../../hi
 import { changeIn } from "../../history/packs/packed-change.js";
 import type { Archive } from "../../history/store/archive.js";
 import { Layouts } from "../../history/store/layouts.js";
+import { allOf, batchesOf } from "../../model/async/each.js";
+import { metadataOf } from "../../model/attributes/file-metadata.js";
 import { type Content, UNSTEADY } from "../../model/content.js";
-import { allOf, batchesOf } from "../../model/each.js";
-import { metadataOf } from "../../model/file-metadata.js";
 import { storedHardLinkId } from "../../model/hard-link.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { Filler } from "../../volume/fill/filler.js";
 import type { FillStep } from "../../volume/fill/job.js";
 import type { Attributes } from "../../volume/volume.js";

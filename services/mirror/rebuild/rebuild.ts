@@ -9,7 +9,7 @@ import type { PackKey } from "../../history/packs/keys.js";
 import { Packs } from "../../history/packs/packs.js";
 import { Archive } from "../../history/store/archive.js";
 import { assertKeys } from "../../history/store/locked-packs.js";
-import { isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/paths/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { readVolumeId } from "../../storage/protocol/format.js";
 import { RebuildMark } from "../../storage/recovery/rebuild-mark.js";

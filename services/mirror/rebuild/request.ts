@@ -1,4 +1,4 @@
-import { type FilePath, problemOfPath } from "../../model/path.js";
+import { type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { parseWhen } from "../../model/when.js";
 
 /** The operator's arguments, as typed. Repeating the same request resumes an interrupted rebuild. */

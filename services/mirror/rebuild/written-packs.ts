@@ -1,4 +1,4 @@
-import { pause } from "../../model/waiting.js";
+import { pause } from "../../model/async/waiting.js";
 import type { RebuildCheckpoint, RebuildDirectory } from "./rebuild-directory.js";
 
 /**

@@ -2,7 +2,7 @@ import { S3Client, S3ServiceException } from "@aws-sdk/client-s3";
 import { NodeHttpHandler } from "@smithy/node-http-handler";
 import type { S3Location } from "../../config/mirror-url.js";
 import { agentFor } from "../../config/proxy.js";
-import { abandoning } from "../../model/waiting.js";
+import { abandoning } from "../../model/async/waiting.js";
 import { type Doing, MirrorStoreError } from "./store.js";
 
 /**

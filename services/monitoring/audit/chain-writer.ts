@@ -1,5 +1,5 @@
+import { SingleFlight } from "../../model/async/serial.js";
 import { incarnationBytes } from "../../model/operation.js";
-import { SingleFlight } from "../../model/serial.js";
 import { encodeFrameHeader, FRAME_HEADER_BYTES, FrameType } from "../../storage/journal/frame.js";
 import { mayUseReserve, orFromReserve, unlessFull } from "../../volume/reserve-use.js";
 import { type Handle, succeeded, type Volume } from "../../volume/volume.js";

@@ -4,7 +4,7 @@
  */
 import { SafeOperationError } from "../../errors/index.js";
 import { NAMED_CHANGES_MAX, PART_CHANGES_MAX } from "../../model/large-change.js";
-import { isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Submission, Submit } from "../../write/pipeline/submit.js";
 import type { CallEntry } from "./entry.js";

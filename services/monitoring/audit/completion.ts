@@ -1,7 +1,7 @@
-import { inSlices } from "../../model/event-loop.js";
+import { inSlices } from "../../model/async/event-loop.js";
 import { NAMED_CHANGES_MAX } from "../../model/large-change.js";
 import { isOperationId, type OperationId, partsOf } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { ChangeKind, OperationRecord, PathChange } from "../../model/record.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import type { Batons } from "../../storage/protocol/batons.js";

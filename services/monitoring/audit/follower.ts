@@ -2,8 +2,8 @@
  * Streams new entries of the audit trail to a watcher. The trail has one hash chain for each run of a replica, stored
  * in files called segments. A "position" is the token with which a watcher resumes.
  */
-import { inSlices } from "../../model/event-loop.js";
-import { pause } from "../../model/waiting.js";
+import { inSlices } from "../../model/async/event-loop.js";
+import { pause } from "../../model/async/waiting.js";
 import { type Catalog, type Chain, LATE_MS } from "./catalog.js";
 import { type AuditRemoval, CHAIN, decodeEntry } from "./entry.js";
 import type { RecordedCall } from "./listing.js";

@@ -2,7 +2,7 @@
  * Lists the calls in the audit trail in time order. The trail has one hash chain for each run of a replica, stored in
  * files called segments, so a listing merges the segments of all chains.
  */
-import { inSlices } from "../../model/event-loop.js";
+import { inSlices } from "../../model/async/event-loop.js";
 import type { Catalog, SegmentExtent } from "./catalog.js";
 import { type CallEntry, decodeEntry } from "./entry.js";
 import { readSegment } from "./segment.js";

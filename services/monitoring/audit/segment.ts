@@ -2,7 +2,7 @@
  * A segment is one file of an audit hash chain: `audit/<chain>/<first sequence>.<first time>.log`. Each incarnation
  * (run of a replica) writes one chain. Within a segment, the times of the entries never decrease.
  */
-import { inSlices } from "../../model/event-loop.js";
+import { inSlices } from "../../model/async/event-loop.js";
 import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
 import { decodeFrame, FRAME_HEADER_BYTES, type Frame } from "../../storage/journal/frame.js";
 import { unless, type Volume } from "../../volume/volume.js";

@@ -2,7 +2,7 @@
  * Detects tampering with the audit trail. The trail has one hash chain for each run of a replica. An "anchor" is the
  * position and hash of one entry. Each chain periodically records anchors of the other chains, in "seal" entries.
  */
-import { inSlices } from "../../model/event-loop.js";
+import { inSlices } from "../../model/async/event-loop.js";
 import { shownName } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { type AuditRemoval, decodeEntry, entryHashOf, fromAnchor } from "./entry.js";

@@ -1,5 +1,5 @@
 import { ulid } from "ulid";
-import { SingleFlight } from "../../model/serial.js";
+import { SingleFlight } from "../../model/async/serial.js";
 import { linkOnce } from "../../volume/repeats.js";
 import { readWhole } from "../../volume/stale-names.js";
 import { succeeded, type Volume } from "../../volume/volume.js";

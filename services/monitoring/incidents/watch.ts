@@ -1,4 +1,4 @@
-import { abandoning, waitFor } from "../../model/waiting.js";
+import { abandoning, waitFor } from "../../model/async/waiting.js";
 import type { Incident } from "./incident.js";
 import type { Incidents } from "./incidents.js";
 import { KEPT_PART, type LedgerEntry } from "./ledger.js";

@@ -1,4 +1,4 @@
-import { waitFor } from "../../model/waiting.js";
+import { waitFor } from "../../model/async/waiting.js";
 
 /** How long a report or a metrics export waits for the result of one query. */
 const WAIT_MS_MAX = 2_000;

@@ -1,5 +1,5 @@
 import { Cache } from "../../memory/cache.js";
-import { yieldIfDue } from "../../model/event-loop.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import { Figures } from "../telemetry/figures.js";
 import {

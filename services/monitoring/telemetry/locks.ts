@@ -1,5 +1,5 @@
 import { metrics, type Span, TraceFlags } from "@opentelemetry/api";
-import type { Emitter } from "../../model/emitter.js";
+import type { Emitter } from "../../model/async/emitter.js";
 import type { LeaseWait } from "../../model/lease-wait.js";
 import { BOUNDARIES_SECONDS } from "./boundaries.js";
 import { figures } from "./figures.js";

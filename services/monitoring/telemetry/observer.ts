@@ -1,7 +1,7 @@
 import { type Attributes, metrics, type Span } from "@opentelemetry/api";
 import { SafeOperationError } from "../../errors/index.js";
 import type { Operation } from "../../model/operation-request.js";
-import { pathHash } from "../../model/path.js";
+import { pathHash } from "../../model/paths/path.js";
 import type { StageName } from "../../model/receipt.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
 import type { Observer } from "../../write/pipeline/pipeline.js";

@@ -8,7 +8,7 @@
  */
 import { register } from "node:module";
 import { isMainThread } from "node:worker_threads";
-import { waitFor } from "../../model/waiting.js";
+import { waitFor } from "../../model/async/waiting.js";
 import { exportFailures } from "./export-failures.js";
 import { spanBudget } from "./span-budget.js";
 import { spanIds } from "./span-ids.js";

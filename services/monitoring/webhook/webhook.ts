@@ -1,6 +1,6 @@
 import { decodeTime } from "ulid";
+import { SingleFlight } from "../../model/async/serial.js";
 import type { DependencyReport } from "../../model/dependency-report.js";
-import { SingleFlight } from "../../model/serial.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import type { Incidents } from "../incidents/incidents.js";
 import type { DeliveryFailure, Endpoint } from "./endpoint.js";

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { drawFor } from "../../access/call-memory.js";
 import { type Permit, Shares } from "../../access/shares.js";
-import { retry } from "../../model/waiting.js";
+import { retry } from "../../model/async/waiting.js";
 import { type Pair, type UnifiedDiff, unified } from "./unified.js";
 
 /** Larger contents are compared by their digests only. */

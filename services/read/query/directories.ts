@@ -1,9 +1,9 @@
 import { LRUCache } from "lru-cache";
 import { LimitExceededError } from "../../errors/index.js";
 import { Cache } from "../../memory/cache.js";
+import { sortedByInSlices } from "../../model/async/event-loop.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
-import { sortedByInSlices } from "../../model/event-loop.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { firstIndex } from "../../model/search.js";
 import type { LiveEntry, Stat, Volume } from "../../volume/volume.js";
 

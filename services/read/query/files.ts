@@ -1,6 +1,5 @@
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
-import { eachOf } from "../../model/each.js";
-import type { FileInfo } from "../../model/file-info.js";
+import { eachOf } from "../../model/async/each.js";
 import {
   completedBy,
   type FileMetadata,
@@ -8,10 +7,11 @@ import {
   metadataOf,
   shownAttributesOf,
   shownRightsOf,
-} from "../../model/file-metadata.js";
+} from "../../model/attributes/file-metadata.js";
+import type { FileInfo } from "../../model/file-info.js";
 import { liveHardLinkId } from "../../model/hard-link.js";
 import { hasContent } from "../../model/link.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { type Baton, batonDirectory } from "../../storage/protocol/baton.js";
 import type { Batons } from "../../storage/protocol/batons.js";

@@ -1,6 +1,6 @@
 import { BackupError } from "../../errors/index.js";
 import type { RevisionInfo } from "../../model/file-info.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { MoveEndFinder, MoveEnds } from "./move-ends.js";
 import type { Revisions } from "./revisions.js";
 

@@ -1,4 +1,4 @@
-import { sameStatFields } from "../../model/file-metadata.js";
+import { sameStatFields } from "../../model/attributes/file-metadata.js";
 import { typeOfContent } from "../../model/link.js";
 import { changeOf } from "../../model/record.js";
 import type { Journals } from "../../storage/journal/journals.js";

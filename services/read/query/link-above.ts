@@ -1,5 +1,5 @@
-import { ancestorsOf, type FilePath, problemOfPath } from "../../model/path.js";
-import { releaseOf } from "../../model/release.js";
+import { ancestorsOf, type FilePath, problemOfPath } from "../../model/paths/path.js";
+import { releaseOf } from "../../model/paths/release.js";
 import type { Files } from "./files.js";
 
 /**

@@ -1,7 +1,7 @@
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
-import { yieldIfDue } from "../../model/event-loop.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import type { FileInfo } from "../../model/file-info.js";
-import { baseNameOf, type FilePath, parentOf, problemOfPath } from "../../model/path.js";
+import { baseNameOf, type FilePath, parentOf, problemOfPath } from "../../model/paths/path.js";
 import { isDenied } from "../../volume/denied.js";
 import { codeOf, type EntryType, type LiveEntry, NotPlainError, unless, type Volume } from "../../volume/volume.js";
 import { Directories } from "./directories.js";
@@ -16,7 +16,7 @@ const RUN_ENTRIES = 128;
  */
 export interface LeftOut {
   readonly directory: FilePath | "";
-  /** The name in its escaped form (model/spelling.ts), in UTF-8. */
+  /** The name in its escaped form (model/paths/spelling.ts), in UTF-8. */
   readonly name: Uint8Array;
   readonly type: EntryType;
   /** What is wrong with the name, as a phrase without a subject, such as "holds the snapshots of the file system". */

@@ -1,6 +1,6 @@
 import { sameBytes } from "../../model/content.js";
 import type { RevisionInfo } from "../../model/file-info.js";
-import { type FilePath, isWithin } from "../../model/path.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { changeOf, type MoveEnd, type PathChange } from "../../model/record.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";

@@ -1,7 +1,7 @@
 import type { Index } from "../../index/redis/index.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { isSameRequest, ownedId, type RequestName } from "../../model/owned-id.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { Receipt } from "../../model/receipt.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
 import type { Journals } from "../../storage/journal/journals.js";

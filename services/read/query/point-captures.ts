@@ -1,7 +1,7 @@
 import { LRUCache } from "lru-cache";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import type { CapturedState, CapturedTree } from "../../model/captured-state.js";
-import { isBelow, isWithin } from "../../model/path.js";
+import { isBelow, isWithin } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { globsOf } from "./snapshot-scope.js";
 import type { TreeGlobs } from "./tree-globs.js";

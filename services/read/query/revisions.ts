@@ -1,10 +1,10 @@
 import { BackupVersionError, NoHistoryError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { entriesOf, type RevisionEntry } from "../../index/redis/entries.js";
 import type { Index } from "../../index/redis/index.js";
-import { collected } from "../../model/batches.js";
+import { collected } from "../../model/async/batches.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import { type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { changeOf, contentAt, type PathChange } from "../../model/record.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { type Gap, gapAt, type RevisionPeriod } from "../../storage/journal/packed.js";

@@ -1,6 +1,6 @@
 import type { RevisionInfo } from "../../model/file-info.js";
 import { partsOf } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import type { RevisionPeriod } from "../../storage/journal/packed.js";

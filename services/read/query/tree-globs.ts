@@ -1,10 +1,10 @@
 import { ArgumentInvalidError } from "../../errors/index.js";
-import { mapInSlices, yieldIfDue } from "../../model/event-loop.js";
-import { parseExclude } from "../../model/exclude.js";
-import { Gitignore } from "../../model/gitignore.js";
-import { Glob, GlobError } from "../../model/glob.js";
-import { isBelow, isWithin } from "../../model/path.js";
-import { comparable } from "../../model/spelling.js";
+import { mapInSlices, yieldIfDue } from "../../model/async/event-loop.js";
+import { isBelow, isWithin } from "../../model/paths/path.js";
+import { comparable } from "../../model/paths/spelling.js";
+import { parseExclude } from "../../model/patterns/exclude.js";
+import { Gitignore } from "../../model/patterns/gitignore.js";
+import { Glob, GlobError } from "../../model/patterns/glob.js";
 
 /**
  * The question put to a matcher:

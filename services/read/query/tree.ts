@@ -1,9 +1,9 @@
 /** Walks a live tree for an operation that changes all of it. Listings and captures have their own, resumable walks. */
 
 import { EntryNotNamedError, PathNotPlainError } from "../../errors/index.js";
-import { eachOf } from "../../model/each.js";
-import { byText, mapInSlices, sortedInSlices, yieldIfDue } from "../../model/event-loop.js";
-import { type FilePath, problemOfPath } from "../../model/path.js";
+import { eachOf } from "../../model/async/each.js";
+import { byText, mapInSlices, sortedInSlices, yieldIfDue } from "../../model/async/event-loop.js";
+import { type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { type EntryType, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
 
 const LISTS_PARALLEL = 16;

@@ -1,7 +1,7 @@
 import { Cache } from "../../memory/cache.js";
+import { until } from "../../model/async/waiting.js";
 import type { OperationId } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
-import { until } from "../../model/waiting.js";
+import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { gapAt } from "../../storage/journal/packed.js";
 import { type Head, type Heads, ignoreDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import type { Revisions } from "../query/revisions.js";

@@ -6,8 +6,8 @@ import {
   type FeedPosition,
   sameLog,
 } from "../../index/redis/changes.js";
-import type { Emitter } from "../../model/emitter.js";
-import { waitFor } from "../../model/waiting.js";
+import type { Emitter } from "../../model/async/emitter.js";
+import { waitFor } from "../../model/async/waiting.js";
 
 /** Receives changes from the feed. Its methods must not block, since the feed serves all watches of the replica. */
 export interface FeedListener {

@@ -1,5 +1,5 @@
 import type { ChangeHint, FeedPosition } from "../../index/redis/changes.js";
-import { waitFor } from "../../model/waiting.js";
+import { waitFor } from "../../model/async/waiting.js";
 import type { FeedListener } from "./feed.js";
 import { isInScope, type WatchScope } from "./scope.js";
 

@@ -1,4 +1,4 @@
-import { type FilePath, isWithin, parentOf } from "../../model/path.js";
+import { type FilePath, isWithin, parentOf } from "../../model/paths/path.js";
 
 /** What a watch covers: a path and its direct entries, or with `recursive` everything below it. "" is the root. */
 export interface WatchScope {

@@ -2,7 +2,7 @@ import { LRUCache } from "lru-cache";
 import { IndexUnavailableError } from "../../errors/index.js";
 import { type ChangeHint, type ChangesReader, type FeedPosition, sameLog } from "../../index/redis/changes.js";
 import type { RevisionInfo } from "../../model/file-info.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { type Head, isDamage } from "../../storage/protocol/heads.js";
 import { revisionsOf } from "../query/revisions.js";
 import type { ChangeChains } from "./chains.js";

@@ -1,9 +1,9 @@
-import { inBatches } from "../../model/batches.js";
+import { inBatches } from "../../model/async/batches.js";
+import { flattened, type Items, mapped } from "../../model/async/sequences.js";
 import type { Content } from "../../model/content.js";
 import { damageOf, SAMPLE_BYTES } from "../../model/damage.js";
 import { keyOf } from "../../model/delta.js";
-import type { FilePath } from "../../model/path.js";
-import { flattened, type Items, mapped } from "../../model/sequences.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { isCaptured } from "../../model/snapshot.js";
 import { isOutside, type Point } from "../../read/query/timeline.js";
 import type { Spill, SpillSet } from "../../volume/spill/spill.js";

@@ -1,7 +1,7 @@
 import { leftBytesOf } from "../../capture/engine/space.js";
-import { byText } from "../../model/event-loop.js";
-import type { FilePath } from "../../model/path.js";
-import { type Items, repeatable } from "../../model/sequences.js";
+import { byText } from "../../model/async/event-loop.js";
+import { type Items, repeatable } from "../../model/async/sequences.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { Spill, SpillList } from "../../volume/spill/spill.js";
 import { blank, type Drop, isFileState, type Step } from "../step.js";
 import { type Cost, recordBytesOf } from "./cost.js";

@@ -1,8 +1,8 @@
-import { BATCH } from "../../model/batches.js";
-import { batchesOf, eachOf } from "../../model/each.js";
-import { filterInSlices, mapInSlices } from "../../model/event-loop.js";
-import type { FilePath } from "../../model/path.js";
-import { type Items, repeatable, runsOf } from "../../model/sequences.js";
+import { BATCH } from "../../model/async/batches.js";
+import { batchesOf, eachOf } from "../../model/async/each.js";
+import { filterInSlices, mapInSlices } from "../../model/async/event-loop.js";
+import { type Items, repeatable, runsOf } from "../../model/async/sequences.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { Spill, SpillList } from "../../volume/spill/spill.js";
 import { restorePointOf } from "../admission.js";
 import type { RestoreDependencies } from "../dependencies.js";

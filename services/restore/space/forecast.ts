@@ -1,5 +1,5 @@
 import { OVERHEAD } from "../../history/compaction/step-size.js";
-import type { Items } from "../../model/sequences.js";
+import type { Items } from "../../model/async/sequences.js";
 import type { Spill } from "../../volume/spill/spill.js";
 import type { Step } from "../step.js";
 import { BULK, phaseOf, USUAL } from "../transactions.js";

@@ -3,7 +3,7 @@
  * or of creations. Within a phase, each step gets a *rank* by how much space it needs, and low ranks go first. The
  * steps with the same phase and rank form a *run*.
  */
-import type { Items } from "../../model/sequences.js";
+import type { Items } from "../../model/async/sequences.js";
 import type { Spill } from "../../volume/spill/spill.js";
 import { isFileState } from "../step.js";
 import { phaseOf } from "../transactions.js";

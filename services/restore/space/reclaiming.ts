@@ -1,7 +1,7 @@
-import { BATCH } from "../../model/batches.js";
-import { batchesOf, eachOf } from "../../model/each.js";
-import { byText } from "../../model/event-loop.js";
-import { type Items, mapped } from "../../model/sequences.js";
+import { BATCH } from "../../model/async/batches.js";
+import { batchesOf, eachOf } from "../../model/async/each.js";
+import { byText } from "../../model/async/event-loop.js";
+import { type Items, mapped } from "../../model/async/sequences.js";
 import { gapAt } from "../../storage/journal/packed.js";
 import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import type { RestoreDependencies } from "../dependencies.js";

@@ -2,7 +2,7 @@ import { hash } from "node:crypto";
 import { deflateRawSync } from "node:zlib";
 import { WHOLE_BYTES_MAX } from "../../history/packs/chunker.js";
 import type { Content } from "../../model/content.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { type Cost, inBlocks } from "./cost.js";
 

@@ -1,9 +1,9 @@
 import { LimitExceededError, PathNotFoundError } from "../../errors/index.js";
-import { BATCH } from "../../model/batches.js";
-import { batchesOf, eachOf } from "../../model/each.js";
+import { BATCH } from "../../model/async/batches.js";
+import { batchesOf, eachOf } from "../../model/async/each.js";
 import { hasContent } from "../../model/link.js";
 import type { OperationId } from "../../model/operation.js";
-import { ancestorsOf, type FilePath, isBelow, isWithin } from "../../model/path.js";
+import { ancestorsOf, type FilePath, isBelow, isWithin } from "../../model/paths/path.js";
 import { UnsteadyFiles } from "../../model/unsteady-files.js";
 import { Warnings } from "../../model/warnings.js";
 import type { PastParts } from "../../past/dependencies.js";

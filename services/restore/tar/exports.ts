@@ -1,9 +1,9 @@
 import { BackupVersionError } from "../../errors/index.js";
 import { readWindow, WINDOW, type WindowChange } from "../../history/store/window.js";
-import { mapBatches } from "../../model/batches.js";
-import { allOf, batchesOf } from "../../model/each.js";
-import type { FilePath } from "../../model/path.js";
-import type { Items } from "../../model/sequences.js";
+import { mapBatches } from "../../model/async/batches.js";
+import { allOf, batchesOf } from "../../model/async/each.js";
+import type { Items } from "../../model/async/sequences.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { PastParts } from "../../past/dependencies.js";
 import { noteOn } from "../../past/lacking.js";
 import { liveFile } from "../../past/live-file.js";

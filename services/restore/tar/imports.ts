@@ -1,7 +1,7 @@
 import type { History } from "../../history/history.js";
 import { isOperationId, partsOf } from "../../model/operation.js";
 import type { Intent, Source } from "../../model/operation-request.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { asLink } from "../../past/held.js";
 import { isMember } from "../../storage/journal/members.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";

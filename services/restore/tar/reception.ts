@@ -1,6 +1,6 @@
 import { ChecksumMismatchError, LimitExceededError } from "../../errors/index.js";
 import { hasContent, LINK_MODE, problemOfTarget } from "../../model/link.js";
-import { ancestorsOf, type FilePath, needsExactTrees, problemOfPath } from "../../model/path.js";
+import { ancestorsOf, type FilePath, needsExactTrees, problemOfPath } from "../../model/paths/path.js";
 import { Warnings } from "../../model/warnings.js";
 import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import { XATTR_BYTES_MAX } from "../../volume/volume.js";

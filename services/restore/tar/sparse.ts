@@ -1,7 +1,7 @@
 /** Files with holes, in GNU tar's four formats: its own header type `S`, and the pax versions 0.0, 0.1 and 1.0. */
 
+import { mapInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import type { ByteReader } from "../../model/byte-reader.js";
-import { mapInSlices, yieldIfDue } from "../../model/event-loop.js";
 import { BLOCK_BYTES, type PaxRecords, SPARSE_MAP } from "../../model/pax.js";
 
 /**

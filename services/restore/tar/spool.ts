@@ -9,7 +9,7 @@
  */
 import { createHash } from "node:crypto";
 import { crc32c } from "@node-rs/crc32";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { readHandle } from "../../storage/objects/store.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import type { Handle } from "../../volume/volume.js";

@@ -1,6 +1,8 @@
 import type { Header } from "tar";
+import { forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
+import { isForeignAcl } from "../../model/attributes/xattrs.js";
 import { ByteReader } from "../../model/byte-reader.js";
-import { forEachInSlices, yieldIfDue } from "../../model/event-loop.js";
+import { spelled } from "../../model/paths/spelling.js";
 import {
   ACCESS_ACL,
   BLOCK_BYTES,
@@ -16,8 +18,6 @@ import {
   XATTR,
   xattrNamesIn,
 } from "../../model/pax.js";
-import { spelled } from "../../model/spelling.js";
-import { isForeignAcl } from "../../model/xattrs.js";
 import type { TarEntry } from "./entry.js";
 import { ArchiveInvalidError } from "./errors.js";
 import { headerOf } from "./header.js";

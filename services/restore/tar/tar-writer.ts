@@ -1,7 +1,9 @@
 import { isUtf8 } from "node:buffer";
 import { Header } from "tar";
-import { hasEntries, textOfAcl } from "../../model/acl.js";
-import type { PartialMetadata } from "../../model/file-metadata.js";
+import { hasEntries, textOfAcl } from "../../model/attributes/acl.js";
+import type { PartialMetadata } from "../../model/attributes/file-metadata.js";
+import { NO_XATTRS } from "../../model/attributes/xattrs.js";
+import { bytesOfSpelling } from "../../model/paths/spelling.js";
 import {
   ACCESS_ACL,
   ANY_XATTR,
@@ -13,8 +15,6 @@ import {
   paddingOf,
   XATTR,
 } from "../../model/pax.js";
-import { bytesOfSpelling } from "../../model/spelling.js";
-import { NO_XATTRS } from "../../model/xattrs.js";
 import type { TarEntry } from "./entry.js";
 
 const CHUNK_BYTES = 256 * 1024;

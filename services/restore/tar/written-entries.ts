@@ -1,9 +1,9 @@
 /** The entries of an export, without their bytes. */
 
 import assert from "node:assert/strict";
+import { metadataOf } from "../../model/attributes/file-metadata.js";
 import type { RevisionInfo } from "../../model/file-info.js";
-import { metadataOf } from "../../model/file-metadata.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { WrittenEntry } from "./tar-writer.js";
 
 export function storedEntry(info: RevisionInfo): WrittenEntry {

@@ -2,7 +2,7 @@
  * A checkpoint is a small file that names a position in a replica's journal (its write-ahead log). Crash recovery,
  * called replay, starts to read the journal at that position.
  */
-import { Serial } from "../../model/serial.js";
+import { Serial } from "../../model/async/serial.js";
 import type { Journals } from "../journal/journals.js";
 import type { OpenOperations } from "../journal/open-operations.js";
 import type { Checkpoint } from "../journal/record.js";

@@ -1,5 +1,5 @@
+import { Serial } from "../../model/async/serial.js";
 import { type IncarnationId, partsOf } from "../../model/operation.js";
-import { Serial } from "../../model/serial.js";
 import type { Volume } from "../../volume/volume.js";
 import { FrameType } from "./frame.js";
 import { JOURNAL_START, journalDirectory, segmentOf } from "./position.js";

@@ -3,7 +3,7 @@
  * lists the current packs, and its generation number grows with each update. A path's head is its newest revision.
  */
 import type { IncarnationId, OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Capability } from "../../old-formats/capabilities.js";
 import type { Checkpoint } from "./record.js";

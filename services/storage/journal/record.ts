@@ -4,11 +4,12 @@
  */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import * as stored from "../../gen/safefile/storage/v1/storage_pb.js";
-import { type DirectoryRights, NO_ACL } from "../../model/acl.js";
+import { type DirectoryRights, NO_ACL } from "../../model/attributes/acl.js";
+import { hasAnyXattr, NO_XATTRS, type Xattrs } from "../../model/attributes/xattrs.js";
 import type { Content } from "../../model/content.js";
 import type { RevisionId } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type {
   Captured,
   ChangeKind,
@@ -19,7 +20,6 @@ import type {
   ReceiptPart,
 } from "../../model/record.js";
 import { toWire } from "../../model/wire.js";
-import { hasAnyXattr, NO_XATTRS, type Xattrs } from "../../model/xattrs.js";
 import type { Mark } from "./position.js";
 import { decodeDelta, encodeDelta } from "./stored-delta.js";
 

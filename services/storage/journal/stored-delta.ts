@@ -4,7 +4,7 @@
 import type * as stored from "../../gen/safefile/storage/v1/storage_pb.js";
 import type { Delta, RevisionId, Run } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 
 export const encodeRevisionId = ({ operation, path, revision }: RevisionId): stored.RevisionId => ({
   $typeName: "safefile.storage.v1.RevisionId",

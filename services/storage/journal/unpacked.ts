@@ -1,7 +1,7 @@
+import { coalesced } from "../../model/async/serial.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { PathChange } from "../../model/record.js";
-import { coalesced } from "../../model/serial.js";
 import { JOURNAL_START, type Mark } from "./position.js";
 import type { Scans } from "./scans.js";
 

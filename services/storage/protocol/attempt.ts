@@ -1,6 +1,6 @@
 import { LockFencedError, OutcomeUnknownError } from "../../errors/index.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
 import {
   codeOf,

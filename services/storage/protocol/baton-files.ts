@@ -4,7 +4,7 @@
  * found in the packs that the manifest lists.
  */
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath, PathHash } from "../../model/path.js";
+import type { FilePath, PathHash } from "../../model/paths/path.js";
 import type { Disk } from "../../volume/disk.js";
 import { codeOf, succeeded } from "../../volume/volume.js";
 import {

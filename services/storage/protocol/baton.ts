@@ -1,5 +1,5 @@
 import type { OperationId } from "../../model/operation.js";
-import type { PathHash } from "../../model/path.js";
+import type { PathHash } from "../../model/paths/path.js";
 
 /** Identifies the directory that holds a path's baton, its ownership record (see `Baton`). */
 export interface BatonLocation {

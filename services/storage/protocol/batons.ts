@@ -1,7 +1,7 @@
 import { Cache } from "../../memory/cache.js";
-import { Emitter } from "../../model/emitter.js";
+import { Emitter } from "../../model/async/emitter.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
-import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
+import { type FilePath, type PathHash, pathHash } from "../../model/paths/path.js";
 import { Format2Batons } from "../../old-formats/format-2-batons.js";
 import type { Volume } from "../../volume/volume.js";
 import { type Baton, type BatonLocation, batonDirectory, batonName, type Hint, isFinished } from "./baton.js";

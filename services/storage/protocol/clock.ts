@@ -1,5 +1,5 @@
 import type { IncarnationId, OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
 import type { Volume } from "../../volume/volume.js";
 import { statMember, touchMember } from "../journal/members.js";

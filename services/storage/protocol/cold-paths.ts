@@ -4,7 +4,7 @@
  * packs.
  */
 import type { IncarnationId, OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { ColdHead } from "./baton.js";
 import type { UnpublishedError } from "./unpublished.js";
 

@@ -1,4 +1,4 @@
-import { eachOf } from "../../model/each.js";
+import { eachOf } from "../../model/async/each.js";
 import type { Disk, DiskFile } from "../../volume/disk.js";
 import type { Name } from "../../volume/volume.js";
 

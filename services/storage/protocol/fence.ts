@@ -5,7 +5,7 @@
 import { LRUCache } from "lru-cache";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath, PathHash } from "../../model/path.js";
+import type { FilePath, PathHash } from "../../model/paths/path.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { type Baton, batonDirectory, isFinished, shardOf } from "./baton.js";
 import type { Batons, Hint } from "./batons.js";

@@ -4,11 +4,11 @@
  * into which compaction moves them.
  */
 import { Cache } from "../../memory/cache.js";
+import { metadataOf, sameMetadata, sameStatFields } from "../../model/attributes/file-metadata.js";
 import { type Content, sameBytes } from "../../model/content.js";
-import { metadataOf, sameMetadata, sameStatFields } from "../../model/file-metadata.js";
 import { sameLinkMetadata, sameTarget } from "../../model/link.js";
 import { NO_OPERATION, type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { changeOf, leavesNothing, type OperationRecord, type PathChange, withoutBytes } from "../../model/record.js";
 import { untilFresh } from "../../volume/stale-names.js";
 import { ignoreNotPlain, type Name, type Stat, unless, type Volume } from "../../volume/volume.js";

@@ -1,5 +1,5 @@
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
-import type { FilePath, PathHash } from "../../model/path.js";
+import type { FilePath, PathHash } from "../../model/paths/path.js";
 import { unless, type Volume } from "../../volume/volume.js";
 import { type Baton, type BatonLocation, coldBaton, type Hint, isPathHash, newestBaton } from "./baton.js";
 import { BatonFiles, type BatonLayout, type Claiming } from "./baton-files.js";

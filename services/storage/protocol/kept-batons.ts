@@ -1,5 +1,5 @@
-import { eachOf } from "../../model/each.js";
-import type { PathHash } from "../../model/path.js";
+import { eachOf } from "../../model/async/each.js";
+import type { PathHash } from "../../model/paths/path.js";
 import type { VolumeKind } from "../../volume/kind.js";
 import type { Baton } from "./baton.js";
 

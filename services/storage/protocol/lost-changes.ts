@@ -1,5 +1,5 @@
 import { NO_OPERATION, type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { byEpoch, changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
 import type { Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";

@@ -4,7 +4,7 @@
  * then renamed over the copy instead of being unlinked. Either way the file always exists at one of its paths (I2).
  */
 import { ChangedMeanwhileError } from "../../errors/index.js";
-import { eachOf } from "../../model/each.js";
+import { eachOf } from "../../model/async/each.js";
 import type { OperationId } from "../../model/operation.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
 import type { Warnings } from "../../model/warnings.js";

@@ -2,7 +2,7 @@ import { ulid } from "ulid";
 import { sameBytes } from "../../model/content.js";
 import { hasContent, sameTarget } from "../../model/link.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
-import { pathHash } from "../../model/path.js";
+import { pathHash } from "../../model/paths/path.js";
 import { changeOf, type PathChange } from "../../model/record.js";
 import { ignoreNotPlain, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";

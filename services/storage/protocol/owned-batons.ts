@@ -1,6 +1,6 @@
-import { eachOf } from "../../model/each.js";
+import { eachOf } from "../../model/async/each.js";
 import type { OperationId } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import { type FilePath, pathHash } from "../../model/paths/path.js";
 import type { Baton, Batons, Hints } from "./batons.js";
 import type { Takeover } from "./takeover.js";
 

@@ -1,4 +1,4 @@
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { deleteLeaf, directoryLeaf, writeLeaf } from "./names.js";
 
 /**

@@ -1,5 +1,5 @@
 import { meaningOf } from "../../errors/index.js";
-import { ancestorsOf, type FilePath } from "../../model/path.js";
+import { ancestorsOf, type FilePath } from "../../model/paths/path.js";
 import { shellWord } from "../../model/shell-word.js";
 import { volumeUser } from "../../volume/user.js";
 import { codeOf, NotPlainError, type Stat, type Volume } from "../../volume/volume.js";

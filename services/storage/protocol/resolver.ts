@@ -1,6 +1,6 @@
-import { eachOf } from "../../model/each.js";
+import { eachOf } from "../../model/async/each.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
-import { type FilePath, isBelow } from "../../model/path.js";
+import { type FilePath, isBelow } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
 import { Warnings } from "../../model/warnings.js";
 import {

@@ -2,7 +2,7 @@
  * Stages the parts of an operation. A part is the change of one path, and staging creates its new file or directory
  * under a temporary name.
  */
-import { eachOf } from "../../model/each.js";
+import { eachOf } from "../../model/async/each.js";
 import { type Handle, type Name, succeeded, type Volume } from "../../volume/volume.js";
 import { LIKELY_MODE } from "./fast-path/enter.js";
 import { uploadName, writeLeaf } from "./names.js";

@@ -1,5 +1,5 @@
 import { isRedo, type OperationId } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { type Baton, isFinished, isWaiting } from "./baton.js";
 import type { Batons, Hint } from "./batons.js";
 import type { Resolver } from "./resolver.js";

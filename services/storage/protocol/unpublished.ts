@@ -1,5 +1,5 @@
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { codeOf } from "../../volume/volume.js";
 

@@ -4,7 +4,7 @@
  * the path).
  */
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { byEpoch } from "../../model/record.js";
 
 /** The fields of a journal record that are needed to decide whether it has committed. */

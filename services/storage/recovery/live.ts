@@ -1,8 +1,13 @@
+import {
+  type LiveAttributes,
+  metadataOf,
+  sameDirectoryRights,
+  sameMetadata,
+} from "../../model/attributes/file-metadata.js";
 import { type Content, sameBytes } from "../../model/content.js";
-import { type LiveAttributes, metadataOf, sameDirectoryRights, sameMetadata } from "../../model/file-metadata.js";
 import { hasContent, sameLinkMetadata, sameTarget } from "../../model/link.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { type Left, leavesNothing } from "../../model/record.js";
 import {
   codeOf,

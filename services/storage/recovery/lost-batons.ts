@@ -2,9 +2,9 @@
  * A baton is a path's ownership record, and holds its epoch (fencing token). A record is unpacked while it is in a
  * journal, and packed once compaction has moved it into a pack.
  */
-import { eachOf } from "../../model/each.js";
+import { eachOf } from "../../model/async/each.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { byEpoch } from "../../model/record.js";
 import type { Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";

@@ -1,7 +1,7 @@
+import { completedBy, isWhollyRecorded } from "../../model/attributes/file-metadata.js";
 import { type Content, sameBytes } from "../../model/content.js";
-import { completedBy, isWhollyRecorded } from "../../model/file-metadata.js";
 import { isRedo, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import { type FilePath, pathHash } from "../../model/paths/path.js";
 import type { Left } from "../../model/record.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import { codeOf, type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";

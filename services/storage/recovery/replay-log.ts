@@ -3,8 +3,8 @@
  * a journal, and a checkpoint up to which its operations are resolved. Each change of a path names its base (the
  * previous committed operation) and an epoch, which grows with each writer of the path.
  */
-import { eachOf } from "../../model/each.js";
-import { hasExtendedAttributes } from "../../model/file-metadata.js";
+import { eachOf } from "../../model/async/each.js";
+import { hasExtendedAttributes } from "../../model/attributes/file-metadata.js";
 import {
   type IncarnationId,
   isRedo,
@@ -13,7 +13,7 @@ import {
   partsOf,
   UNKNOWN_OPERATION,
 } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { bare, byEpoch, changeOf, type Left, type OperationRecord, type PathChange } from "../../model/record.js";
 import type { Checkpoints } from "../checkpoint/checkpoints.js";
 import type { Journals } from "../journal/journals.js";

@@ -3,9 +3,9 @@
  * head, the newest committed revision. An incarnation is one run of a replica process.
  */
 import { type Meaning, meaningOf, RevisionCorruptError } from "../../errors/index.js";
-import { eachOf } from "../../model/each.js";
+import { eachOf } from "../../model/async/each.js";
 import { type IncarnationId, isRedo, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { Left } from "../../model/record.js";
 import { codeOf, type Volume } from "../../volume/volume.js";
 import type { Checkpoints } from "../checkpoint/checkpoints.js";

@@ -3,7 +3,7 @@
  * higher layer than `storage/`. The index never decides whether an operation committed.
  */
 import type { IncarnationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { PackedReceipt } from "../journal/packed.js";
 
 export interface SurvivorIndex {

@@ -1,5 +1,5 @@
 import { type IncarnationId, isOperationId, isRedo, type OperationId, partsOf } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { orFromReserve } from "../../volume/reserve-use.js";
 import { succeeded, unless, type Volume } from "../../volume/volume.js";
 import type { Checkpoints } from "../checkpoint/checkpoints.js";

@@ -5,7 +5,7 @@ import {
   VolumeFullError,
   VolumeUnavailableError,
 } from "../../errors/index.js";
-import { type FilePath, isWithin } from "../../model/path.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { codeOf } from "../../volume/volume.js";
 
 /**

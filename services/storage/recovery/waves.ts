@@ -1,6 +1,6 @@
-import { ancestorsOf, type FilePath } from "../../model/path.js";
+import { ancestorsOf, type FilePath } from "../../model/paths/path.js";
+import { unspelled } from "../../model/paths/spelling.js";
 import type { PathChange } from "../../model/record.js";
-import { unspelled } from "../../model/spelling.js";
 
 /**
  * Crash recovery restores paths in phases, called waves. A path's newest change decides its wave: file deleted

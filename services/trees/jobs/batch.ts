@@ -3,10 +3,10 @@
  * batches, each of which commits as one transaction.
  */
 import { ChangedMeanwhileError } from "../../errors/index.js";
-import { modeWithoutGroup } from "../../model/acl-text.js";
-import { allOf, batchesOf } from "../../model/each.js";
+import { allOf, batchesOf } from "../../model/async/each.js";
+import { modeWithoutGroup } from "../../model/attributes/acl-text.js";
 import { type SpecialFile, TREE_NAMES_MAX, type TreeIntent } from "../../model/large-change.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { peekAnew } from "../../read/query/tree.js";
 import { type Stat, unless, type Volume } from "../../volume/volume.js";
 import { ANYTHING, arrivalOf, removalOf, specialIn } from "../expansion.js";

@@ -1,6 +1,6 @@
 import { ValidationError } from "../../errors/index.js";
 import { sameBytes } from "../../model/content.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { Volume } from "../../volume/volume.js";
 
 export class OtherContentError extends ValidationError {

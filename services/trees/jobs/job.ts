@@ -7,7 +7,7 @@ import type * as jobs from "../../jobs/job.js";
 import { begunBy } from "../../jobs/job.js";
 import type { JobAction } from "../../jobs/job-rights.js";
 import type { LeaseId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { StoredWarnings } from "../../model/warnings.js";
 
 /**

@@ -4,8 +4,8 @@
  */
 
 import { AlreadyExistsError, PathInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
-import { forEachInSlices, mapInSlices } from "../../model/event-loop.js";
-import { baseNameOf, type FilePath, problemOfPath } from "../../model/path.js";
+import { forEachInSlices, mapInSlices } from "../../model/async/event-loop.js";
+import { baseNameOf, type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { entriesIn, peekAnew, type WalkedEntry, walk } from "../../read/query/tree.js";
 import type { EntryType, Volume } from "../../volume/volume.js";
 import { assertCopied } from "./copies.js";

@@ -1,8 +1,8 @@
 import { addAbortListener } from "node:events";
 import { constants } from "node:fs";
 import { availableParallelism } from "node:os";
+import { Threads } from "../../model/async/threads.js";
 import type { ChunkList } from "../../model/chunk-list.js";
-import { Threads } from "../../model/threads.js";
 import { durabilityFailure, PosixHandle } from "../handle.js";
 import type { VolumeKind } from "../kind.js";
 import { O_PATH } from "../native.js";

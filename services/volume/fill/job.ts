@@ -4,9 +4,9 @@
  * writes files below `.safefile/`, which a transaction later renames to their live paths.
  */
 
-import type { DirectoryRights } from "../../model/acl.js";
+import type { DirectoryRights } from "../../model/attributes/acl.js";
 import type { ChunkList } from "../../model/chunk-list.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { PackedStat } from "../stat.js";
 import type { Attributes, Direction, FileOwner } from "../volume.js";
 

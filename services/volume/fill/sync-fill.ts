@@ -2,12 +2,12 @@
 
 import { hash } from "node:crypto";
 import fs, { constants } from "node:fs";
+import { allowedForOwner } from "../../model/attributes/file-metadata.js";
+import { favoursGroup, withoutGroup } from "../../model/attributes/lost-group.js";
+import { hasSystemXattr, NO_XATTRS } from "../../model/attributes/xattrs.js";
 import { ChunkLister } from "../../model/chunk-list.js";
-import { allowedForOwner } from "../../model/file-metadata.js";
-import { favoursGroup, withoutGroup } from "../../model/lost-group.js";
-import { baseNameOf } from "../../model/path.js";
+import { baseNameOf } from "../../model/paths/path.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
-import { hasSystemXattr, NO_XATTRS } from "../../model/xattrs.js";
 import { CREATE, O_PATH, OPEN_PLAIN, openBeneathSync, setXattrSync, type XattrHolder } from "../native.js";
 import { NOT_GIVEN } from "../pool.js";
 import { CONTROL } from "../root.js";

@@ -3,7 +3,7 @@
  * volume. No call follows a symlink or crosses a mount (I12).
  */
 import fs from "node:fs";
-import { baseNameOf, type FilePath, parentOf } from "../../model/path.js";
+import { baseNameOf, type FilePath, parentOf } from "../../model/paths/path.js";
 import { isChangeableSync, verdictKeyOf } from "../dry-run.js";
 import { hasXattrsSync, openBeneathSync, openFileSync, STATX_BYTES, statxSync, toExtendedStat } from "../native.js";
 import { projectSync } from "../rename-boundary.js";

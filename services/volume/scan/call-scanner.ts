@@ -1,7 +1,7 @@
-import { eachOf } from "../../model/each.js";
-import { byText, setInSlices, sortedInSlices } from "../../model/event-loop.js";
-import type { FilePath } from "../../model/path.js";
-import { Semaphore } from "../../model/serial.js";
+import { eachOf } from "../../model/async/each.js";
+import { byText, setInSlices, sortedInSlices } from "../../model/async/event-loop.js";
+import { Semaphore } from "../../model/async/serial.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { threadVolumes } from "../thread.js";
 import type { Stat, Volume } from "../volume.js";
 import { inTheWay, readConsistently } from "./consistent-read.js";

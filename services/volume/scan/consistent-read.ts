@@ -13,11 +13,16 @@
  */
 
 import { createHash, hash } from "node:crypto";
+import {
+  type LiveAttributes,
+  metadataOf,
+  NO_ATTRIBUTES,
+  withoutPrivileges,
+} from "../../model/attributes/file-metadata.js";
 import type { Content } from "../../model/content.js";
-import { type LiveAttributes, metadataOf, NO_ATTRIBUTES, withoutPrivileges } from "../../model/file-metadata.js";
 import { hardLinkOf } from "../../model/hard-link.js";
 import { linkContent } from "../../model/link.js";
-import { ancestorsOf, type FilePath } from "../../model/path.js";
+import { ancestorsOf, type FilePath } from "../../model/paths/path.js";
 import { PosixHandle } from "../handle.js";
 import { pool } from "../pool.js";
 import { isNearlyAllHoles, sparseReader } from "../sparse-reader.js";

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { baseNameOf, type FilePath, parentOf } from "../../model/path.js";
+import { baseNameOf, type FilePath, parentOf } from "../../model/paths/path.js";
 import { pool } from "../pool.js";
 import { codeOf, unless, type Volume } from "../volume.js";
 

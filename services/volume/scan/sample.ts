@@ -1,4 +1,4 @@
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { codeOf, NotPlainError, type Volume } from "../volume.js";
 import { openLive } from "./consistent-read.js";
 

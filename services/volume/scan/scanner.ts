@@ -3,10 +3,10 @@
  * serves local volumes, and `CallScanner` all others.
  */
 
-import type { DirectoryRights } from "../../model/acl.js";
-import type { LiveAttributes } from "../../model/file-metadata.js";
-import type { FilePath } from "../../model/path.js";
-import { spelled } from "../../model/spelling.js";
+import type { DirectoryRights } from "../../model/attributes/acl.js";
+import type { LiveAttributes } from "../../model/attributes/file-metadata.js";
+import type { FilePath } from "../../model/paths/path.js";
+import { spelled } from "../../model/paths/spelling.js";
 import { codeOf, type Stat } from "../volume.js";
 
 /** The number of attempts to read a file that keeps changing. */
@@ -59,7 +59,7 @@ export interface ListedDirectory {
   readonly is: "directory";
   /**
    * All names in one string, which is smaller and faster than an array. They are sorted, and each is followed by a
-   * slash. Each name is escaped (model/spelling.ts), encoded as UTF-8, and stored with one latin1 character per byte.
+   * slash. Each name is escaped (model/paths/spelling.ts), encoded as UTF-8, and stored with one latin1 character per byte.
    */
   readonly names: string;
   /** The stats of the first STATS_MAX names, as `Scanner.stats` returns them. */

@@ -4,8 +4,8 @@
 
 import { createHash, hash } from "node:crypto";
 import fs from "node:fs";
-import { NO_ATTRIBUTES } from "../../model/file-metadata.js";
-import { baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../../model/path.js";
+import { NO_ATTRIBUTES } from "../../model/attributes/file-metadata.js";
+import { baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../../model/paths/path.js";
 import { OPEN_DIRECTORY } from "../live-directories.js";
 import { hasXattrsSync, lastError, openBeneathSync, STATX_BYTES, statxSync } from "../native.js";
 import { onDisk } from "../on-disk.js";

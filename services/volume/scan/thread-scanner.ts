@@ -1,5 +1,5 @@
-import { Threads } from "../../model/threads.js";
-import { until } from "../../model/waiting.js";
+import { Threads } from "../../model/async/threads.js";
+import { until } from "../../model/async/waiting.js";
 import { isLeased, LEASE_BREAK } from "../kernel-lease.js";
 import { STATX_BYTES } from "../native.js";
 import { statAt } from "../survey.js";

@@ -2,7 +2,7 @@
  * The memory accounting of a `Spill`: a group of lists and maps that share a memory limit, and overflow into compressed
  * pages.
  */
-import { yieldIfDue } from "../../model/event-loop.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import { SPILL_LIMITS } from "./limits.js";
 import type { PageFile } from "./page-file.js";
 

@@ -1,6 +1,6 @@
-import { byText, yieldIfDue } from "../../model/event-loop.js";
+import { byText, yieldIfDue } from "../../model/async/event-loop.js";
+import type { Items } from "../../model/async/sequences.js";
 import { firstIndex } from "../../model/search.js";
-import type { Items } from "../../model/sequences.js";
 import type { BufferPool, Resident } from "./buffer-pool.js";
 import { SPILL_LIMITS } from "./limits.js";
 import type { SpillPage } from "./page-file.js";

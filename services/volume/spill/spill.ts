@@ -1,4 +1,4 @@
-import type { Items } from "../../model/sequences.js";
+import type { Items } from "../../model/async/sequences.js";
 import type { Volume } from "../volume.js";
 import { BufferPool } from "./buffer-pool.js";
 import { PageFile } from "./page-file.js";

@@ -2,7 +2,7 @@ import { LRUCache } from "lru-cache";
 import type { NamedFiles } from "../../config/named-files.js";
 import { ContentRejectedError } from "../../errors/index.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
-import { shownOf } from "../../model/release.js";
+import { shownOf } from "../../model/paths/release.js";
 import { ParserProcess } from "./parser-process.js";
 import { Parsers, type ParsersLimits } from "./parsers.js";
 import { type Checkers, PathRules } from "./path-rules.js";

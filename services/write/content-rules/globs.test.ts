@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { spelled } from "../../model/spelling.js";
+import { spelled } from "../../model/paths/spelling.js";
 import { Globs } from "./globs.js";
 
 test("a content rule covers all normal forms of a name, and any bytes under a wildcard", () => {

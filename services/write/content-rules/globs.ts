@@ -1,5 +1,5 @@
-import { Glob } from "../../model/glob.js";
-import { comparable } from "../../model/spelling.js";
+import { comparable } from "../../model/paths/spelling.js";
+import { Glob } from "../../model/patterns/glob.js";
 
 /** Wildcards in the last component of a glob. Braces do not count: they only choose between plain names. */
 const WILD = /[*?[]|[!+@]\(/;

@@ -1,6 +1,6 @@
 import type { LRUCache } from "lru-cache";
 import { ContentRejectedError, type Violation } from "../../errors/index.js";
-import { allOf } from "../../model/each.js";
+import { allOf } from "../../model/async/each.js";
 import { ParserLimitError } from "./parser-process.js";
 import type { Asker, Parsers } from "./parsers.js";
 import { type Rule, syntaxOf } from "./rule.js";

@@ -9,13 +9,13 @@
 import { BackupStorageError, IndexUnavailableError, PathNotPlainError, VolumeFullError } from "../../errors/index.js";
 import type { IndexCoverage } from "../../index/redis/coverage.js";
 import type { LookUpResult } from "../../index/redis/index.js";
+import { eachOf } from "../../model/async/each.js";
 import type { Content } from "../../model/content.js";
-import { eachOf } from "../../model/each.js";
 import { hasContent, typeOfContent } from "../../model/link.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type Check, type Intent, isCreateOnly, stagesLink } from "../../model/operation-request.js";
 import { isSameRequest } from "../../model/owned-id.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import {
   byTime,
   type ExternalChange,

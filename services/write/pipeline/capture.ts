@@ -1,6 +1,6 @@
 import { VolumeFullError } from "../../errors/index.js";
-import { allOf } from "../../model/each.js";
-import { metadataOf, sameMetadata, withoutPrivileges } from "../../model/file-metadata.js";
+import { allOf } from "../../model/async/each.js";
+import { metadataOf, sameMetadata, withoutPrivileges } from "../../model/attributes/file-metadata.js";
 import type { OperationId } from "../../model/operation.js";
 import { digestOf, type Store } from "../../storage/objects/store.js";
 import { mayUseReserve } from "../../volume/reserve-use.js";

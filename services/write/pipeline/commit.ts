@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { AlreadyExistsError, LimitExceededError, PathNotPlainError } from "../../errors/index.js";
 import type { Announcer } from "../../index/feed/announcer.js";
-import { widensMode } from "../../model/file-metadata.js";
+import { widensMode } from "../../model/attributes/file-metadata.js";
 import { withMoveEnds } from "../../model/move.js";
 import type { OperationId } from "../../model/operation.js";
 import { isCreateOnly, isGuarded } from "../../model/operation-request.js";

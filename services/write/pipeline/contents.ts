@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { ContentRejectedError, PathNotFoundError, RevisionCorruptError } from "../../errors/index.js";
 import type { Intent, Operation, Source } from "../../model/operation-request.js";
 import type { RequestName } from "../../model/owned-id.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { ContentCorruptError, readHandle, type Store } from "../../storage/objects/store.js";
 import { uploadName } from "../../storage/protocol/names.js";
 import { codeOf, type Handle, unless, type Volume } from "../../volume/volume.js";

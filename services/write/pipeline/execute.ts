@@ -3,9 +3,9 @@
  * for the history: inline in the journal record, as a delta, or as a separate file called an object.
  */
 import { ChecksumMismatchError, RevisionCorruptError } from "../../errors/index.js";
+import { allOf, eachOf } from "../../model/async/each.js";
+import { lacksAttributes } from "../../model/attributes/file-metadata.js";
 import { type Content, sameBytes, unsteadyIn } from "../../model/content.js";
-import { allOf, eachOf } from "../../model/each.js";
-import { lacksAttributes } from "../../model/file-metadata.js";
 import { type Intent, isGuarded, type Source } from "../../model/operation-request.js";
 import { ContentCorruptError, digested, type Store } from "../../storage/objects/store.js";
 import { directoryLeaf } from "../../storage/protocol/names.js";

@@ -2,7 +2,7 @@
  * Helpers that write the content of a staged (temporary) file. The write pipeline and large transactions share them.
  */
 import { LimitExceededError } from "../../errors/index.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { readHandle } from "../../storage/objects/store.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import type { Handle, Volume } from "../../volume/volume.js";

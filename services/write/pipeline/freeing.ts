@@ -1,5 +1,5 @@
+import { SingleFlight } from "../../model/async/serial.js";
 import type { Intent } from "../../model/operation-request.js";
-import { SingleFlight } from "../../model/serial.js";
 import type { Reserve } from "../../volume/reserve.js";
 import { isFull, orFromReserve } from "../../volume/reserve-use.js";
 import type { Submission, Submit } from "./submit.js";

@@ -5,8 +5,8 @@
  */
 import { LinkDeniedError } from "../../errors/index.js";
 import type { Intent, LinkRights, Source } from "../../model/operation-request.js";
-import { ancestorsOf, type FilePath, isReserved, problemOfPath } from "../../model/path.js";
-import { spelled } from "../../model/spelling.js";
+import { ancestorsOf, type FilePath, isReserved, problemOfPath } from "../../model/paths/path.js";
+import { spelled } from "../../model/paths/spelling.js";
 import { ignoreNotPlain, unless, type Volume } from "../../volume/volume.js";
 
 type Destination = { readonly path: FilePath; readonly ups: number } | { readonly problem: string };

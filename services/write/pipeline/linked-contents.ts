@@ -1,8 +1,8 @@
 import { ContentRejectedError, PathNotFoundError } from "../../errors/index.js";
-import { eachOf } from "../../model/each.js";
-import { yieldIfDue } from "../../model/event-loop.js";
+import { eachOf } from "../../model/async/each.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
 import type { LinkRights } from "../../model/operation-request.js";
-import { type FilePath, problemOfPath } from "../../model/path.js";
+import { type FilePath, problemOfPath } from "../../model/paths/path.js";
 import { peekAnew } from "../../read/query/tree.js";
 import { type EntryType, ignoreNotPlain, unless, type Volume } from "../../volume/volume.js";
 import type { ContentRules } from "../content-rules/content-rules.js";

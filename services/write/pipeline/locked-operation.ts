@@ -1,7 +1,7 @@
 import type { Announcement } from "../../index/feed/announcement.js";
 import type { LookUpResult } from "../../index/redis/index.js";
 import type { HeldLease } from "../../locks/leases/leases.js";
-import { Emitter } from "../../model/emitter.js";
+import { Emitter } from "../../model/async/emitter.js";
 import type { LeaseWait } from "../../model/lease-wait.js";
 import type { Lease } from "../../model/operation-request.js";
 import type { Attempt } from "../../storage/protocol/attempt.js";

@@ -1,5 +1,5 @@
-import { inSlices } from "../../model/event-loop.js";
-import { needsExactTrees } from "../../model/path.js";
+import { inSlices } from "../../model/async/event-loop.js";
+import { needsExactTrees } from "../../model/paths/path.js";
 import type { Submit } from "./submit.js";
 
 interface Feature {

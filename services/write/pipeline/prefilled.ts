@@ -3,8 +3,9 @@
  * staged (temporary) file. The prediction is called a prefill. This file keeps a correct prefill, and discards a wrong
  * one.
  */
+
+import { hasOnlyModeAndOwner, sameOwner } from "../../model/attributes/file-metadata.js";
 import { type Content, sameBytes } from "../../model/content.js";
-import { hasOnlyModeAndOwner, sameOwner } from "../../model/file-metadata.js";
 import { fastPathCounts } from "../../storage/protocol/fast-path/counts.js";
 import type { Prefill } from "../../storage/protocol/fast-path/jobs.js";
 import { volumeUser } from "../../volume/user.js";

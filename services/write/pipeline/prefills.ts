@@ -1,7 +1,7 @@
+import { hasOnlyModeAndOwner } from "../../model/attributes/file-metadata.js";
 import type { Content } from "../../model/content.js";
-import { hasOnlyModeAndOwner } from "../../model/file-metadata.js";
 import type { Intent } from "../../model/operation-request.js";
-import { pathHash } from "../../model/path.js";
+import { pathHash } from "../../model/paths/path.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { LIKELY_MODE } from "../../storage/protocol/fast-path/enter.js";
 import { FAST_PATH_BYTES_MAX, FAST_PATH_PATHS_MAX, type Prefill } from "../../storage/protocol/fast-path/jobs.js";

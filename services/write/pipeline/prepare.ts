@@ -5,7 +5,7 @@
  */
 import { type ClientLocks, namesLocks } from "../../locks/client-locks/client-locks.js";
 import { isSameRequest } from "../../model/owned-id.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import { type PathProbe, takesPrefill } from "../../storage/protocol/fast-path/jobs.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";

@@ -1,6 +1,6 @@
 import { OutcomeUnknownError, SafeOperationError } from "../../errors/index.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { Receipt } from "../../model/receipt.js";
 import type { Store } from "../../storage/objects/store.js";
 import { toClientError } from "../../storage/protocol/client-error.js";

@@ -1,7 +1,7 @@
 import { ArgumentInvalidError } from "../../errors/index.js";
 import type { Content } from "../../model/content.js";
 import type { Copied, Edit, Source } from "../../model/operation-request.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { Store } from "../../storage/objects/store.js";
 import type { PathBase } from "./base.js";
 

@@ -1,6 +1,6 @@
 /** Decides the rights of new files and directories: their owner, mode, ACLs and extended attributes. */
 import { PathNotFoundError } from "../../errors/index.js";
-import { type DirectoryRights, NO_ACL, permissionsIn, withMode } from "../../model/acl.js";
+import { type DirectoryRights, NO_ACL, permissionsIn, withMode } from "../../model/attributes/acl.js";
 import {
   completedBy,
   type FileMetadata,
@@ -13,12 +13,19 @@ import {
   type PartialMetadata,
   sameOwner,
   withoutPrivileges,
-} from "../../model/file-metadata.js";
+} from "../../model/attributes/file-metadata.js";
+import { favoursGroup, withoutGroup } from "../../model/attributes/lost-group.js";
+import {
+  hasAnyXattr,
+  isLabel,
+  isPrivilege,
+  NFS4_ACL,
+  NO_XATTRS,
+  xattrsWithout,
+} from "../../model/attributes/xattrs.js";
 import { LINK_MODE, linkContent } from "../../model/link.js";
-import { favoursGroup, withoutGroup } from "../../model/lost-group.js";
 import type { Intent } from "../../model/operation-request.js";
-import { type FilePath, parentOf } from "../../model/path.js";
-import { hasAnyXattr, isLabel, isPrivilege, NFS4_ACL, NO_XATTRS, xattrsWithout } from "../../model/xattrs.js";
+import { type FilePath, parentOf } from "../../model/paths/path.js";
 import { volumeUser } from "../../volume/user.js";
 import {
   type Attributes,

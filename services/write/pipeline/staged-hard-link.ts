@@ -2,9 +2,10 @@
  * Recreates a hard link between two files. The new file has first been written as an independent copy under a temporary
  * (staged) name. That copy remains the fallback if the link cannot be made.
  */
+
+import { metadataOf, sameMetadata } from "../../model/attributes/file-metadata.js";
 import { sameBytes } from "../../model/content.js";
-import { metadataOf, sameMetadata } from "../../model/file-metadata.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import { linkLeaf } from "../../storage/protocol/names.js";
 import { codeOf, type FileOwner, type Name, NotPlainError, succeeded, type Volume } from "../../volume/volume.js";
 import type { LockedOperation } from "./locked-operation.js";

@@ -1,4 +1,4 @@
-import type { PartialMetadata } from "../../model/file-metadata.js";
+import type { PartialMetadata } from "../../model/attributes/file-metadata.js";
 import type { Volume } from "../../volume/volume.js";
 import type { PathBase } from "./base.js";
 import { LinkMetError } from "./link-met.js";

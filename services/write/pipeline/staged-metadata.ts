@@ -1,4 +1,4 @@
-import { hasEntries } from "../../model/acl.js";
+import { hasEntries } from "../../model/attributes/acl.js";
 import {
   type FileMetadata,
   hasExtendedAttributes,
@@ -6,8 +6,8 @@ import {
   lacksAttributes,
   metadataOf,
   modeUnder,
-} from "../../model/file-metadata.js";
-import { withoutGroup } from "../../model/lost-group.js";
+} from "../../model/attributes/file-metadata.js";
+import { withoutGroup } from "../../model/attributes/lost-group.js";
 import { type Name, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { FileRights } from "./rights.js";
 

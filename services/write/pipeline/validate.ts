@@ -1,8 +1,8 @@
 import { ArgumentInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
-import { eachOf } from "../../model/each.js";
-import { forEachInSlices } from "../../model/event-loop.js";
+import { eachOf } from "../../model/async/each.js";
+import { forEachInSlices } from "../../model/async/event-loop.js";
 import { type Intent, isGuarded, type Operation } from "../../model/operation-request.js";
-import { ancestorsOf, pathHash } from "../../model/path.js";
+import { ancestorsOf, pathHash } from "../../model/paths/path.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import {
   codeOf,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
+import { eachOf } from "../../model/async/each.js";
 import { sameBytes } from "../../model/content.js";
-import { eachOf } from "../../model/each.js";
 import { sameTarget } from "../../model/link.js";
 import { cancellable } from "../../volume/cancellation.js";
 import type { Volume } from "../../volume/volume.js";

@@ -1,7 +1,7 @@
 import type { Permit } from "../../access/shares.js";
 import { DrainingError } from "../../errors/index.js";
 import { givenId } from "../../model/owned-id.js";
-import type { FilePath } from "../../model/path.js";
+import type { FilePath } from "../../model/paths/path.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import { uploadName } from "../../storage/protocol/names.js";
 import { UnnamedEntry } from "../../volume/unnamed-entry.js";

@@ -5,7 +5,7 @@ import type { TestContext } from "node:test";
 import { Alarms } from "../../../services/capture/alarms/alarms.js";
 import { CaptureGuard } from "../../../services/capture/alarms/capture-guard.js";
 import { LossFiles } from "../../../services/capture/engine/loss-files.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { Incidents } from "../../../services/monitoring/incidents/incidents.js";
 import { Ledger } from "../../../services/monitoring/incidents/ledger.js";
 import { type CoreOptions, World } from "../../support/core.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { CaptureState } from "@safefile/client";
-import { until } from "../../../services/model/waiting.js";
+import { until } from "../../../services/model/async/waiting.js";
 import { whyNoDisk } from "../../faults/disk.js";
 import { SmallDisk } from "../../faults/small-disk.js";
 import { Cleanup } from "../../support/cleanup.js";

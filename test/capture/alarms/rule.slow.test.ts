@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { test } from "node:test";
 import { Fingerprints, fingerprintOf } from "../../../services/model/fingerprints.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { historyOf, SCANNERS } from "../engine/fixture.js";
 import { alarmFixture, DAY_MS } from "./fixture.js";
 

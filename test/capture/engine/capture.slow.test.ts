@@ -4,7 +4,7 @@ import fs from "node:fs";
 import net from "node:net";
 import path from "node:path";
 import { test } from "node:test";
-import { byBytes, type FilePath } from "../../../services/model/path.js";
+import { byBytes, type FilePath } from "../../../services/model/paths/path.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
 import { setXattr } from "../../../services/volume/native.js";
 import { isCold, retire } from "../../history/cold/fixture.js";

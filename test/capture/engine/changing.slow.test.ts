@@ -5,7 +5,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { scannerOf } from "../../../services/volume/scan/call-scanner.js";
 import { policy, prune } from "../../history/kept.js";
 import { type Core, type Tamper, World } from "../../support/core.js";

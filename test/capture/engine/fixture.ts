@@ -4,7 +4,7 @@ import fs from "node:fs";
 import path from "node:path";
 import type { CaptureDifference } from "../../../services/capture/engine/difference.js";
 import type { CaptureRequest, CaptureScope } from "../../../services/capture/engine/outcome.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Engine } from "../../../services/replica/engine.js";
 import type { CoreOptions } from "../../support/core.js";
 

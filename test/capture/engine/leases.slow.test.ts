@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { leaseTrees } from "../../../services/locks/leases/tree-lease.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { until } from "../../locks/leases/servers.js";
 import { World } from "../../support/core.js";
 import { capture, plant } from "./fixture.js";

@@ -5,7 +5,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 import { BlockKind } from "../../../services/history/packs/block.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { scannerOf } from "../../../services/volume/scan/call-scanner.js";
 import { retire } from "../../history/cold/fixture.js";
 import { pretendReboot } from "../../storage/recovery/copy.js";

@@ -1,7 +1,7 @@
 /** Stops a capture before each of its changes to a simulated volume. */
 import assert from "node:assert/strict";
 import { inspect } from "node:util";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Engine } from "../../../services/replica/engine.js";
 import { atEachStep, type Site, type Work } from "../../history/each-step.js";
 import { failure } from "../../sim/fake-disk.js";

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { after, type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as grpc from "@grpc/grpc-js";
-import { eachOf } from "../../../services/model/each.js";
+import { eachOf } from "../../../services/model/async/each.js";
 import { serverCredentials } from "../../clients/certificates.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { tempDir } from "../../support/cli.js";

@@ -1,7 +1,7 @@
 /** What the tests of cold paths do and look at. */
 import { readdir } from "node:fs/promises";
 import path from "node:path";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Core } from "../../support/core.js";
 import { textOf } from "../kept.js";
 

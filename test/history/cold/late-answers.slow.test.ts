@@ -1,7 +1,7 @@
 /** Calls whose answer comes late or twice, beside the upgrade and retirement. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { Site } from "../each-step.js";
 import { keptOf } from "../kept.js";
 import { write } from "../scenario.js";

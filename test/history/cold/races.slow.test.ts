@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { rm, writeFile } from "node:fs/promises";
 import { after, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
 import { Gate } from "../../../services/storage/protocol/gate.js";
 import { PosixVolume } from "../../../services/volume/posix.js";

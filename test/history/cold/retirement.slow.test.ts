@@ -4,7 +4,7 @@ import path from "node:path";
 import { after, test } from "node:test";
 import { OWN_WORK } from "../../../services/access/shares.js";
 import { pathTarget } from "../../../services/locks/leases/target.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { batonAt } from "../../support/batons.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { type Core, ioError, refusal, World } from "../../support/core.js";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { after, before, type TestContext } from "node:test";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { ContentCorruptError } from "../../../services/storage/objects/store.js";
 import { SMALL, stored } from "../../integrity/verify/store.js";
 import { Cleanup } from "../../support/cleanup.js";

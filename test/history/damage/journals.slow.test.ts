@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { test } from "node:test";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { ManagedPaths } from "../../../services/past/managed-paths.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
 import { ExportPlan } from "../../../services/restore/tar/export-plan.js";

@@ -7,7 +7,7 @@ import { PackDamagedError } from "../../../services/history/packs/pack.js";
 import { Packs } from "../../../services/history/packs/packs.js";
 import { PackWriter } from "../../../services/history/packs/writer.js";
 import { Archive } from "../../../services/history/store/archive.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { findingsOf, flip, stored } from "../../integrity/verify/store.js";
 import { type Core, ioError, refusal } from "../../support/core.js";
 import { policy, prune, textOf, upTo } from "../kept.js";

@@ -4,7 +4,7 @@ import { globSync, statSync } from "node:fs";
 import { CopySources } from "../../../services/api/file-ops/copies.js";
 import type { Content } from "../../../services/model/content.js";
 import type { Edit, Intent, Source } from "../../../services/model/operation-request.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Receipt } from "../../../services/model/receipt.js";
 import { type Core, toRemove, toWrite } from "../../support/core.js";
 import { listOf } from "../packs/fixture.js";

@@ -4,7 +4,7 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { PACKS_DIRECTORY } from "../../../services/history/packs/pack.js";
 import { PackFile, refOf } from "../../../services/history/packs/pack-file.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Engine } from "../../../services/replica/engine.js";
 import { policy } from "../kept.js";
 

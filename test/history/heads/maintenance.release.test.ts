@@ -7,7 +7,7 @@ import { Throttle } from "../../../services/history/packs/throttle.js";
 import { Archive } from "../../../services/history/store/archive.js";
 import { successorOf } from "../../../services/history/writers/new-pack.js";
 import { commitPacks, newTable, rowsOf } from "../../../services/history/writers/new-table.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { HistoryDamagedError, type Packed } from "../../../services/storage/journal/packed.js";
 import { findingsOf, flip, stored } from "../../integrity/verify/store.js";
 import { type Core, type CoreOptions, World } from "../../support/core.js";

@@ -15,7 +15,7 @@ import { Throttle } from "../../../services/history/packs/throttle.js";
 import { rowsOf } from "../../../services/history/writers/new-table.js";
 import { tablesToMerge } from "../../../services/history/writers/table-merges.js";
 import { type IncarnationId, operationId } from "../../../services/model/operation.js";
-import { type FilePath, isWithin } from "../../../services/model/path.js";
+import { type FilePath, isWithin } from "../../../services/model/paths/path.js";
 import { type HeadEntry, NEVER_MS } from "../../../services/storage/journal/packed.js";
 import { randomFrom } from "../../storage/protocol/scheduler.js";
 import { tampered } from "../../support/core.js";

@@ -4,7 +4,7 @@ import { BlockKind } from "../../../services/history/packs/block.js";
 import { PackFile } from "../../../services/history/packs/pack-file.js";
 import { Packs } from "../../../services/history/packs/packs.js";
 import { CACHES } from "../../../services/memory/consumers.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { packFixture, packOf } from "./fixture.js";
 
 test("a pack reads each block once at most for paths that it lacks, also when its table outgrows the cache", async (t) => {

@@ -5,7 +5,7 @@ import { DigestCheck } from "../../../services/history/packs/digest-check.js";
 import { PackDamagedError, type Piece } from "../../../services/history/packs/pack.js";
 import { PackFile } from "../../../services/history/packs/pack-file.js";
 import { Packs } from "../../../services/history/packs/packs.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { flip } from "../../integrity/verify/store.js";
 import { digested, listOf, noise, packFixture, packOf, readOf } from "./fixture.js";
 

@@ -9,7 +9,7 @@ import { isDelta, PACKS_DIRECTORY, type PackRef } from "../../../services/histor
 import type { Packs } from "../../../services/history/packs/packs.js";
 import { PackWriter } from "../../../services/history/packs/writer.js";
 import { type IncarnationId, NO_OPERATION, type OperationId, operationId } from "../../../services/model/operation.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { OperationRecord } from "../../../services/model/record.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
 import { sampleContent, sampleRecord } from "../../storage/journal/sample.js";

@@ -8,7 +8,7 @@ import { parseKeys } from "../../../services/history/packs/keys.js";
 import { PackDamagedError } from "../../../services/history/packs/pack.js";
 import { Packs } from "../../../services/history/packs/packs.js";
 import { recordFilterOf } from "../../../services/history/packs/stored-path.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { listOf, packFixture, packOf, readOf } from "./fixture.js";
 
 const SHORT = ["a", "a b", "a.txt", "a/b", "secret-name", "é", "\uffee", "😀"];

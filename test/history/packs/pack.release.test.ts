@@ -14,7 +14,7 @@ import {
 import { Packs } from "../../../services/history/packs/packs.js";
 import { Throttle } from "../../../services/history/packs/throttle.js";
 import { inline, type Work } from "../../../services/history/packs/work.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { FakeDisk } from "../../sim/fake-disk.js";
 import { FakeVolume } from "../../sim/fake-volume.js";
 import { digested, listOf, newWriter, noise, packFixture, packOf, readOf, recordOf } from "./fixture.js";

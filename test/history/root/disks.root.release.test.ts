@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { test } from "node:test";
-import { until } from "../../../services/model/waiting.js";
+import { until } from "../../../services/model/async/waiting.js";
 import { whyNoDisk } from "../../faults/disk.js";
 import { Freezable, whyNoFreezing } from "../../faults/frozen.js";
 import { SmallDisk } from "../../faults/small-disk.js";

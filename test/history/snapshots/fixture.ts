@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { OWN_WORK } from "../../../services/access/shares.js";
 import type { SnapshotSpec } from "../../../services/history/snapshots/snapshots.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Snapshot } from "../../../services/model/snapshot.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
 import type { Engine } from "../../../services/replica/engine.js";

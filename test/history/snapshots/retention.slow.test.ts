@@ -6,7 +6,7 @@ import { rewrite } from "../../../services/history/compaction/rewrite.js";
 import { Throttle } from "../../../services/history/packs/throttle.js";
 import { Uncaptured } from "../../../services/history/snapshots/uncaptured.js";
 import { Verification } from "../../../services/integrity/verify/verification.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Snapshot } from "../../../services/model/snapshot.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
 import { Rng } from "../../locks/leases/rng.js";

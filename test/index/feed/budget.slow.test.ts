@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Redis } from "ioredis";
 import type { Config } from "../../../services/config/config.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { ManagedPaths } from "../../../services/past/managed-paths.js";
 import { Outcomes } from "../../../services/read/query/outcomes.js";
 import { Timeline } from "../../../services/read/query/timeline.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LookUps } from "../../../services/index/redis/look-ups.js";
-import { type FilePath, pathHash } from "../../../services/model/path.js";
+import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 
 const operation = (sequence: number) => `01ARZ3NDEKTSV4RRFFQ69G5FAV.${sequence}`;
 const file = (at: number) => `f${at}` as FilePath;

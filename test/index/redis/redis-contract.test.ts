@@ -4,7 +4,7 @@ import type { Redis } from "ioredis";
 import { Index } from "../../../services/index/redis/index.js";
 import { Leases } from "../../../services/locks/leases/leases.js";
 import type { IncarnationId, OperationId } from "../../../services/model/operation.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { OperationRecord } from "../../../services/model/record.js";
 import { leaseRequest } from "../../locks/leases/lease-request.js";
 import { FakeRedis, FakeRedisClient } from "../../sim/fake-redis.js";

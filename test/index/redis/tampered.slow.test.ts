@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import { Redis } from "ioredis";
-import { type FilePath, pathHash } from "../../../services/model/path.js";
+import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import { type Core, refusal, World } from "../../support/core.js";
 
 const REVISIONS = 4;

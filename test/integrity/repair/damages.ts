@@ -2,8 +2,8 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import type { FilePath } from "../../../services/model/path.js";
-import { pathHash } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
+import { pathHash } from "../../../services/model/paths/path.js";
 import { storeOf } from "./site.js";
 import type { Template } from "./template.js";
 

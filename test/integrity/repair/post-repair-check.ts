@@ -5,7 +5,7 @@ import path from "node:path";
 import { status } from "@grpc/grpc-js";
 import { RevisionKind, type SafefileClient, SafefileError } from "@safefile/client";
 import type { Report } from "../../../services/integrity/repair/report.js";
-import { type FilePath, pathHash } from "../../../services/model/path.js";
+import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import { refusalOf } from "../../../services/replica/refusals.js";
 import { listOf } from "../../history/packs/fixture.js";
 import { until } from "../../locks/leases/servers.js";

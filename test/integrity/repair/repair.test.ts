@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { IncidentKind } from "@safefile/client";
-import { until } from "../../../services/model/waiting.js";
+import { until } from "../../../services/model/async/waiting.js";
 import { all } from "../../support/all.js";
 import { stored } from "../verify/store.js";
 import { assertWhole, fill, remove, start } from "./repairs.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { capture, plant } from "../../capture/engine/fixture.js";
 import { World } from "../../support/core.js";
 import { findingsOf } from "./store.js";

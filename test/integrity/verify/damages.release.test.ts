@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { RecordedContents } from "../../../services/history/deltas/revision-contents.js";
 import { Archive } from "../../../services/history/store/archive.js";
 import type { OperationId } from "../../../services/model/operation.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { frameBytesAt } from "../../../services/storage/journal/frame.js";
 import { Journals } from "../../../services/storage/journal/journals.js";
 import { ContentCorruptError, Store } from "../../../services/storage/objects/store.js";

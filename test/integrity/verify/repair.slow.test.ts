@@ -4,7 +4,7 @@ import { type TestContext, test } from "node:test";
 import { parseKeys } from "../../../services/history/packs/keys.js";
 import { Packs } from "../../../services/history/packs/packs.js";
 import type { VerificationOptions } from "../../../services/integrity/verify/verification.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { ContentCorruptError } from "../../../services/storage/objects/store.js";
 import { noise, packOf } from "../../history/packs/fixture.js";
 import { ioError, refusal, type Tamper, toWrite, World } from "../../support/core.js";

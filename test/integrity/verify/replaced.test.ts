@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Verification } from "../../../services/integrity/verify/verification.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { World } from "../../support/core.js";
 
 test("the verification of a tree follows its revisions when their pack is replaced meanwhile", async (t) => {

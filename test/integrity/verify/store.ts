@@ -2,7 +2,7 @@ import { globSync, readFileSync, writeFileSync } from "node:fs";
 import type { Finding } from "../../../services/integrity/verify/finding.js";
 import type { VerifyDependencies } from "../../../services/integrity/verify/scope.js";
 import { Verification, type VerificationOptions } from "../../../services/integrity/verify/verification.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { listOf } from "../../history/packs/fixture.js";
 import type { Core } from "../../support/core.js";
 

@@ -8,7 +8,7 @@ import { LockRecords } from "../../../services/locks/client-locks/records.js";
 import { Leases } from "../../../services/locks/leases/leases.js";
 import { pathTarget } from "../../../services/locks/leases/target.js";
 import type { OperationId } from "../../../services/model/operation.js";
-import { type FilePath, pathHash } from "../../../services/model/path.js";
+import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import type { Journals } from "../../../services/storage/journal/journals.js";
 import { batonDirectory } from "../../../services/storage/protocol/baton.js";
 import { Batons } from "../../../services/storage/protocol/batons.js";

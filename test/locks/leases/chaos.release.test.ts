@@ -5,7 +5,7 @@ import { Redis as Client } from "ioredis";
 import { type LeaseLimits, queueMs } from "../../../services/locks/leases/lease-limits.js";
 import type { Leases } from "../../../services/locks/leases/leases.js";
 import { pathTarget, type Target } from "../../../services/locks/leases/target.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { type Redis, startRedis } from "../../support/redis.js";
 import { ownClocks, stepClock } from "./clocks.js";

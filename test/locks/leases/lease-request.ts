@@ -1,7 +1,7 @@
 import type { HeldLease, LeaseRequest } from "../../../services/locks/leases/leases.js";
 import { pathTarget, type Target } from "../../../services/locks/leases/target.js";
 import type { LeaseId } from "../../../services/model/operation.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 
 const NEVER = new AbortController().signal;
 

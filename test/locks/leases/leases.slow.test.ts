@@ -5,7 +5,7 @@ import { TURN_MS } from "../../../services/locks/leases/granted-lease.js";
 import { queueMs } from "../../../services/locks/leases/lease-limits.js";
 import type { HeldLease, LeaseRequest, Leases } from "../../../services/locks/leases/leases.js";
 import { pathTarget, subtreeTarget, type Target } from "../../../services/locks/leases/target.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { leaseRequest } from "./lease-request.js";
 import { Rng } from "./rng.js";

@@ -4,7 +4,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import type { HeldLease, LeaseRequest, Leases } from "../../../services/locks/leases/leases.js";
 import { pathTarget, subtreeTarget, type Target } from "../../../services/locks/leases/target.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { leaseRequest } from "./lease-request.js";
 import { Rng } from "./rng.js";

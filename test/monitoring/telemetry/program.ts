@@ -9,7 +9,7 @@ import { Redis } from "ioredis";
 import { LockFencedError } from "../../../services/errors/index.js";
 import { operationId } from "../../../services/model/operation.js";
 import type { Operation } from "../../../services/model/operation-request.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Receipt } from "../../../services/model/receipt.js";
 import type { OperationRecord } from "../../../services/model/record.js";
 import { observer } from "../../../services/monitoring/telemetry/observer.js";

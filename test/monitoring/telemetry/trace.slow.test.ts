@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import test, { type TestContext } from "node:test";
-import { pathHash } from "../../../services/model/path.js";
+import { pathHash } from "../../../services/model/paths/path.js";
 import { STAGES } from "../../../services/model/receipt.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { type Span, startOtlpSink } from "../../support/otlp.js";

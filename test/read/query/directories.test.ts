@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { linkSync, mkdirSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { Directories } from "../../../services/read/query/directories.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
 import { Cleanup } from "../../support/cleanup.js";

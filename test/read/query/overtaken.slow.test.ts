@@ -4,7 +4,7 @@ import { readFile, stat, utimes, writeFile } from "node:fs/promises";
 import nodePath from "node:path";
 import { type TestContext, test } from "node:test";
 import type { FileInfo } from "../../../services/model/file-info.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Name } from "../../../services/volume/volume.js";
 import { type Core, World } from "../../support/core.js";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RevisionInfo } from "../../../services/model/file-info.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
 import { timeAfter } from "../../../services/storage/protocol/clock.js";
 import type { Head } from "../../../services/storage/protocol/heads.js";

@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { ReadFileResponseSchema } from "#gen/file_ops_service_pb.js";
 import { ContentSender, type DownloadMessage } from "../../../services/api/content-sender.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Name } from "../../../services/volume/volume.js";
 import { type Core, type CoreOptions, World } from "../../support/core.js";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { World } from "../../support/core.js";
 
 test("the log has each revision once, and those of a path in order, despite wrong clocks and repeated reports", async (t) => {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { ChangeHint, ChangesPage, ChangesReader, FeedPosition } from "../../../services/index/redis/changes.js";
-import { Emitter } from "../../../services/model/emitter.js";
+import { Emitter } from "../../../services/model/async/emitter.js";
 import type { OperationId } from "../../../services/model/operation.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { OperationRecord, PathChange } from "../../../services/model/record.js";
 import { ChangeChains } from "../../../services/read/watch/chains.js";
 import { Feed } from "../../../services/read/watch/feed.js";

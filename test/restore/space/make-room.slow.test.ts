@@ -7,7 +7,7 @@ import { pino } from "pino";
 import { OWN_WORK } from "../../../services/access/shares.js";
 import { type Config, schema } from "../../../services/config/config.js";
 import { Verification } from "../../../services/integrity/verify/verification.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Role } from "../../../services/model/snapshot.js";
 import { buildRestores } from "../../../services/replica/restore-jobs.js";
 import type { RestoreRequest } from "../../../services/restore/request.js";

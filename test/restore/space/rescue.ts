@@ -5,7 +5,7 @@ import { hash, randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { type TestContext, test } from "node:test";
 import { CaptureState } from "@safefile/client";
-import { until } from "../../../services/model/waiting.js";
+import { until } from "../../../services/model/async/waiting.js";
 import { whyNoDisk } from "../../faults/disk.js";
 import { SmallDisk } from "../../faults/small-disk.js";
 import { GlusterFs } from "../../network/glusterfs.js";

@@ -4,7 +4,7 @@ import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { ulid } from "ulid";
 import { type IncarnationId, operationId } from "../../../services/model/operation.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { OperationRecord } from "../../../services/model/record.js";
 import { FRAME_HEADER_BYTES, FrameType } from "../../../services/storage/journal/frame.js";
 import { Journals } from "../../../services/storage/journal/journals.js";

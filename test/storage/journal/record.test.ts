@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import * as stored from "../../../services/gen/safefile/storage/v1/storage_pb.js";
-import { NO_ACL } from "../../../services/model/acl.js";
+import { NO_ACL } from "../../../services/model/attributes/acl.js";
 import type { Content } from "../../../services/model/content.js";
 import { NO_OPERATION, type OperationId } from "../../../services/model/operation.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { ExternalChange, OperationRecord } from "../../../services/model/record.js";
 import { piecesOf } from "../../../services/storage/journal/frame.js";
 import {

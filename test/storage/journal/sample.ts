@@ -1,6 +1,6 @@
 import type { Content } from "../../../services/model/content.js";
 import { NO_OPERATION, type OperationId } from "../../../services/model/operation.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { OperationRecord } from "../../../services/model/record.js";
 
 /** Content of `sizeBytes` zeros that is stored inside its record. */

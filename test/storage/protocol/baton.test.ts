@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { OperationId } from "../../../services/model/operation.js";
-import { type FilePath, pathHash } from "../../../services/model/path.js";
+import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import { type Baton, Batons } from "../../../services/storage/protocol/batons.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
 import { PosixVolume } from "../../../services/volume/posix.js";

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { ulid } from "ulid";
 import { LockFencedError, OutcomeUnknownError } from "../../../services/errors/index.js";
 import { type IncarnationId, NO_OPERATION, type OperationId, operationId } from "../../../services/model/operation.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { OperationRecord, PathChange } from "../../../services/model/record.js";
 import type { Journals } from "../../../services/storage/journal/journals.js";
 import { Attempt } from "../../../services/storage/protocol/attempt.js";

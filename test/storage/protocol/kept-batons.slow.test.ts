@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { type FilePath, pathHash } from "../../../services/model/path.js";
+import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import { isFinished } from "../../../services/storage/protocol/batons.js";
 import { fastPathCounts } from "../../../services/storage/protocol/fast-path/counts.js";
 import { ioError, type Tamper, World } from "../../support/core.js";

@@ -1,5 +1,5 @@
 import { NO_OPERATION, type OperationId } from "../../../services/model/operation.js";
-import { type FilePath, pathHash } from "../../../services/model/path.js";
+import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import type { OperationRecord } from "../../../services/model/record.js";
 import { batonDirectory, batonName, isFinished, newestBaton } from "../../../services/storage/protocol/baton.js";
 import type { ColdGuess, ColdPaths } from "../../../services/storage/protocol/cold-paths.js";

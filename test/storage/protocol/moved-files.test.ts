@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, linkSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { moveOf } from "../../../services/api/file-ops/move-file.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { ANYTHING } from "../../../services/trees/expansion.js";
 import { ioError, refusal, type Tamper } from "../../support/core.js";
 import { beforeCut } from "../recovery/after-cut.js";

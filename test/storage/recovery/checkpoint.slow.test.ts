@@ -4,7 +4,7 @@ import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { Redis } from "ioredis";
 import type { OperationId } from "../../../services/model/operation.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { OpenOperations } from "../../../services/storage/journal/open-operations.js";
 import type { Handle, Name } from "../../../services/volume/volume.js";
 import { type Core, type CoreOptions, ioError, type Tamper, World } from "../../support/core.js";

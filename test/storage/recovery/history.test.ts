@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NO_OPERATION, type OperationId } from "../../../services/model/operation.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { commitHistoryOf, HistoryError, type Recorded } from "../../../services/storage/recovery/history.js";
 import { fc } from "../../support/properties.js";
 

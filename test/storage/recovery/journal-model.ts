@@ -5,8 +5,8 @@ import {
   operationId,
   redoId,
 } from "../../../services/model/operation.js";
-import type { FilePath, PathHash } from "../../../services/model/path.js";
-import { pathHash } from "../../../services/model/path.js";
+import type { FilePath, PathHash } from "../../../services/model/paths/path.js";
+import { pathHash } from "../../../services/model/paths/path.js";
 import type { Checkpoints } from "../../../services/storage/checkpoint/checkpoints.js";
 import type { Journals } from "../../../services/storage/journal/journals.js";
 import { NOTHING_PACKED } from "../../../services/storage/journal/packed.js";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
-import { type FilePath, pathHash } from "../../../services/model/path.js";
+import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import { type CoreOptions, ioError, toWrite, World } from "../../support/core.js";
 
 const read = (root: string, file: string): Promise<string> => readFile(path.join(root, file), "utf8");

@@ -4,7 +4,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import type { OperationId } from "../../../services/model/operation.js";
-import { type FilePath, pathHash } from "../../../services/model/path.js";
+import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import { MissingRecordError } from "../../../services/storage/protocol/heads.js";
 import { batonAt } from "../../support/batons.js";
 import { World } from "../../support/core.js";

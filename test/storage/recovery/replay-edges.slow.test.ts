@@ -6,7 +6,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import type { Intent } from "../../../services/model/operation-request.js";
-import { type FilePath, pathHash } from "../../../services/model/path.js";
+import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import { isFinished } from "../../../services/storage/protocol/batons.js";
 import { NotPlainError } from "../../../services/volume/volume.js";
 import { type Core, ioError, refusal, toRemove, toWrite } from "../../support/core.js";

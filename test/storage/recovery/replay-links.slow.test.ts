@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { lstat, readdir, readFile, readlink, rm, symlink } from "node:fs/promises";
 import { test } from "node:test";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
 import { toLink, toRemove, toWrite, World } from "../../support/core.js";
 import { beforeCut } from "./after-cut.js";

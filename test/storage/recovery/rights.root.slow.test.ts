@@ -3,7 +3,7 @@ import { mkdir, readFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import type { Intent } from "../../../services/model/operation-request.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { type AclEntry, hand, rightsAt, setAcl } from "../../support/rights.js";
 import { beforeCut } from "./after-cut.js";
 

@@ -5,7 +5,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
 import { IndexUnavailableError } from "../../../services/errors/index.js";
-import { type FilePath, pathHash } from "../../../services/model/path.js";
+import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import type { Name } from "../../../services/volume/volume.js";
 import { type Core, type Tamper, World } from "../../support/core.js";
 

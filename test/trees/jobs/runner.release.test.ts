@@ -7,7 +7,7 @@ import { AdminService, SafefileClient, TreeJobState } from "@safefile/client";
 import { jobRights } from "../../../services/jobs/job-rights.js";
 import { JobStore } from "../../../services/jobs/job-store.js";
 import { SupersededError } from "../../../services/jobs/recorder.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { TREE_JOBS, type TreeJobEntry, type TreeWork } from "../../../services/trees/jobs/job.js";
 import { TreeJobRunner } from "../../../services/trees/jobs/runner.js";
 import { collect } from "../../clients/fake-server.js";

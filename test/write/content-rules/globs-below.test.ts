@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { shownOf } from "../../../services/model/release.js";
+import { shownOf } from "../../../services/model/paths/release.js";
 import { Globs } from "../../../services/write/content-rules/globs.js";
 
 const GLOBS = ["a", "a/b", "*/b", "a/*.j", "**/*.j", "a/**/*.j", "{a,b}/**", "**/b/*.j", "!(a)/x.j", "a/!(b)/**", "*"];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { allOf, eachOf } from "../../../services/model/each.js";
+import { allOf, eachOf } from "../../../services/model/async/each.js";
 
 test("several calls at once give their results in order", async () => {
   assert.deepEqual(await allOf([Promise.resolve(1), undefined, setImmediate("x")]), [1, undefined, "x"]);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { removalOf } from "../../../services/trees/expansion.js";
 import { READS_MAX } from "../../../services/volume/scan/scanner.js";
 import { read } from "../../history/kept.js";

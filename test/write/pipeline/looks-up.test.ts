@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type FilePath, pathHash } from "../../../services/model/path.js";
+import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import { leaseRequest } from "../../locks/leases/lease-request.js";
 import { heldRedis } from "../../regress/held-redis.js";
 import { toWrite, World } from "../../support/core.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { type Tamper, toRemove, toWrite, World } from "../../support/core.js";
 
 test("I1: on a network volume, the second name of a file that moves is durable before the commit point", async (t) => {

@@ -3,7 +3,7 @@ import { text } from "node:stream/consumers";
 import { setImmediate as turn } from "node:timers/promises";
 import { pathTarget } from "../../../services/locks/leases/target.js";
 import type { Intent } from "../../../services/model/operation-request.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Receipt } from "../../../services/model/receipt.js";
 import type { Submission } from "../../../services/write/pipeline/submit.js";
 import { type Core, toWrite } from "../../support/core.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Content } from "../../../services/model/content.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import type { PathBase } from "../../../services/write/pipeline/base.js";
 import { resolveSource } from "../../../services/write/pipeline/resolved-source.js";
 

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SafeOperationError } from "../../../services/errors/index.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { findingsOf, revisionOf } from "../../integrity/verify/store.js";
 import { beforeCut } from "../../storage/recovery/after-cut.js";
 import { type Core, ioError, refusal, type Tamper, toRemove, toWrite, World } from "../../support/core.js";

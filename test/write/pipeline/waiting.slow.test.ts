@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { Claims } from "../../../services/history/claims/claims.js";
 import { claimAt, claimOf } from "../../../services/history/manifest/tree-claim.js";
 import { outlineOf } from "../../../services/history/store/receipt.js";
-import type { FilePath } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
 import { beside, FAST, purge } from "../../history/forget/fixture.js";
 import { snap, textIn } from "../../history/snapshots/fixture.js";
 import { findingsOf } from "../../integrity/verify/store.js";

@@ -1,6 +1,6 @@
 /** Formats captures, their problems and their disk space, as text and as JSON. */
 import { type Capture, type CaptureProblem, type CaptureRoom, CaptureState } from "@safefile/client";
-import { spelled } from "#services/model/spelling.js";
+import { spelled } from "#services/model/paths/spelling.js";
 import { shownName, textOfName } from "../names.js";
 import { nameOf, sizeText, timeText } from "../shown.js";
 import { unsteadyLines } from "../unsteady.js";

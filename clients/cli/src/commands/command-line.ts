@@ -1,6 +1,6 @@
 /** Validates the command line of every command. Rejects options and operands that would be ignored or misread. */
 import type { Command, Option, OptionValues } from "commander";
-import { unspelled } from "#services/model/spelling.js";
+import { unspelled } from "#services/model/paths/spelling.js";
 import { isLocalTime } from "#services/model/when.js";
 import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";

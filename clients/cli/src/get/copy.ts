@@ -3,7 +3,7 @@ import { lutimes } from "node:fs/promises";
 import path from "node:path";
 import type { IsExcluded } from "@safefile/client/internal/sync/excluded";
 import { localReason } from "@safefile/client/internal/sync/local-reason";
-import { unspelled } from "#services/model/spelling.js";
+import { unspelled } from "#services/model/paths/spelling.js";
 import { CliError } from "../failure.js";
 import { secondsOf } from "../local-file.js";
 import { onDisk, shownName } from "../names.js";

@@ -1,3 +1,5 @@
+import { isLabel, SELINUX, selinuxTypeOf } from "#services/model/attributes/xattrs.js";
+import { spelled } from "#services/model/paths/spelling.js";
 import {
   ACCESS_ACL,
   ANY_XATTR,
@@ -10,8 +12,6 @@ import {
   unpackedModeOf,
   xattrNamesIn,
 } from "#services/model/pax.js";
-import { spelled } from "#services/model/spelling.js";
-import { isLabel, SELINUX, selinuxTypeOf } from "#services/model/xattrs.js";
 import type { Entry } from "./entry.js";
 
 /** Offsets of the mode, size and type fields in a tar header. */

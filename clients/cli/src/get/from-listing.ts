@@ -1,6 +1,6 @@
 import { type FileInfo, FileType, type LeftOutEntry, SafefileError } from "@safefile/client";
 import { eachParallel } from "@safefile/client/internal/sync/pool";
-import { modeWithoutGroup } from "#services/model/acl-text.js";
+import { modeWithoutGroup } from "#services/model/attributes/acl-text.js";
 import { CliError, EXIT } from "../failure.js";
 import { type LeftOut, leftOutOf, relativeOfLeftOut } from "../left-out.js";
 import type { View } from "../past/view.js";

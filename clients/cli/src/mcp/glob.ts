@@ -1,6 +1,6 @@
 import { FileType } from "@safefile/client";
 import { z } from "zod";
-import { comparable } from "#services/model/spelling.js";
+import { comparable } from "#services/model/paths/spelling.js";
 import { volumePath } from "../command-context.js";
 import { BoundedText } from "./bounded-text.js";
 import { EXCLUDE, filterOf, GLOB, parsed, plainGlob, reachOf } from "./globs.js";

@@ -3,8 +3,8 @@
  * with the length of the path, so no glob can stall the process.
  */
 import { z } from "zod";
-import { Glob, GlobError } from "#services/model/glob.js";
-import { comparable } from "#services/model/spelling.js";
+import { comparable } from "#services/model/paths/spelling.js";
+import { Glob, GlobError } from "#services/model/patterns/glob.js";
 import { CliError } from "../failure.js";
 import { optional, TEXT } from "./tool.js";
 

@@ -1,7 +1,7 @@
 /** The tools that find files. */
 import { FileOpsService } from "@safefile/client";
 import { z } from "zod";
-import { comparable } from "#services/model/spelling.js";
+import { comparable } from "#services/model/paths/spelling.js";
 import { type CommandContext, volumePath } from "../command-context.js";
 import { type LeftOut, leftOutOf } from "../left-out.js";
 import { entryDocument } from "../shown.js";

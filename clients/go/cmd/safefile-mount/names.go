@@ -9,7 +9,7 @@ import (
 
 const escapeMark = "\ufffd"
 
-// As in services/model/spelling.ts. It has no printable byte of ASCII, so no spelling stands for "/" or "..".
+// As in services/model/paths/spelling.ts. It has no printable byte of ASCII, so no spelling stands for "/" or "..".
 var escape = regexp.MustCompile(escapeMark + `(?:0[1-9A-F]|[189A-F][0-9A-F]|7F)+` + escapeMark)
 
 // nameOf returns the last name of a path, with the bytes that it has on the volume.

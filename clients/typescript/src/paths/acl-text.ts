@@ -1,1 +1,1 @@
-../../../../services/model/acl-text.ts
+../../../../services/model/attributes/acl-text.ts

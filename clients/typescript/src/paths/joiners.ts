@@ -1,1 +1,1 @@
-../../../../services/model/joiners.ts
+../../../../services/model/paths/joiners.ts

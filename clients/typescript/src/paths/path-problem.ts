@@ -1,1 +1,1 @@
-../../../../services/model/path-problem.ts
+../../../../services/model/paths/path-problem.ts

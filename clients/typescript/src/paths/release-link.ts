@@ -1,1 +1,1 @@
-../../../../services/model/release-link.ts
+../../../../services/model/paths/release-link.ts

@@ -1,1 +1,1 @@
-../../../../services/model/spelling.ts
+../../../../services/model/paths/spelling.ts

@@ -1,1 +1,1 @@
-../../../../services/model/xattrs.ts
+../../../../services/model/attributes/xattrs.ts

@@ -3,9 +3,9 @@
  * journal write. A baton is a path's ownership record, which an operation must take before it changes the path. New
  * files are first staged under a temporary name, and later published at their live (user-visible) paths.
  */
-import { hasEntries } from "../../../model/acl.js";
+import { hasEntries } from "../../../model/attributes/acl.js";
 import type { OperationId } from "../../../model/operation.js";
-import { type FilePath, parentOf } from "../../../model/path.js";
+import { type FilePath, parentOf } from "../../../model/paths/path.js";
 import { Format2Batons } from "../../../old-formats/format-2-batons.js";
 import type { Disk, DiskFile, DiskLive } from "../../../volume/disk.js";
 import { type Baton, isFinished } from "../baton.js";

@@ -1,4 +1,4 @@
-import { baseNameOf, type FilePath } from "../../../model/path.js";
+import { baseNameOf, type FilePath } from "../../../model/paths/path.js";
 import { durabilityFailure, PosixHandle } from "../../../volume/handle.js";
 import { HeldName } from "../../../volume/held-name.js";
 import { unpackInspected, unpackStat } from "../../../volume/stat.js";

@@ -2,8 +2,9 @@
  * Parses a pattern of a .gitignore into *terms*, the syntax nodes of a glob (glob-syntax.ts). A pattern may have any
  * length, so the parser takes linear time, and yields periodically.
  */
+
+import { PATH_BYTES_MAX } from "../paths/path-problem.js";
 import { ANY_TEXT, CLASSES, choice, codePointOf, literal, ONE, SLASH, STAR, type Term } from "./glob-syntax.js";
-import { PATH_BYTES_MAX } from "./path-problem.js";
 
 const PAUSE_TOKENS = 10_000;
 /**
