@@ -16,8 +16,8 @@ import { REPAIR_FLAGS, runRepair } from "./replica/repair-command.js";
 import { Replica } from "./replica/replica.js";
 import { isUnprotected, UNPROTECTED } from "./replica/unprotected.js";
 import { volumeError } from "./storage/protocol/client-error.js";
-import { asControlOwner } from "./volume/control-owner.js";
 import { stallDetector } from "./volume/stall-detector.js";
+import { asControlOwner } from "./volume/store/control-owner.js";
 
 /**
  * If file system calls have been stalled for longer than this at exit, the volume is taken to hang. `exit` then kills

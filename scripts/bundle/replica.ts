@@ -11,7 +11,7 @@ const FOLDERS: Folders = { from: "dist/services", to: "dist/bundle" };
 /** The program of a replica, and what it runs in other threads and processes. */
 const ENTRIES = [
   "main.js",
-  "volume/kernel.js",
+  "volume/thread/kernel.js",
   "volume/scan/worker.js",
   "volume/fill/worker.js",
   "storage/protocol/fast-path/on-thread.js",

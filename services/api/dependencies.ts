@@ -30,7 +30,7 @@ import type { Imports } from "../restore/tar/imports.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
 import type { TreeJobs } from "../trees/jobs/tree-jobs.js";
 import type { LargeTransactions } from "../trees/large-transactions.js";
-import type { StoreMark } from "../volume/store-mark.js";
+import type { StoreMark } from "../volume/store/store-mark.js";
 import type { ContentSender } from "./content-sender.js";
 import type { CopySources } from "./file-ops/copies.js";
 import type { Mutations } from "./mutations.js";

@@ -1,7 +1,7 @@
 import { type Permit, Shares } from "../access/shares.js";
 import type { JobOrder } from "../jobs/job.js";
 import { Jobs } from "../jobs/jobs.js";
-import { isFull } from "../volume/reserve-use.js";
+import { isFull } from "../volume/reserve/reserve-use.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
 import type { CaptureEntry, CaptureJobRequest, CaptureView } from "./job.js";
 import { CaptureRunner } from "./runner.js";

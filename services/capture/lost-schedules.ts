@@ -2,7 +2,7 @@ import { ignoreDamagedJob } from "../jobs/job-files.js";
 import type { JobStore } from "../jobs/job-store.js";
 import { SCHEDULES, ScheduleFiles } from "../jobs/schedule-files.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
-import { shownName } from "../volume/history-root.js";
+import { shownName } from "../volume/store/history-root.js";
 import { type CaptureEntry, type CaptureJobRequest, scheduledPathOf } from "./job.js";
 import type { Schedule } from "./schedule-store.js";
 

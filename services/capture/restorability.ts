@@ -1,6 +1,6 @@
 import { type FilePath, parentOf } from "../model/paths/path.js";
 import { sizeText } from "../model/size-text.js";
-import { historyOf } from "../volume/history-root.js";
+import { historyOf } from "../volume/store/history-root.js";
 import { codeOf, type Volume } from "../volume/volume.js";
 import type { PathDifference } from "./engine/difference.js";
 

@@ -11,7 +11,7 @@ import { withoutLongLists } from "../model/patterns/long-excludes.js";
 import { pointsMaxOf } from "../model/restore-points.js";
 import type { Deployment } from "../read/query/link-above.js";
 import { TreeGlobs } from "../read/query/tree-globs.js";
-import { shownName } from "../volume/history-root.js";
+import { shownName } from "../volume/store/history-root.js";
 import type { CaptureEntry, CaptureJobRequest, CaptureView } from "./job.js";
 
 export const SCHEDULES_MAX = 100;

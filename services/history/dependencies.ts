@@ -9,7 +9,7 @@ import type { Batons } from "../storage/protocol/batons.js";
 import type { Heads } from "../storage/protocol/heads.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
 import type { WaitingOperations } from "../storage/protocol/waiting.js";
-import type { Reserve } from "../volume/reserve.js";
+import type { Reserve } from "../volume/reserve/reserve.js";
 import type { Volume } from "../volume/volume.js";
 import type { Archive } from "./store/archive.js";
 import type { TrustedTime } from "./time/trusted-time.js";

@@ -15,7 +15,7 @@ import type { HistoryTaskName } from "../scheduler/table.js";
 import { membersOf } from "../storage/journal/members.js";
 import { gapAt, NEVER_MS } from "../storage/journal/packed.js";
 import { RebuildMark } from "../storage/recovery/rebuild-mark.js";
-import { isFull } from "../volume/reserve-use.js";
+import { isFull } from "../volume/reserve/reserve-use.js";
 import { BackgroundRetention } from "./compaction/background-retention.js";
 import { Maintenance } from "./compaction/maintenance.js";
 import { isQuicklyMerged } from "./compaction/merges.js";

@@ -22,9 +22,9 @@ import { HISTORY_MARK, isMarkOf, readHistoryMark } from "../storage/protocol/his
 import { identityOf } from "../storage/protocol/incarnation.js";
 import { membersLeft } from "../storage/recovery/living-replica.js";
 import type { OnDurabilityError } from "../volume/handle.js";
-import { openHistoryRoot, openRoots } from "../volume/history-directory.js";
 import { hasControl } from "../volume/is-volume.js";
-import { closeToOthers } from "../volume/store-copy.js";
+import { openHistoryRoot, openRoots } from "../volume/store/history-directory.js";
+import { closeToOthers } from "../volume/store/store-copy.js";
 import { HistoryRootError, type Roots, unless, type Volume } from "../volume/volume.js";
 import { BATON, HISTORY } from "./manifest/manifests.js";
 import { Witness } from "./manifest/witness.js";

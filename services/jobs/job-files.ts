@@ -2,8 +2,8 @@ import { ulid } from "ulid";
 import { SafeOperationError } from "../errors/index.js";
 import { checkedText, withChecksum } from "../model/checksummed.js";
 import { removeTree } from "../storage/protocol/names.js";
-import { linkOnce, renameOnce } from "../volume/repeats.js";
-import { readWhole } from "../volume/stale-names.js";
+import { linkOnce, renameOnce } from "../volume/network/repeats.js";
+import { readWhole } from "../volume/network/stale-names.js";
 import { type Name, succeeded, type Volume } from "../volume/volume.js";
 import type { JobWords } from "./job.js";
 

@@ -14,7 +14,7 @@ import { ownedId } from "../model/owned-id.js";
 import { activeSpanId, type JobOutcome, tracedJob } from "../monitoring/telemetry/job-span.js";
 import type { TaskName } from "../scheduler/table.js";
 import { isMember } from "../storage/journal/members.js";
-import { orFromReserve } from "../volume/reserve-use.js";
+import { orFromReserve } from "../volume/reserve/reserve-use.js";
 import type { JobsDependencies } from "./dependencies.js";
 import {
   hasEnded,

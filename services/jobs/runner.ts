@@ -3,7 +3,7 @@ import { IndexUnavailableError, LockUnavailableError } from "../errors/index.js"
 import { pause } from "../model/async/waiting.js";
 import { annotateStage, tracedStage } from "../monitoring/telemetry/stage-span.js";
 import { cancellingLeaseWaits } from "../volume/kernel-lease.js";
-import { orFromReserve } from "../volume/reserve-use.js";
+import { orFromReserve } from "../volume/reserve/reserve-use.js";
 import type { JobsDependencies } from "./dependencies.js";
 import { type Job, JobError, type JobLogEntry, type JobRequest, type JobState } from "./job.js";
 import type { JobAction } from "./job-rights.js";

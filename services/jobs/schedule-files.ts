@@ -9,8 +9,8 @@ import { identityOf } from "../storage/protocol/incarnation.js";
 import { closedName } from "../storage/protocol/names.js";
 import { makeDirectories } from "../storage/recovery/directories.js";
 import { membersLeft } from "../storage/recovery/living-replica.js";
-import { renameOnce } from "../volume/repeats.js";
-import { readWhole } from "../volume/stale-names.js";
+import { renameOnce } from "../volume/network/repeats.js";
+import { readWhole } from "../volume/network/stale-names.js";
 import { succeeded, type Volume } from "../volume/volume.js";
 import { KEPT_MS } from "./job-store.js";
 

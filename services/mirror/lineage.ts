@@ -6,7 +6,7 @@ import { hash } from "node:crypto";
 import { numberOf } from "../history/manifest/manifests.js";
 import { shellWord } from "../model/shell-word.js";
 import { RebuildMark } from "../storage/recovery/rebuild-mark.js";
-import { orFromReserve } from "../volume/reserve-use.js";
+import { orFromReserve } from "../volume/reserve/reserve-use.js";
 import { succeeded, type Volume } from "../volume/volume.js";
 import { type MirrorDependencies, NOTES } from "./dependencies.js";
 import { isForeignObject, isOutOfReach } from "./reader.js";

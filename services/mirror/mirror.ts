@@ -8,7 +8,7 @@ import type { DependencyReport } from "../model/dependency-report.js";
 import { isLivingRival, isOnDuty } from "../scheduler/duty.js";
 import { currentTask, type Task } from "../scheduler/task.js";
 import { waitInTask } from "../scheduler/waits.js";
-import { isFull } from "../volume/reserve-use.js";
+import { isFull } from "../volume/reserve/reserve-use.js";
 import type { MirrorDependencies, MirroredParts, MirrorLimits } from "./dependencies.js";
 import { NoteFile, type ShipperNote } from "./duty.js";
 import { Expiry, type ExpiryCounts, NOTHING_EXPIRED } from "./expiry.js";

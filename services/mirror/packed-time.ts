@@ -4,8 +4,8 @@
  */
 import { BarrierHeldError } from "../history/coordination/barrier.js";
 import { ExpendableFiles } from "../volume/expendable.js";
-import { inHistory } from "../volume/history-root.js";
-import { isFull } from "../volume/reserve-use.js";
+import { isFull } from "../volume/reserve/reserve-use.js";
+import { inHistory } from "../volume/store/history-root.js";
 import { ignoreRefusal, type Volume } from "../volume/volume.js";
 import type { MirroredParts } from "./dependencies.js";
 import { Shipments } from "./shipments.js";

@@ -8,7 +8,7 @@ import { isUnreadable } from "../integrity/verify/scope.js";
 import { ScheduleFiles, treeOf } from "../jobs/schedule-files.js";
 import type { OperationId } from "../model/operation.js";
 import { FOUND } from "../storage/protocol/found.js";
-import { inHistory } from "../volume/history-root.js";
+import { inHistory } from "../volume/store/history-root.js";
 import { succeeded } from "../volume/volume.js";
 import { isSound } from "./files.js";
 import { continueMirror } from "./lineage.js";

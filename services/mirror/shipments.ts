@@ -6,7 +6,7 @@ import { SUSPECTS_NAME } from "../monitoring/incidents/suspects.js";
 import { allows } from "../old-formats/capabilities.js";
 import { beatMs } from "../storage/journal/members.js";
 import { namesIn } from "../storage/protocol/names.js";
-import { readWhole } from "../volume/stale-names.js";
+import { readWhole } from "../volume/network/stale-names.js";
 import type { MirroredParts } from "./dependencies.js";
 import type { MirrorState } from "./state.js";
 

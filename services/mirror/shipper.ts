@@ -6,7 +6,7 @@ import { ScheduleFiles } from "../jobs/schedule-files.js";
 import { eachOf } from "../model/async/each.js";
 import { andMore } from "../monitoring/incidents/incident.js";
 import { HISTORY_ROOT, openFormat } from "../storage/protocol/format.js";
-import { orFromReserve } from "../volume/reserve-use.js";
+import { orFromReserve } from "../volume/reserve/reserve-use.js";
 import { AuditShipper } from "./audit-shipper.js";
 import { type MirrorDependencies, TRANSFERS_PARALLEL } from "./dependencies.js";
 import { isBroken, looseObjectsOf, readOwn } from "./files.js";

@@ -5,7 +5,7 @@ import type { Manifest } from "../history/manifest/manifest.js";
 import { membersOf } from "../storage/journal/members.js";
 import { EXACT_TREES, openFormat, PATH_ORDER, writeFormat } from "../storage/protocol/format.js";
 import { identityOf } from "../storage/protocol/incarnation.js";
-import { isFull, orFromReserve } from "../volume/reserve-use.js";
+import { isFull, orFromReserve } from "../volume/reserve/reserve-use.js";
 import type { Volume } from "../volume/volume.js";
 import { allows, type Feature, hasColdPaths } from "./capabilities.js";
 

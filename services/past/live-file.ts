@@ -2,7 +2,7 @@ import { metadataOf } from "../model/attributes/file-metadata.js";
 import type { FilePath } from "../model/paths/path.js";
 import { readHandle } from "../storage/objects/store.js";
 import { outsideEtagOf } from "../storage/protocol/heads.js";
-import { isStale } from "../volume/stale-names.js";
+import { isStale } from "../volume/network/stale-names.js";
 import { type Stat, unless, type Volume } from "../volume/volume.js";
 
 /**

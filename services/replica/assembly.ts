@@ -31,7 +31,7 @@ import { ExpendableFiles } from "../volume/expendable.js";
 import type { OnDurabilityError } from "../volume/handle.js";
 import type { PosixVolume } from "../volume/posix.js";
 import { thisHost } from "../volume/process.js";
-import { Reserve } from "../volume/reserve.js";
+import { Reserve } from "../volume/reserve/reserve.js";
 import { codeOf, type DurabilityError } from "../volume/volume.js";
 import { ContentRules } from "../write/content-rules/content-rules.js";
 import { notPublished } from "../write/pipeline/published.js";

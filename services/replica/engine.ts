@@ -42,7 +42,7 @@ import { LargeTransactions } from "../trees/large-transactions.js";
 import type { ExpendableFiles } from "../volume/expendable.js";
 import { VolumeFiller } from "../volume/fill/filler.js";
 import type { Host } from "../volume/process.js";
-import { Reserve } from "../volume/reserve.js";
+import { Reserve } from "../volume/reserve/reserve.js";
 import type { Volume } from "../volume/volume.js";
 import type { ContentRules } from "../write/content-rules/content-rules.js";
 import { Backup } from "../write/pipeline/backup.js";

@@ -11,7 +11,7 @@ import { EXIT_CONFIG, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
 import { restoreCommand } from "../model/repair-advice.js";
 import { isWhole } from "../model/snapshot.js";
 import { FormatError } from "../storage/protocol/format.js";
-import { giveControlAway } from "../volume/control-owner.js";
+import { giveControlAway } from "../volume/store/control-owner.js";
 import { VolumeRefusedError } from "../volume/volume.js";
 import { readPackKeys } from "./pack-keys.js";
 import { causeOf } from "./refusals.js";

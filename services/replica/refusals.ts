@@ -15,9 +15,9 @@ import { JournalCorruptError } from "../storage/journal/reader.js";
 import { FormatError, UnfinishedRebuildError } from "../storage/protocol/format.js";
 import { isDamage } from "../storage/protocol/heads.js";
 import { UnfinishedRepairError } from "../storage/recovery/repair-mark.js";
-import { findForeignControl } from "../volume/control-owner.js";
 import { isDenied } from "../volume/denied.js";
 import { CONTROL } from "../volume/root.js";
+import { findForeignControl } from "../volume/store/control-owner.js";
 import { HistoryRootError, VolumeRefusedError } from "../volume/volume.js";
 
 export interface Refusal {

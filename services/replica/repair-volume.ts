@@ -26,10 +26,10 @@ import { makeDirectories, missingDirectories } from "../storage/recovery/directo
 import { livingReplica, membersLeft } from "../storage/recovery/living-replica.js";
 import { LostBatons } from "../storage/recovery/lost-batons.js";
 import { RepairMark } from "../storage/recovery/repair-mark.js";
-import { describeForeign } from "../volume/foreign-names.js";
 import { hasControl } from "../volume/is-volume.js";
-import { Reserve } from "../volume/reserve.js";
-import { fromReserve } from "../volume/reserve-use.js";
+import { Reserve } from "../volume/reserve/reserve.js";
+import { fromReserve } from "../volume/reserve/reserve-use.js";
+import { describeForeign } from "../volume/store/foreign-names.js";
 import { unless, type Volume } from "../volume/volume.js";
 import { OfflineSession } from "./offline-session.js";
 import { readPackKeys } from "./pack-keys.js";

@@ -18,7 +18,7 @@ import { Timetable } from "../scheduler/timetable.js";
 import { toClientError } from "../storage/protocol/client-error.js";
 import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { UnfinishedReplayError } from "../storage/recovery/unfinished.js";
-import { orFromReserve } from "../volume/reserve-use.js";
+import { orFromReserve } from "../volume/reserve/reserve-use.js";
 import { stallDetector } from "../volume/stall-detector.js";
 import { assemble, type Components } from "./assembly.js";
 import { Availability } from "./availability.js";

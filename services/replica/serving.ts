@@ -30,7 +30,7 @@ import { Watches } from "../read/watch/watches.js";
 import { Exports } from "../restore/tar/exports.js";
 import { Imports } from "../restore/tar/imports.js";
 import { defaultOwnershipOf } from "../volume/default-ownership.js";
-import { storeMarkOf } from "../volume/store-mark.js";
+import { storeMarkOf } from "../volume/store/store-mark.js";
 import { buildCapturing } from "./capture-jobs.js";
 import { carryingPolicies } from "./carrying-submit.js";
 import type { Engine } from "./engine.js";

@@ -7,9 +7,9 @@ import type { FilePath } from "../model/paths/path.js";
 import { repairAdvice, restoreCommand } from "../model/repair-advice.js";
 import { isOnDuty } from "../scheduler/duty.js";
 import { formatLeft } from "../storage/protocol/format.js";
-import { describeForeign } from "../volume/foreign-names.js";
-import { inEachRoot } from "../volume/history-root.js";
-import { closeMode } from "../volume/store-mode.js";
+import { describeForeign } from "../volume/store/foreign-names.js";
+import { inEachRoot } from "../volume/store/history-root.js";
+import { closeMode } from "../volume/store/store-mode.js";
 import type { Served } from "./serving.js";
 import { isHistoryLost, isOutdated, LOSSES, lossOf, type StoreLoss } from "./store-loss.js";
 

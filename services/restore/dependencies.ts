@@ -13,7 +13,7 @@ import type { Outcomes } from "../read/query/outcomes.js";
 import type { Journals } from "../storage/journal/journals.js";
 import type { Store } from "../storage/objects/store.js";
 import type { Heads } from "../storage/protocol/heads.js";
-import type { Reserve } from "../volume/reserve.js";
+import type { Reserve } from "../volume/reserve/reserve.js";
 import type { Contents } from "../write/pipeline/contents.js";
 import type { Submit } from "../write/pipeline/submit.js";
 import type { Archives } from "./archives.js";

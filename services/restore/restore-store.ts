@@ -1,6 +1,6 @@
 import { ignoreDamagedJob } from "../jobs/job-files.js";
 import { JobStore } from "../jobs/job-store.js";
-import { isFull, orFromReserve } from "../volume/reserve-use.js";
+import { isFull, orFromReserve } from "../volume/reserve/reserve-use.js";
 import type { Volume } from "../volume/volume.js";
 import { FAILURES_MAX, RESTORES, type RestoreJob, type RestoreLogEntry, type RestoreStatus } from "./job.js";
 import type { RestoreRequest } from "./request.js";

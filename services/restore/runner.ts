@@ -13,7 +13,7 @@ import { repeatable } from "../model/async/sequences.js";
 import type { LeaseId } from "../model/operation.js";
 import type { FilePath } from "../model/paths/path.js";
 import { tracedStage } from "../monitoring/telemetry/stage-span.js";
-import { unlessFull } from "../volume/reserve-use.js";
+import { unlessFull } from "../volume/reserve/reserve-use.js";
 import { Spill } from "../volume/spill/spill.js";
 import { weightOf } from "../volume/spill/weight.js";
 import type { RestoreDependencies } from "./dependencies.js";

@@ -4,7 +4,7 @@ import { constants as os } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { getSystemErrorName } from "node:util";
 import koffi from "koffi";
-import { isFull } from "../volume/reserve-use.js";
+import { isFull } from "../volume/reserve/reserve-use.js";
 import { jsonFields } from "./json-fields.js";
 import { StartError } from "./start-error.js";
 

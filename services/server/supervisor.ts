@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
 import { EXIT_CUT_OFF, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
 import { heapLimitFor, NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../node-arguments.js";
-import { isFull } from "../volume/reserve-use.js";
+import { isFull } from "../volume/reserve/reserve-use.js";
 import { end, ended } from "./child.js";
 import { jsonFields } from "./json-fields.js";
 import { tryPort } from "./port.js";

@@ -1,7 +1,7 @@
 import { mkdir, readdir, rename, unlink, writeFile } from "node:fs/promises";
-import { readWhole, untilFresh } from "./stale-names.js";
+import { readWhole, untilFresh } from "./network/stale-names.js";
 import { stallDetector } from "./stall-detector.js";
-import { ruleOf } from "./store-names.js";
+import { ruleOf } from "./store/store-names.js";
 import { succeeded, unless, type Volume } from "./volume.js";
 
 const call = <T>(make: () => Promise<T>): Promise<T> => untilFresh(() => stallDetector.watch(make()));

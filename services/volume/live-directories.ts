@@ -1,17 +1,17 @@
 import { constants } from "node:fs";
 import { type DirectoryRights, hasEntries } from "../model/attributes/acl.js";
 import { ancestorsOf, baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../model/paths/path.js";
-import type { Caches } from "./caches.js";
 import type { FileCalls } from "./calls.js";
 import { deniedAt, naming } from "./denied.js";
 import { release } from "./handle.js";
-import { HeldName } from "./held-name.js";
 import type { ModeOverrides, Needed } from "./mode-overrides.js";
 import { O_PATH } from "./native.js";
-import { retryOnEstale, untilFreshAt } from "./network-calls.js";
+import type { Caches } from "./network/caches.js";
+import { HeldName } from "./network/held-name.js";
+import { retryOnEstale, untilFreshAt } from "./network/network-calls.js";
+import { untilFresh } from "./network/stale-names.js";
 import { moveToProject } from "./project-move.js";
 import { giveRights, readRights } from "./rights.js";
-import { untilFresh } from "./stale-names.js";
 import { setTimeAt } from "./times.js";
 import {
   codeOf,

@@ -2,8 +2,8 @@ import type { FileCalls } from "./calls.js";
 import { release } from "./handle.js";
 import { pastLease } from "./kernel-lease.js";
 import { OPEN_PLAIN } from "./native.js";
-import { retryOnEstale } from "./network-calls.js";
-import { staleIfDropped } from "./stale-names.js";
+import { retryOnEstale } from "./network/network-calls.js";
+import { staleIfDropped } from "./network/stale-names.js";
 import { codeOf, type Name, NotPlainError } from "./volume.js";
 
 /**

@@ -8,7 +8,7 @@ import { constants, readFileSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { readEntries } from "./live-entries.js";
 import { callInPool, libc, OPEN_PLAIN } from "./native.js";
-import { networkFileCalls } from "./network-calls.js";
+import { networkFileCalls } from "./network/network-calls.js";
 import { pool, statfs } from "./pool.js";
 import { projectOf, setProject } from "./rename-boundary.js";
 import { stallDetector } from "./stall-detector.js";

@@ -2,7 +2,7 @@
 import fs from "node:fs";
 import { promisify } from "node:util";
 import { sameBytes } from "../model/content.js";
-import { networkFileCalls, retryOnEstale } from "./network-calls.js";
+import { networkFileCalls, retryOnEstale } from "./network/network-calls.js";
 import { atPath, onDisk } from "./on-disk.js";
 import { ABSENT_CODES, NOT_GIVEN } from "./pool.js";
 import { tracked } from "./stall-detector.js";

@@ -6,7 +6,7 @@ import { open, readdir, readFile } from "node:fs/promises";
 import type { Intent } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { setXattr } from "../../services/volume/native.js";
-import { isStale } from "../../services/volume/stale-names.js";
+import { isStale } from "../../services/volume/network/stale-names.js";
 import type { Handle, Name } from "../../services/volume/volume.js";
 import { Cleanup } from "../support/cleanup.js";
 import { type Core, refusal, type Tamper, toRemove, toWrite, World } from "../support/core.js";

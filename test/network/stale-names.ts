@@ -5,7 +5,7 @@ import { randomUUID } from "node:crypto";
 import { mkdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { type FilePath, parentOf } from "../../services/model/paths/path.js";
 import { removeTree } from "../../services/storage/protocol/names.js";
-import { isStale, readWhole } from "../../services/volume/stale-names.js";
+import { isStale, readWhole } from "../../services/volume/network/stale-names.js";
 import { codeOf, type LiveName, type Name, unless, type Volume } from "../../services/volume/volume.js";
 import type { Pair } from "./cases.js";
 

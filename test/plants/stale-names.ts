@@ -3,7 +3,7 @@ import type { Plant } from "./plants.js";
 
 const NO_REPEAT = {
   name: "a read is not repeated when another host has replaced the file",
-  file: "services/volume/stale-names.js",
+  file: "services/volume/network/stale-names.js",
   text: "if (!isStale(error) || givenUp.has(error))",
   planted: "if (true)",
 };

@@ -1,6 +1,6 @@
 import { ManifestLostError, OutdatedTreeError } from "../../services/history/manifest/witness.js";
-import { withoutStaleNames } from "../../services/volume/stale-names.js";
-import { joinRoots } from "../../services/volume/two-roots.js";
+import { withoutStaleNames } from "../../services/volume/network/stale-names.js";
+import { joinRoots } from "../../services/volume/store/two-roots.js";
 import { codeOf, type Volume } from "../../services/volume/volume.js";
 import type { Simulation } from "./cluster.js";
 import { FakeDisk } from "./fake-disk.js";

@@ -19,7 +19,7 @@ import { openFormat } from "../../services/storage/protocol/format.js";
 import { isAlone } from "../../services/storage/protocol/incarnation.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { thisHost } from "../../services/volume/process.js";
-import { threadVolumes } from "../../services/volume/thread.js";
+import { threadVolumes } from "../../services/volume/thread/thread.js";
 import type { Volume } from "../../services/volume/volume.js";
 import type { Observer } from "../../services/write/pipeline/pipeline.js";
 import { Cleanup } from "./cleanup.js";

@@ -41,7 +41,7 @@ for (const call of ["fdatasync", "fsync", "close"] as const) {
 }
 
 // Closes on a thread of their own bypass the functions above, so they fail here. Import it only now.
-const { thread } = await import("../../services/volume/thread.js");
+const { thread } = await import("../../services/volume/thread/thread.js");
 const close = thread.close;
 Object.assign(thread, {
   async close(fd: number): Promise<void> {

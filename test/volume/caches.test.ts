@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { open, readdir, writeFile } from "node:fs/promises";
 import { test } from "node:test";
-import { Caches } from "../../services/volume/caches.js";
 import type { FileCalls } from "../../services/volume/calls.js";
+import { Caches } from "../../services/volume/network/caches.js";
 import { pool } from "../../services/volume/pool.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";

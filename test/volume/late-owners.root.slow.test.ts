@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { chownSync, writeFileSync } from "node:fs";
 import { chmod, open, readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { retryOnEstale } from "../../services/volume/network-calls.js";
+import { retryOnEstale } from "../../services/volume/network/network-calls.js";
 import { Cleanup } from "../support/cleanup.js";
 import { IS_ROOT, ORDINARY_USER } from "../support/ordinary-user.js";
 import { tempVolume } from "../support/volume.js";

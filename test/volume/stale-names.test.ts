@@ -1,7 +1,7 @@
 /** Two hosts on the fake disk. test/network/stale-names.ts shows the same on real file servers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readWhole, untilFresh, withoutStaleNames } from "../../services/volume/stale-names.js";
+import { readWhole, untilFresh, withoutStaleNames } from "../../services/volume/network/stale-names.js";
 import { FakeDisk, failure } from "../sim/fake-disk.js";
 import { FakeVolume } from "../sim/fake-volume.js";
 import { UNDISTURBED } from "../sim/interference.js";

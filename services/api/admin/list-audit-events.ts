@@ -5,7 +5,7 @@ import { isWithin } from "../../model/paths/path.js";
 import type { CallEntry } from "../../monitoring/audit/entry.js";
 import { CHAIN } from "../../monitoring/audit/entry.js";
 import { callsBefore, type EntryKey } from "../../monitoring/audit/listing.js";
-import { shownName } from "../../volume/history-root.js";
+import { shownName } from "../../volume/store/history-root.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { AnswerBudget } from "../grpc/answer-size.js";
 import { canonicalDirectory, checkPageSize, checkUpdateTime, checkVolume, refuse } from "../grpc/fields.js";

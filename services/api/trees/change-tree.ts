@@ -10,7 +10,7 @@ import { ownedId } from "../../model/owned-id.js";
 import { free, spend } from "../../model/spent-buffers.js";
 import { acrossMove } from "../../redis/moves.js";
 import { pathLimitError } from "../../trees/loads.js";
-import { isFull } from "../../volume/reserve-use.js";
+import { isFull } from "../../volume/reserve/reserve-use.js";
 import type { KeptUpload } from "../../write/uploads/kept-upload.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";

@@ -6,7 +6,7 @@ import { type AlarmFinding, type OpenAlarm, openAlarmsIn, type Snapshot } from "
 import type { Incident } from "../../monitoring/incidents/incident.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
 import { decodeSuspects, type Suspects } from "../../monitoring/incidents/suspects.js";
-import { orFromReserve, unlessFull } from "../../volume/reserve-use.js";
+import { orFromReserve, unlessFull } from "../../volume/reserve/reserve-use.js";
 import type { LossFiles } from "../engine/loss-files.js";
 import type { Accident, AlarmDetails } from "./accident.js";
 import { noticeOf, STAYING } from "./notice.js";

@@ -6,7 +6,7 @@ import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { leavesNothing } from "../../model/record.js";
 import { type OpenAlarm, openAlarmsIn } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
-import { isFull } from "../../volume/reserve-use.js";
+import { isFull } from "../../volume/reserve/reserve-use.js";
 import type { Captures } from "../engine/captures.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";
 import type { Item } from "../engine/item.js";

@@ -11,7 +11,7 @@ import { excludesFor } from "../../model/patterns/exclude.js";
 import { bytesWithoutLongLists } from "../../model/patterns/long-excludes.js";
 import { datedName, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
-import { orFromReserve } from "../../volume/reserve-use.js";
+import { orFromReserve } from "../../volume/reserve/reserve-use.js";
 import { ROUNDS_MAX, UNSCHEDULED_MS } from "./rounds.js";
 import type { LossTally } from "./tally.js";
 

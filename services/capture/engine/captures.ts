@@ -5,7 +5,7 @@ import { forEachInSlices } from "../../model/async/event-loop.js";
 import { isWithin } from "../../model/paths/path.js";
 import { tracedStage } from "../../monitoring/telemetry/stage-span.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
-import { isFull } from "../../volume/reserve-use.js";
+import { isFull } from "../../volume/reserve/reserve-use.js";
 import { PATH_BYTES } from "./batch.js";
 import { HeadComparison } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";

@@ -7,9 +7,9 @@ import { ulid } from "ulid";
 import { forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import { FINGERPRINTS_MAX, Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
-import { renameOnce } from "../../volume/repeats.js";
-import { orFromReserve } from "../../volume/reserve-use.js";
-import { readWhole } from "../../volume/stale-names.js";
+import { renameOnce } from "../../volume/network/repeats.js";
+import { readWhole } from "../../volume/network/stale-names.js";
+import { orFromReserve } from "../../volume/reserve/reserve-use.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 
 const DIRECTORY = "captures/losses";

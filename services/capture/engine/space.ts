@@ -1,7 +1,7 @@
 /** How much disk space captures may use. */
 import { VolumeFullError } from "../../errors/index.js";
 import { namingFailedRoot } from "../../errors/volume.js";
-import { historyOf, sharesSpace } from "../../volume/history-root.js";
+import { historyOf, sharesSpace } from "../../volume/store/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { PATH_BYTES } from "./batch.js";
 

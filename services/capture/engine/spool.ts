@@ -2,7 +2,7 @@ import { crc32c } from "@node-rs/crc32";
 import { VolumeUnavailableError } from "../../errors/index.js";
 import { spend } from "../../model/spent-buffers.js";
 import { readHandle } from "../../storage/objects/store.js";
-import { inHistory } from "../../volume/history-root.js";
+import { inHistory } from "../../volume/store/history-root.js";
 import type { Handle, Name } from "../../volume/volume.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { assertSpace } from "./space.js";

@@ -15,7 +15,7 @@ import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { removeTree } from "../../storage/protocol/names.js";
 import { remedyOf } from "../../storage/protocol/remedy.js";
 import { blankRecord, UnpublishedError } from "../../storage/protocol/unpublished.js";
-import { orFromReserve } from "../../volume/reserve-use.js";
+import { orFromReserve } from "../../volume/reserve/reserve-use.js";
 import type { Volume } from "../../volume/volume.js";
 import type { Manifests } from "../manifest/manifests.js";
 import {

@@ -9,7 +9,7 @@ import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { rightsFromText, rightsToText } from "../../storage/journal/record.js";
 import type { Removal } from "../../volume/fill/job.js";
-import { readWhole } from "../../volume/stale-names.js";
+import { readWhole } from "../../volume/network/stale-names.js";
 import type { Stat, Volume } from "../../volume/volume.js";
 import type { Pages } from "../manifest/tree-claim.js";
 

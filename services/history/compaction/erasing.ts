@@ -10,7 +10,7 @@ import type { FilePath } from "../../model/paths/path.js";
 import { leavesNothing } from "../../model/record.js";
 import { hasColdPaths } from "../../old-formats/capabilities.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
-import { isFull } from "../../volume/reserve-use.js";
+import { isFull } from "../../volume/reserve/reserve-use.js";
 import { Spill } from "../../volume/spill/spill.js";
 import { Reservation } from "../coordination/reservation.js";
 import type { HistoryDependencies } from "../dependencies.js";

@@ -4,7 +4,7 @@ import { allows } from "../../old-formats/capabilities.js";
 import { giveWay, pausably, waitInTask } from "../../scheduler/waits.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { DoubtError } from "../../storage/protocol/found.js";
-import { isFull } from "../../volume/reserve-use.js";
+import { isFull } from "../../volume/reserve/reserve-use.js";
 import { DurabilityError } from "../../volume/volume.js";
 import { expiredBases } from "../deltas/expired-bases.js";
 import type { HistoryDependencies, PackWanted } from "../dependencies.js";

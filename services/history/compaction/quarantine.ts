@@ -6,7 +6,7 @@ import { ownerOf } from "../../storage/objects/store.js";
 import { DoubtError, FOUND, linkFound } from "../../storage/protocol/found.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { namesIn } from "../../storage/protocol/names.js";
-import { inHistory, shownName } from "../../volume/history-root.js";
+import { inHistory, shownName } from "../../volume/store/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
 

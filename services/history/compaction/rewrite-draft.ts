@@ -18,7 +18,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { OperationId } from "../../model/operation.js";
 import { currentTask } from "../../scheduler/task.js";
 import { waitForReplica } from "../../scheduler/waits.js";
-import { renameOnce } from "../../volume/repeats.js";
+import { renameOnce } from "../../volume/network/repeats.js";
 import { deltasOn } from "../deltas/dependents.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";

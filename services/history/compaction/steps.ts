@@ -1,5 +1,5 @@
 import { VolumeFullError } from "../../errors/index.js";
-import { fromReserve, isFull } from "../../volume/reserve-use.js";
+import { fromReserve, isFull } from "../../volume/reserve/reserve-use.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, PackTally } from "../manifest/manifest.js";
 import type { Throttle } from "../packs/throttle.js";

@@ -11,7 +11,7 @@ import type { WaitName } from "../../scheduler/table.js";
 import { waitForReplica, waitInTask } from "../../scheduler/waits.js";
 import { membersOf } from "../../storage/journal/members.js";
 import { namesIn } from "../../storage/protocol/names.js";
-import { unlessFull } from "../../volume/reserve-use.js";
+import { unlessFull } from "../../volume/reserve/reserve-use.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Manifest } from "../manifest/manifest.js";
 import type { Current, Manifests } from "../manifest/manifests.js";

@@ -13,7 +13,7 @@ import type { ColdHead } from "../../storage/protocol/baton.js";
 import type { ColdGuess, ColdPaths } from "../../storage/protocol/cold-paths.js";
 import { openFormat } from "../../storage/protocol/format.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
-import { threadVolumes } from "../../volume/thread.js";
+import { threadVolumes } from "../../volume/thread/thread.js";
 import type { Volume } from "../../volume/volume.js";
 import { Claims } from "../claims/claims.js";
 import { beginHistory } from "../manifest/first-manifest.js";

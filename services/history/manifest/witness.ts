@@ -4,7 +4,7 @@
  */
 
 import { VolumeUnavailableError } from "../../errors/index.js";
-import { isFull } from "../../volume/reserve-use.js";
+import { isFull } from "../../volume/reserve/reserve-use.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 
 const WITNESS = /^witness\.(\d{1,15})$/;

@@ -1,7 +1,7 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
-import { historyOf } from "../../volume/history-root.js";
-import { untilFresh } from "../../volume/stale-names.js";
+import { untilFresh } from "../../volume/network/stale-names.js";
+import { historyOf } from "../../volume/store/history-root.js";
 import { codeOf, type Handle, type Name, type Volume } from "../../volume/volume.js";
 import { type Block, type BlockFailure, BlockKind, rawBytesOf, unseal } from "./block.js";
 import { headersOf, isHeaderOf, walkBlocks } from "./block-walk.js";

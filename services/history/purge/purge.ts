@@ -8,9 +8,9 @@ import { ArgumentInvalidError, PathNotFoundError, SafeOperationError } from "../
 import { type Items, mapped } from "../../model/async/sequences.js";
 import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/paths/path.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
-import { isHistoryName, shownName } from "../../volume/history-root.js";
-import { unlessFull } from "../../volume/reserve-use.js";
+import { unlessFull } from "../../volume/reserve/reserve-use.js";
 import { Spill, type SpillList } from "../../volume/spill/spill.js";
+import { isHistoryName, shownName } from "../../volume/store/history-root.js";
 import { unless } from "../../volume/volume.js";
 import type { TombstoneExpiry } from "../compaction/forgetting.js";
 import type { Maintenance } from "../compaction/maintenance.js";

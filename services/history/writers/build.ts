@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { OverloadedError } from "../../errors/index.js";
 import { allows } from "../../old-formats/capabilities.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
-import { linkOnce } from "../../volume/repeats.js";
+import { linkOnce } from "../../volume/network/repeats.js";
 import { type HeadRow, laterOf } from "../heads/entry.js";
 import { headsOfPack, laterRow } from "../heads/from-packs.js";
 import { mergeSorted } from "../heads/merged.js";

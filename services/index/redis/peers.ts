@@ -1,7 +1,7 @@
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
 import { beatMs, membersOf } from "../../storage/journal/members.js";
 import { identityOf } from "../../storage/protocol/incarnation.js";
-import { orFromReserve } from "../../volume/reserve-use.js";
+import { orFromReserve } from "../../volume/reserve/reserve-use.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 
 const DIRECTORY = "redis";

@@ -9,7 +9,7 @@ import { remakeOldBaton } from "../../old-formats/baton-repair.js";
 import { hasColdPaths } from "../../old-formats/capabilities.js";
 import { type Baton, batonName, isFinished } from "../../storage/protocol/baton.js";
 import { keepFound } from "../../storage/protocol/found.js";
-import { renameOnce } from "../../volume/repeats.js";
+import { renameOnce } from "../../volume/network/repeats.js";
 import type { Volume } from "../../volume/volume.js";
 import { listed } from "./files.js";
 import { counted, type Report } from "./report.js";

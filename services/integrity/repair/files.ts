@@ -1,5 +1,5 @@
 /** File helpers that tolerate missing and unreadable files. */
-import { readWhole } from "../../volume/stale-names.js";
+import { readWhole } from "../../volume/network/stale-names.js";
 import { unless, type Volume } from "../../volume/volume.js";
 import { GONE_OR_STALE, isUnreadable } from "../verify/scope.js";
 

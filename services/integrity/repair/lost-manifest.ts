@@ -15,8 +15,8 @@ import { EXACT_TREES, type Format, PATH_ORDER } from "../../storage/protocol/for
 import { keepFound } from "../../storage/protocol/found.js";
 import { formatKnownTo } from "../../storage/protocol/incarnation.js";
 import { makeDirectories } from "../../storage/recovery/directories.js";
-import { shownName, withinRoot } from "../../volume/history-root.js";
-import { renameOnce } from "../../volume/repeats.js";
+import { renameOnce } from "../../volume/network/repeats.js";
+import { shownName, withinRoot } from "../../volume/store/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { batonLayouts } from "./baton-survey.js";
 import { listed } from "./files.js";

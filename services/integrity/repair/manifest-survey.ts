@@ -3,7 +3,7 @@ import { leastOf } from "../../history/manifest/evidence.js";
 import { decodeManifest } from "../../history/manifest/manifest.js";
 import { BATON, type Current, HISTORY, MANIFESTS, numberOf } from "../../history/manifest/manifests.js";
 import { FOUND } from "../../storage/protocol/found.js";
-import { inHistory } from "../../volume/history-root.js";
+import { inHistory } from "../../volume/store/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { listed, readAll } from "./files.js";
 import { RepairRefusedError } from "./report.js";

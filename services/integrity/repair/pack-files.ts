@@ -3,7 +3,7 @@ import { HEADER_BYTES, keyIdOf, orderOf, volumeIdOf } from "../../history/packs/
 import { BY_PATH } from "../../history/packs/key-order.js";
 import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
 import { FOUND } from "../../storage/protocol/found.js";
-import { inHistory } from "../../volume/history-root.js";
+import { inHistory } from "../../volume/store/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { isUnreadable } from "../verify/scope.js";
 import { listed } from "./files.js";

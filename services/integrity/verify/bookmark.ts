@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
-import { inHistory } from "../../volume/history-root.js";
-import { renameOnce } from "../../volume/repeats.js";
-import { readWhole } from "../../volume/stale-names.js";
+import { renameOnce } from "../../volume/network/repeats.js";
+import { readWhole } from "../../volume/network/stale-names.js";
+import { inHistory } from "../../volume/store/history-root.js";
 import { succeeded } from "../../volume/volume.js";
 import { Finding } from "./finding.js";
 import type { VerifyDependencies } from "./scope.js";

@@ -1,7 +1,7 @@
 import { ulid } from "ulid";
 import type { LeaseId } from "../../model/operation.js";
-import { renameOnce } from "../../volume/repeats.js";
-import { readWhole } from "../../volume/stale-names.js";
+import { renameOnce } from "../../volume/network/repeats.js";
+import { readWhole } from "../../volume/network/stale-names.js";
 import { type Name, succeeded, type Volume } from "../../volume/volume.js";
 import { formatEntry, type LockServer, tuplesOf } from "../leases/server.js";
 import { conflict, type Target } from "../leases/target.js";

@@ -6,7 +6,7 @@ import { eachOf } from "../../model/async/each.js";
 import { ancestorsOf, baseNameOf, type FilePath } from "../../model/paths/path.js";
 import { incarnationOfChain } from "../../monitoring/audit/segment.js";
 import { removeTree } from "../../storage/protocol/names.js";
-import { historyOf } from "../../volume/history-root.js";
+import { historyOf } from "../../volume/store/history-root.js";
 import { succeeded } from "../../volume/volume.js";
 import { MirrorDamagedError } from "../blocks.js";
 import { isForeignObject, type MirrorReader } from "../reader.js";

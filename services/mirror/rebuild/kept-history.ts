@@ -29,7 +29,7 @@ import { removeTree } from "../../storage/protocol/names.js";
 import { livingReplica } from "../../storage/recovery/living-replica.js";
 import { RebuildMark } from "../../storage/recovery/rebuild-mark.js";
 import { RepairMark } from "../../storage/recovery/repair-mark.js";
-import { inHistory } from "../../volume/history-root.js";
+import { inHistory } from "../../volume/store/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { DamagedStore } from "../damaged-store.js";
 import { readPackedMs } from "../packed-time.js";

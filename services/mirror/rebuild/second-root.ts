@@ -6,7 +6,7 @@ import { assertNotShared } from "../../history/pairing.js";
 import { formatLeft, HISTORY_ROOT } from "../../storage/protocol/format.js";
 import { isMarkOf, readHistoryMark } from "../../storage/protocol/history-mark.js";
 import { removeTree } from "../../storage/protocol/names.js";
-import { HISTORY_NAMES } from "../../volume/history-root.js";
+import { HISTORY_NAMES } from "../../volume/store/history-root.js";
 import type { Roots, Volume } from "../../volume/volume.js";
 import { PACKED_TIME } from "../packed-time.js";
 import { setAside } from "./in-place.js";

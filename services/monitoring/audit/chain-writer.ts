@@ -1,7 +1,7 @@
 import { SingleFlight } from "../../model/async/serial.js";
 import { incarnationBytes } from "../../model/operation.js";
 import { encodeFrameHeader, FRAME_HEADER_BYTES, FrameType } from "../../storage/journal/frame.js";
-import { mayUseReserve, orFromReserve, unlessFull } from "../../volume/reserve-use.js";
+import { mayUseReserve, orFromReserve, unlessFull } from "../../volume/reserve/reserve-use.js";
 import { type Handle, succeeded, type Volume } from "../../volume/volume.js";
 import { type Body, encodeEntry, entryHashOf, toAnchor } from "./entry.js";
 import { AUDIT_DIRECTORY, chainDirectory, incarnationOfChain, segmentLeaf } from "./segment.js";

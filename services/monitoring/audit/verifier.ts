@@ -3,7 +3,7 @@
  * position and hash of one entry. Each chain periodically records anchors of the other chains, in "seal" entries.
  */
 import { inSlices } from "../../model/async/event-loop.js";
-import { shownName } from "../../volume/history-root.js";
+import { shownName } from "../../volume/store/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { type AuditRemoval, decodeEntry, entryHashOf, fromAnchor } from "./entry.js";
 import { furthest } from "./retention.js";

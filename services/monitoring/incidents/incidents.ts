@@ -1,6 +1,6 @@
 import { ulid } from "ulid";
 import { Emitter } from "../../model/async/emitter.js";
-import { withoutReserve } from "../../volume/reserve-use.js";
+import { withoutReserve } from "../../volume/reserve/reserve-use.js";
 import type { Incident, IncidentKind, Noticed } from "./incident.js";
 import type { Ledger } from "./ledger.js";
 

@@ -1,7 +1,7 @@
 import { ulid } from "ulid";
 import { SingleFlight } from "../../model/async/serial.js";
-import { linkOnce } from "../../volume/repeats.js";
-import { readWhole } from "../../volume/stale-names.js";
+import { linkOnce } from "../../volume/network/repeats.js";
+import { readWhole } from "../../volume/network/stale-names.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { Incident } from "./incident.js";
 import { encodeSuspects, SUSPECTS_NAME, type Suspects } from "./suspects.js";

@@ -16,7 +16,7 @@ import type { HeadEntry } from "../../storage/journal/packed.js";
 import { type Baton, batonDirectory } from "../../storage/protocol/baton.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { etagOf, type Head, type Heads, ignoreDamage, outsideEtagOf } from "../../storage/protocol/heads.js";
-import { isStale } from "../../volume/stale-names.js";
+import { isStale } from "../../volume/network/stale-names.js";
 import { type Handle, ignoreNotPlain, type LiveName, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { FileLineage } from "./lineage.js";
 import { asInvalid } from "./tree.js";

@@ -1,4 +1,4 @@
-import { historyOf, sharesSpace } from "../../volume/history-root.js";
+import { historyOf, sharesSpace } from "../../volume/store/history-root.js";
 import type { Capacity } from "../../volume/volume.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { type Cost, recordBytesOf } from "./cost.js";

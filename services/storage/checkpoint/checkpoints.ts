@@ -4,9 +4,9 @@
  * that the incarnation has ended.
  */
 import { type IncarnationId, incarnationBytes, type OperationId, partsOf } from "../../model/operation.js";
-import { renameOnce } from "../../volume/repeats.js";
-import { orFromReserve } from "../../volume/reserve-use.js";
-import { readWhole } from "../../volume/stale-names.js";
+import { renameOnce } from "../../volume/network/repeats.js";
+import { readWhole } from "../../volume/network/stale-names.js";
+import { orFromReserve } from "../../volume/reserve/reserve-use.js";
 import { type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { decodeFrame, encodeFrameHeader, FrameType } from "../journal/frame.js";
 import type { Packed } from "../journal/packed.js";

@@ -7,7 +7,7 @@ import { CACHES } from "../../memory/consumers.js";
 import { type IncarnationId, type OperationId, operationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { memoryOf, type OperationRecord, withOwnBytes } from "../../model/record.js";
-import { orFromReserve } from "../../volume/reserve-use.js";
+import { orFromReserve } from "../../volume/reserve/reserve-use.js";
 import type { Volume } from "../../volume/volume.js";
 import { Followed } from "./followed.js";
 import { FrameType } from "./frame.js";

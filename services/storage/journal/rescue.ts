@@ -1,5 +1,5 @@
 import type { IncarnationId } from "../../model/operation.js";
-import { renameOnce } from "../../volume/repeats.js";
+import { renameOnce } from "../../volume/network/repeats.js";
 import { type Handle, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { journalDirectory, segmentName } from "./position.js";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
-import { fromReserve, isFull, mayUseReserve, withoutReserve } from "../../volume/reserve-use.js";
+import { fromReserve, isFull, mayUseReserve, withoutReserve } from "../../volume/reserve/reserve-use.js";
 import { DurabilityError, type Handle, ignoreRefusal, type Volume } from "../../volume/volume.js";
 import { bytesIn, encodeFrameHeader, FRAME_HEADER_BYTES, FrameType, type Payload, piecesOf } from "./frame.js";
 import { statMember } from "./members.js";

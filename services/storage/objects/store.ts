@@ -10,7 +10,7 @@ import type { RevisionId } from "../../model/delta.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import type { Capability } from "../../old-formats/capabilities.js";
 import { throwIfCancelled } from "../../volume/cancellation.js";
-import { linkOnce } from "../../volume/repeats.js";
+import { linkOnce } from "../../volume/network/repeats.js";
 import { sparseReader } from "../../volume/sparse-reader.js";
 import { codeOf, type Handle, type Name, succeeded, type Volume } from "../../volume/volume.js";
 import { aroundRange, blockSumsOf, checkedBlocks } from "./block-sums.js";

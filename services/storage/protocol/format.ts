@@ -1,6 +1,6 @@
 import { ulid } from "ulid";
 import { z } from "zod";
-import { renameOnce } from "../../volume/repeats.js";
+import { renameOnce } from "../../volume/network/repeats.js";
 import { HistoryRootError, succeeded, type Volume } from "../../volume/volume.js";
 import { createHistoryMark, replaceHistoryMark } from "./history-mark.js";
 import { TOP_DIRECTORIES } from "./names.js";

@@ -1,5 +1,5 @@
 import { ulid } from "ulid";
-import { inRootOf, withinRoot } from "../../volume/history-root.js";
+import { inRootOf, withinRoot } from "../../volume/store/history-root.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 
 /**

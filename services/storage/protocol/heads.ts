@@ -10,7 +10,7 @@ import { sameLinkMetadata, sameTarget } from "../../model/link.js";
 import { NO_OPERATION, type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { changeOf, leavesNothing, type OperationRecord, type PathChange, withoutBytes } from "../../model/record.js";
-import { untilFresh } from "../../volume/stale-names.js";
+import { untilFresh } from "../../volume/network/stale-names.js";
 import { ignoreNotPlain, type Name, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { ChangeKey, Journals } from "../journal/journals.js";
 import { type Gap, gapAt, HistoryDamagedError, type Packed, type RevisionPeriod } from "../journal/packed.js";

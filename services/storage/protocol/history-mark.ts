@@ -4,7 +4,7 @@
  */
 import { ulid } from "ulid";
 import { z } from "zod";
-import { linkOnce, renameOnce } from "../../volume/repeats.js";
+import { linkOnce, renameOnce } from "../../volume/network/repeats.js";
 import { HistoryRootError, type Roots, succeeded } from "../../volume/volume.js";
 
 export const HISTORY_MARK = "volume";

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { isRefusal, meaningOf } from "../../errors/index.js";
 import { type IncarnationId, type OperationId, operationId, redoId } from "../../model/operation.js";
 import type { Host } from "../../volume/process.js";
-import { orFromReserve } from "../../volume/reserve-use.js";
+import { orFromReserve } from "../../volume/reserve/reserve-use.js";
 import { codeOf, ignoreRefusal, type Name, type Roots, succeeded, type Volume } from "../../volume/volume.js";
 import { atMember, MEMBER_DIRECTORIES, membersOf, touchMember } from "../journal/members.js";
 import { toClientError } from "./client-error.js";

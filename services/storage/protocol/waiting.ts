@@ -1,7 +1,7 @@
 import { eachOf } from "../../model/async/each.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { orFromReserve } from "../../volume/reserve-use.js";
+import { orFromReserve } from "../../volume/reserve/reserve-use.js";
 import type { Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import { type Baton, isFinished, isWaiting, waitingBaton } from "./baton.js";

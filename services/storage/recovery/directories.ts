@@ -1,6 +1,6 @@
 import { isRefusal } from "../../errors/index.js";
 import { formatAllows } from "../../old-formats/capabilities.js";
-import { inHistory } from "../../volume/history-root.js";
+import { inHistory } from "../../volume/store/history-root.js";
 import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
 import { type Format, FormatDamagedError, UPGRADED } from "../protocol/format.js";
 import { TOP_DIRECTORIES } from "../protocol/names.js";

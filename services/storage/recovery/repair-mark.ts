@@ -1,4 +1,4 @@
-import { renameOnce } from "../../volume/repeats.js";
+import { renameOnce } from "../../volume/network/repeats.js";
 import { ignoreRefusal, succeeded, type Volume } from "../../volume/volume.js";
 
 const BEGUN = "repairing";

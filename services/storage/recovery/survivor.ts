@@ -1,6 +1,6 @@
 import { type IncarnationId, isOperationId, isRedo, type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { orFromReserve } from "../../volume/reserve-use.js";
+import { orFromReserve } from "../../volume/reserve/reserve-use.js";
 import { succeeded, unless, type Volume } from "../../volume/volume.js";
 import type { Checkpoints } from "../checkpoint/checkpoints.js";
 import type { Journals } from "../journal/journals.js";

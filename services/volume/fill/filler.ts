@@ -7,10 +7,10 @@ import { durabilityFailure, PosixHandle } from "../handle.js";
 import type { VolumeKind } from "../kind.js";
 import { O_PATH } from "../native.js";
 import { pool } from "../pool.js";
-import { mayUseReserve } from "../reserve-use.js";
+import { mayUseReserve } from "../reserve/reserve-use.js";
 import { stallDetector } from "../stall-detector.js";
 import { unpackStat } from "../stat.js";
-import { type ThreadVolume, threadVolumes } from "../thread.js";
+import { type ThreadVolume, threadVolumes } from "../thread/thread.js";
 import type { Handle, Stat, Volume } from "../volume.js";
 import { Fallbacks, type Warn } from "./fallbacks.js";
 import type {

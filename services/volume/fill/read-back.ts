@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { ChunkLister } from "../../model/chunk-list.js";
 import { packStat } from "../stat.js";
-import { readAtSync, statOfSync } from "../sync-calls.js";
+import { readAtSync, statOfSync } from "../thread/sync-calls.js";
 import type { Answered, PackedMade, ReadBackStep } from "./job.js";
 
 /**

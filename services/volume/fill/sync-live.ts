@@ -9,8 +9,8 @@ import { hasXattrsSync, openBeneathSync, openFileSync, STATX_BYTES, statxSync, t
 import { projectSync } from "../rename-boundary.js";
 import { isUnchanged } from "../scan/scanner.js";
 import { packInspected, packStat } from "../stat.js";
-import { isComplete, statAt } from "../survey.js";
-import { inspectSync, releaseSync, statOfSync } from "../sync-calls.js";
+import { isComplete, statAt } from "../thread/survey.js";
+import { inspectSync, releaseSync, statOfSync } from "../thread/sync-calls.js";
 import type { Direction, Stat } from "../volume.js";
 import { call, tryCall } from "./at-calls.js";
 import type { PackedProbe, ProbeStep, Removal, Removed } from "./job.js";

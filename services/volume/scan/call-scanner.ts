@@ -2,7 +2,7 @@ import { eachOf } from "../../model/async/each.js";
 import { byText, setInSlices, sortedInSlices } from "../../model/async/event-loop.js";
 import { Semaphore } from "../../model/async/serial.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { threadVolumes } from "../thread.js";
+import { threadVolumes } from "../thread/thread.js";
 import type { Stat, Volume } from "../volume.js";
 import { inTheWay, readConsistently } from "./consistent-read.js";
 import {

@@ -26,7 +26,7 @@ import { ancestorsOf, type FilePath } from "../../model/paths/path.js";
 import { PosixHandle } from "../handle.js";
 import { pool } from "../pool.js";
 import { isNearlyAllHoles, sparseReader } from "../sparse-reader.js";
-import { threadVolumes } from "../thread.js";
+import { threadVolumes } from "../thread/thread.js";
 import { codeOf, type Handle, type LiveName, NotPlainError, type Stat, type Volume } from "../volume.js";
 import {
   hasGrown,

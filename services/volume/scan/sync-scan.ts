@@ -11,8 +11,8 @@ import { hasXattrsSync, lastError, openBeneathSync, STATX_BYTES, statxSync } fro
 import { onDisk } from "../on-disk.js";
 import { trueMode } from "../overridden-mode.js";
 import { toRights } from "../rights.js";
-import { statAt } from "../survey.js";
-import { readAtSync, releaseSync } from "../sync-calls.js";
+import { statAt } from "../thread/survey.js";
+import { readAtSync, releaseSync } from "../thread/sync-calls.js";
 import { codeOf, type Stat } from "../volume.js";
 import { NONE_FOUND, xattrsOfSync } from "../xattrs.js";
 import {

@@ -2,7 +2,7 @@ import { Threads } from "../../model/async/threads.js";
 import { until } from "../../model/async/waiting.js";
 import { isLeased, LEASE_BREAK } from "../kernel-lease.js";
 import { STATX_BYTES } from "../native.js";
-import { statAt } from "../survey.js";
+import { statAt } from "../thread/survey.js";
 import type { Stat } from "../volume.js";
 import type { ListedDirectory, Missing, ProbeRequest, ProbeResult, Scanner, ScanObstacle } from "./scanner.js";
 import type { listDirectory } from "./sync-scan.js";

@@ -1,8 +1,8 @@
 import { deserialize, serialize } from "node:v8";
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { isRefusal } from "../../errors/errno.js";
-import { historyOf } from "../history-root.js";
-import { isFull } from "../reserve-use.js";
+import { isFull } from "../reserve/reserve-use.js";
+import { historyOf } from "../store/history-root.js";
 import { codeOf, type Volume } from "../volume.js";
 import { SPILL_LIMITS } from "./limits.js";
 import { IV_BYTES, TemporaryFile } from "./temporary-file.js";

@@ -1,8 +1,8 @@
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { constants, type FileHandle, open } from "node:fs/promises";
 import { ulid } from "ulid";
-import { historyOf, inHistory } from "../history-root.js";
 import { stallDetector } from "../stall-detector.js";
+import { historyOf, inHistory } from "../store/history-root.js";
 import type { Name, Volume } from "../volume.js";
 
 const CIPHER = "aes-256-ctr";

@@ -3,7 +3,7 @@ import { allOf } from "../../model/async/each.js";
 import { metadataOf, sameMetadata, withoutPrivileges } from "../../model/attributes/file-metadata.js";
 import type { OperationId } from "../../model/operation.js";
 import { digestOf, type Store } from "../../storage/objects/store.js";
-import { mayUseReserve } from "../../volume/reserve-use.js";
+import { mayUseReserve } from "../../volume/reserve/reserve-use.js";
 import { type Outside, readAnyway } from "../../volume/scan/consistent-read.js";
 import { isUnchanged } from "../../volume/scan/scanner.js";
 import { type LiveName, type Stat, unless, type Volume } from "../../volume/volume.js";

@@ -1,7 +1,7 @@
 import { SingleFlight } from "../../model/async/serial.js";
 import type { Intent } from "../../model/operation-request.js";
-import type { Reserve } from "../../volume/reserve.js";
-import { isFull, orFromReserve } from "../../volume/reserve-use.js";
+import type { Reserve } from "../../volume/reserve/reserve.js";
+import { isFull, orFromReserve } from "../../volume/reserve/reserve-use.js";
 import type { Submission, Submit } from "./submit.js";
 
 const isRemoval = ({ kind }: Pick<Intent, "kind">): boolean => kind === "DELETE" || kind === "REMOVE_DIRECTORY";

@@ -6,7 +6,7 @@ import { z } from "zod";
 import { type Permit, Shares } from "../../access/shares.js";
 import type { OperationId } from "../../model/operation.js";
 import { uploadName } from "../../storage/protocol/names.js";
-import { renameOnce } from "../../volume/repeats.js";
+import { renameOnce } from "../../volume/network/repeats.js";
 import { type Handle, type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { type KeptName, keptLeaf, outranks, parseKept, parseState, stateDraftLeaf, stateLeaf } from "./kept-name.js";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { test } from "node:test";
-import { HISTORY_NAMES } from "../../../services/volume/history-root.js";
+import { HISTORY_NAMES } from "../../../services/volume/store/history-root.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { tempVolume } from "../../support/volume.js";
 import { server, siteOf } from "./site.js";

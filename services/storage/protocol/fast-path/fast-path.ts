@@ -1,5 +1,5 @@
-import { mayUseReserve } from "../../../volume/reserve-use.js";
-import { threadVolumes } from "../../../volume/thread.js";
+import { mayUseReserve } from "../../../volume/reserve/reserve-use.js";
+import { threadVolumes } from "../../../volume/thread/thread.js";
 import type { Volume } from "../../../volume/volume.js";
 import { enter } from "./enter.js";
 import type { FastPath } from "./jobs.js";

@@ -10,7 +10,7 @@
 import type { OperationId } from "../../../model/operation.js";
 import type { FilePath } from "../../../model/paths/path.js";
 import type { DiskAttributes } from "../../../volume/disk.js";
-import { SLOT_BYTES } from "../../../volume/slots.js";
+import { SLOT_BYTES } from "../../../volume/thread/slots.js";
 import type { Handle, Inspected, LiveName, Stat } from "../../../volume/volume.js";
 import type { Baton, BatonLocation } from "../baton.js";
 import type { ColdGuess } from "../cold-paths.js";

@@ -1,8 +1,8 @@
 /** The part of the fast path that runs on the volume's I/O thread. `thread-fast-path.ts` sends it the jobs. */
 import { workerData } from "node:worker_threads";
 import { packInspected, packStat } from "../../../volume/stat.js";
-import { releaseSync } from "../../../volume/sync-calls.js";
-import { SyncDisk, SyncFile, SyncLive } from "../../../volume/sync-disk.js";
+import { releaseSync } from "../../../volume/thread/sync-calls.js";
+import { SyncDisk, SyncFile, SyncLive } from "../../../volume/thread/sync-disk.js";
 import { DurabilityError } from "../../../volume/volume.js";
 import { enter } from "./enter.js";
 import type { EnterJob, Prefill, PublishJob } from "./jobs.js";

@@ -1,8 +1,8 @@
 import { baseNameOf, type FilePath } from "../../../model/paths/path.js";
 import { durabilityFailure, PosixHandle } from "../../../volume/handle.js";
-import { HeldName } from "../../../volume/held-name.js";
+import { HeldName } from "../../../volume/network/held-name.js";
 import { unpackInspected, unpackStat } from "../../../volume/stat.js";
-import { loadJobs, sendJob, slots, type ThreadVolume, thread } from "../../../volume/thread.js";
+import { loadJobs, sendJob, slots, type ThreadVolume, thread } from "../../../volume/thread/thread.js";
 import type { BatonLocation } from "../baton.js";
 import { fastPathCounts } from "./counts.js";
 import type { Entered, EnterJob, FastPath, Prefill, Published, PublishJob } from "./jobs.js";

@@ -1,8 +1,8 @@
 /** A volume has two *roots* if its history is stored outside the served tree: the tree, and the history root. */
-import { allOf } from "../model/async/each.js";
+import { allOf } from "../../model/async/each.js";
+import { threadVolumes } from "../thread/thread.js";
+import type { Name, Roots, Volume } from "../volume.js";
 import { isHistoryName, withinRoot } from "./history-root.js";
-import { threadVolumes } from "./thread.js";
-import type { Name, Roots, Volume } from "./volume.js";
 
 /** The calls whose first argument is a name that may lie in either root. */
 const BY_NAME = [

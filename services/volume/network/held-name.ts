@@ -1,8 +1,8 @@
-import { baseNameOf, type FilePath } from "../model/paths/path.js";
-import type { FileCalls } from "./calls.js";
-import { release } from "./handle.js";
-import { redirectSync } from "./native.js";
-import type { LiveName, Name } from "./volume.js";
+import { baseNameOf, type FilePath } from "../../model/paths/path.js";
+import type { FileCalls } from "../calls.js";
+import { release } from "../handle.js";
+import { redirectSync } from "../native.js";
+import type { LiveName, Name } from "../volume.js";
 
 /** The open names of network volumes, by the descriptor of their directory. */
 const reopenable = new Map<number, HeldName>();

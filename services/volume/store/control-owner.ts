@@ -7,8 +7,8 @@ import { constants, existsSync } from "node:fs";
 import { access, lstat, readdir, realpath, stat } from "node:fs/promises";
 import path from "node:path";
 import { promisify } from "node:util";
-import { CONTROL } from "./root.js";
-import { codeOf } from "./volume.js";
+import { CONTROL } from "../root.js";
+import { codeOf } from "../volume.js";
 
 const SETPRIV = ["/usr/bin/setpriv", "/bin/setpriv"];
 /** The capabilities to read any settings file, bypass permission bits, and restore a file's owner. */

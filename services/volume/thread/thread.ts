@@ -4,15 +4,15 @@
  */
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
-import type { FileCalls, FileFill } from "./calls.js";
-import type { OnDurabilityError } from "./handle.js";
+import type { FileCalls, FileFill } from "../calls.js";
+import type { OnDurabilityError } from "../handle.js";
+import { pool, readInPool } from "../pool.js";
+import { stallDetector } from "../stall-detector.js";
+import { type PackedFound, unpackFound, unpackInspected, unpackStat } from "../stat.js";
+import type { Inspected, Volume } from "../volume.js";
 import type { CallName, KernelResult, SentCall } from "./kernel.js";
-import { pool, readInPool } from "./pool.js";
 import { Slots } from "./slots.js";
-import { stallDetector } from "./stall-detector.js";
-import { type PackedFound, unpackFound, unpackInspected, unpackStat } from "./stat.js";
 import { splitNames, unpackSurvey } from "./survey.js";
-import type { Inspected, Volume } from "./volume.js";
 
 /**
  * The largest read or write that the worker handles. A larger one uses Node's pool, because it would delay the other

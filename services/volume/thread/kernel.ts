@@ -8,12 +8,15 @@ import { hash } from "node:crypto";
 import fs from "node:fs";
 import { createRequire } from "node:module";
 import { parentPort, type TransferListItem } from "node:worker_threads";
-import { type FilePath, parentOf } from "../model/paths/path.js";
-import type { ExaminedEntry, FileCalls } from "./calls.js";
-import { isChangeableSync } from "./dry-run.js";
-import { hasXattrsSync, isBareSync, openBeneathSync, openFileSync, writeBackSync } from "./native.js";
-import { atPath, atPaths, onDisk, spelledNamesSync } from "./on-disk.js";
-import { type PackedFound, packInspected, packStat, toStat } from "./stat.js";
+import { type FilePath, parentOf } from "../../model/paths/path.js";
+import type { ExaminedEntry, FileCalls } from "../calls.js";
+import { isChangeableSync } from "../dry-run.js";
+import { hasXattrsSync, isBareSync, openBeneathSync, openFileSync, writeBackSync } from "../native.js";
+import { atPath, atPaths, onDisk, spelledNamesSync } from "../on-disk.js";
+import { type PackedFound, packInspected, packStat, toStat } from "../stat.js";
+import { setTimeSync } from "../times.js";
+import type { Direction } from "../volume.js";
+import { tryXattrsOfSync } from "../xattrs.js";
 import { listSync, surveySync } from "./survey.js";
 import {
   fillSync,
@@ -26,9 +29,6 @@ import {
   withDirectorySync,
   withPlainSync,
 } from "./sync-calls.js";
-import { setTimeSync } from "./times.js";
-import type { Direction } from "./volume.js";
-import { tryXattrsOfSync } from "./xattrs.js";
 
 export type CallName = keyof FileCalls;
 

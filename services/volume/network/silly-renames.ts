@@ -5,9 +5,9 @@
  * The path is then left without a file, which breaks atomic replacement (I2).
  */
 import { dirname } from "node:path";
+import { type Handle, type LiveName, type Name, succeeded, type Volume } from "../volume.js";
 import { NameGates } from "./name-gates.js";
 import { isLive } from "./stale-names.js";
-import { type Handle, type LiveName, type Name, succeeded, type Volume } from "./volume.js";
 
 /** The type of NFS in statfs(2). */
 export const NFS = 0x6969;

@@ -3,8 +3,8 @@
  * ransom note. Listings omit them. If they are in the way, they are moved to `.safefile/found/`.
  */
 import { ulid } from "ulid";
+import { codeOf, type Name, succeeded, unless, type Volume } from "../volume.js";
 import { MOVED_FOREIGN, ruleOf } from "./store-names.js";
-import { codeOf, type Name, succeeded, unless, type Volume } from "./volume.js";
 
 /** How many characters of its old name a moved entry keeps. The new name has a prefix, and must fit in 255 bytes. */
 const KEPT_CHARS_MAX = 50;

@@ -1,8 +1,8 @@
-import type { FileCalls } from "./calls.js";
-import { askForFile, askServer } from "./native.js";
-import { fsync } from "./pool.js";
+import type { FileCalls } from "../calls.js";
+import { askForFile, askServer } from "../native.js";
+import { fsync } from "../pool.js";
+import { unless } from "../volume.js";
 import { staleIfDropped } from "./stale-names.js";
-import { unless } from "./volume.js";
 
 /**
  * Refreshes the cached size of the file at `path`, which is open for reading as `fd`. For a second after any stat or

@@ -5,8 +5,8 @@
 import { createHash } from "node:crypto";
 import { type BigIntStats, constants, createReadStream } from "node:fs";
 import * as fs from "node:fs/promises";
-import { eachOf } from "../model/async/each.js";
-import { type Name, succeeded, unless, type Volume } from "./volume.js";
+import { eachOf } from "../../model/async/each.js";
+import { type Name, succeeded, unless, type Volume } from "../volume.js";
 
 const PARALLEL = 8;
 const READ_BYTES = 1024 * 1024;

@@ -1,10 +1,11 @@
 import fs from "node:fs";
-import type { DirectoryRights } from "../model/attributes/acl.js";
-import { baseNameOf, type FilePath, parentOf } from "../model/paths/path.js";
-import type { Disk, DiskAttributes, DiskFile, DiskLive } from "./disk.js";
-import { isChangeableSync } from "./dry-run.js";
-import { CREATE, openBeneathSync, writeBackSync } from "./native.js";
-import { onDisk, spelledNamesSync } from "./on-disk.js";
+import type { DirectoryRights } from "../../model/attributes/acl.js";
+import { baseNameOf, type FilePath, parentOf } from "../../model/paths/path.js";
+import type { Disk, DiskAttributes, DiskFile, DiskLive } from "../disk.js";
+import { isChangeableSync } from "../dry-run.js";
+import { CREATE, openBeneathSync, writeBackSync } from "../native.js";
+import { onDisk, spelledNamesSync } from "../on-disk.js";
+import type { Direction, Inspected, Name, Stat } from "../volume.js";
 import {
   durably,
   fillSync,
@@ -15,7 +16,6 @@ import {
   unlessCode,
   writeContentSync,
 } from "./sync-calls.js";
-import type { Direction, Inspected, Name, Stat } from "./volume.js";
 
 export class SyncFile implements DiskFile {
   constructor(readonly fd: number) {}

@@ -2,15 +2,15 @@
 import { constants } from "node:fs";
 import { access, realpath, stat } from "node:fs/promises";
 import path from "node:path";
-import type { OnDurabilityError } from "./handle.js";
+import type { OnDurabilityError } from "../handle.js";
+import type { VolumeKind } from "../kind.js";
+import { O_PATH } from "../native.js";
+import { pool, statfs } from "../pool.js";
+import { PosixVolume } from "../posix.js";
+import type { Root } from "../root.js";
+import { codeOf, HistoryRootError, unless, type Volume } from "../volume.js";
 import { markHistoryErrors } from "./history-errors.js";
-import type { VolumeKind } from "./kind.js";
-import { O_PATH } from "./native.js";
-import { pool, statfs } from "./pool.js";
-import { PosixVolume } from "./posix.js";
-import type { Root } from "./root.js";
 import { joinRoots } from "./two-roots.js";
-import { codeOf, HistoryRootError, unless, type Volume } from "./volume.js";
 
 export interface RootSettings {
   readonly volumeRoot: string;

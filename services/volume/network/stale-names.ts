@@ -7,8 +7,8 @@
  * none has.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { FilePath } from "../model/paths/path.js";
-import { codeOf, type Handle, type LiveName, type Name, unless, type Volume } from "./volume.js";
+import type { FilePath } from "../../model/paths/path.js";
+import { codeOf, type Handle, type LiveName, type Name, unless, type Volume } from "../volume.js";
 
 /**
  * The pauses before each retry. Together they exceed the three seconds for which GlusterFS and the kernel cache a name.

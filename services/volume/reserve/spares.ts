@@ -2,10 +2,10 @@
  * *Spares* are the preallocated files and directories of the space reserve. They let deletes and compaction write to a
  * full volume. Their names give their size class, such as `small.3` or `large.0` (reserve-size.ts).
  */
-import { allOf } from "../model/async/each.js";
+import { allOf } from "../../model/async/each.js";
+import { codeOf, type Name, type Space, succeeded, type Volume } from "../volume.js";
 import { MEDIUM_BYTES, type Slot } from "./reserve-size.js";
 import { isFull } from "./reserve-use.js";
-import { codeOf, type Name, type Space, succeeded, type Volume } from "./volume.js";
 
 const RESERVE = "reserve";
 /**

@@ -1,10 +1,10 @@
 import { dirname } from "node:path";
-import type { FileCalls } from "./calls.js";
-import { release } from "./handle.js";
-import { askForFile, askServer, OPEN_PLAIN, statxAtServer } from "./native.js";
-import { fsync, pool } from "./pool.js";
-import { statAt } from "./survey.js";
-import { codeOf, type Stat } from "./volume.js";
+import type { FileCalls } from "../calls.js";
+import { release } from "../handle.js";
+import { askForFile, askServer, OPEN_PLAIN, statxAtServer } from "../native.js";
+import { fsync, pool } from "../pool.js";
+import { statAt } from "../thread/survey.js";
+import { codeOf, type Stat } from "../volume.js";
 
 /** Types of file systems in statfs(2). */
 const FUSE = 0x65735546;

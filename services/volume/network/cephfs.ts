@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
-import type { FileCalls } from "./calls.js";
+import type { FileCalls } from "../calls.js";
+import { pool, setModeAndOwner, writeContent } from "../pool.js";
 import { networkFileCalls } from "./network-calls.js";
-import { pool, setModeAndOwner, writeContent } from "./pool.js";
 
 /** The file-system types of CephFS in proc_pid_mountinfo(5): the kernel client and the FUSE client. */
 const TYPES = ["ceph", "fuse.ceph-fuse"];

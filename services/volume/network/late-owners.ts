@@ -3,8 +3,8 @@
  * entry between these steps caches root as the owner for a second. Meanwhile, the true owner gets EACCES there.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { pool } from "./pool.js";
-import { codeOf } from "./volume.js";
+import { pool } from "../pool.js";
+import { codeOf } from "../volume.js";
 
 /**
  * How long after an entry's ctime the owner root may be a stale cache value. This is three times the cache's lifetime.

@@ -2,16 +2,16 @@
 
 import { hash } from "node:crypto";
 import fs from "node:fs";
-import type { FileFill } from "./calls.js";
-import { dataIn } from "./holes.js";
-import { beginWriteBackSync, OPEN_PLAIN, openBeneathSync } from "./native.js";
-import { onDisk } from "./on-disk.js";
-import { ABSENT_CODES, NOT_GIVEN, some } from "./pool.js";
-import { toRights } from "./rights.js";
-import { toStat } from "./stat.js";
-import { setTimeSync } from "./times.js";
-import { codeOf, DurabilityError, type Inspected, type Stat } from "./volume.js";
-import { tryXattrsOfSync } from "./xattrs.js";
+import type { FileFill } from "../calls.js";
+import { dataIn } from "../holes.js";
+import { beginWriteBackSync, OPEN_PLAIN, openBeneathSync } from "../native.js";
+import { onDisk } from "../on-disk.js";
+import { ABSENT_CODES, NOT_GIVEN, some } from "../pool.js";
+import { toRights } from "../rights.js";
+import { toStat } from "../stat.js";
+import { setTimeSync } from "../times.js";
+import { codeOf, DurabilityError, type Inspected, type Stat } from "../volume.js";
+import { tryXattrsOfSync } from "../xattrs.js";
 
 /** Runs `call`; undefined if it fails with one of `codes`. */
 export function unlessCode<T>(codes: readonly string[], call: () => T): T | undefined {

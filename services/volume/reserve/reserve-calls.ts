@@ -3,10 +3,10 @@
  * *spares*: preallocated files and directories (spares.ts).
  */
 import { dirname } from "node:path";
+import type { Handle, Name, Volume } from "../volume.js";
 import { MEDIUM_BYTES } from "./reserve-size.js";
 import { isFull, mayUseReserve } from "./reserve-use.js";
 import { isPack, type Spares } from "./spares.js";
-import type { Handle, Name, Volume } from "./volume.js";
 
 /**
  * How often one call may delete spares to free space. The limit keeps a program that fills the disk from draining the

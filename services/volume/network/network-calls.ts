@@ -1,10 +1,10 @@
 import { basename } from "node:path";
-import { allOf } from "../model/async/each.js";
-import type { FileCalls } from "./calls.js";
+import { allOf } from "../../model/async/each.js";
+import type { FileCalls } from "../calls.js";
+import { askForFile, askServer } from "../native.js";
+import { fill, pool } from "../pool.js";
 import { HeldName } from "./held-name.js";
 import { pastLateOwners } from "./late-owners.js";
-import { askForFile, askServer } from "./native.js";
-import { fill, pool } from "./pool.js";
 import { untilFresh } from "./stale-names.js";
 
 /** Splits a path of the form `/proc/self/fd/N/rest` into the open base directory and the rest. */

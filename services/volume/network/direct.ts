@@ -1,6 +1,6 @@
-import type { FileCalls } from "./calls.js";
-import { type OnDurabilityError, PosixHandle } from "./handle.js";
-import { unalignedBytes } from "./native.js";
+import type { FileCalls } from "../calls.js";
+import { type OnDurabilityError, PosixHandle } from "../handle.js";
+import { unalignedBytes } from "../native.js";
 
 /** The alignment of an O_DIRECT read's offset, length and buffer address. It suits the sector size of any disk. */
 const BLOCK_BYTES = 4096;

@@ -4,8 +4,8 @@
  * AsyncLocalStorage, so that it reaches the file calls without being passed as an argument.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { meaningOf, VolumeFullError } from "../errors/index.js";
-import { codeOf } from "./volume.js";
+import { meaningOf, VolumeFullError } from "../../errors/index.js";
+import { codeOf } from "../volume.js";
 
 interface ReserveUse {
   /** Set when the work ends. Timers that it started inherit the mark, and must not use the reserve afterwards. */

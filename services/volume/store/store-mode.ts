@@ -1,5 +1,5 @@
-import { pool } from "./pool.js";
-import { succeeded, type Volume } from "./volume.js";
+import { pool } from "../pool.js";
+import { succeeded, type Volume } from "../volume.js";
 
 /** The permission bits of group and others. They cover ACL entries too, because the group bits are the ACL's mask. */
 const OF_OTHERS = 0o077;

@@ -3,7 +3,7 @@
  * the setting `historyRoot` it is another directory, and no rename or link crosses between the two
  * (docs/internals/history-root.md). A *control name* is the path of a store file as `Volume.control` takes it.
  */
-import type { Volume } from "./volume.js";
+import type { Volume } from "../volume.js";
 
 /** The top-level names that `Volume.control` looks up in the history root. */
 export const HISTORY_NAMES: ReadonlySet<string> = new Set([

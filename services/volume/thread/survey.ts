@@ -1,12 +1,12 @@
 /** Stats many files in one round trip to the volume's worker thread. */
 
 import fs from "node:fs";
-import { baseNameOf, type FilePath, parentOf } from "../model/paths/path.js";
-import { openBeneathSync, STATX_BYTES, statxSync } from "./native.js";
-import { trueMode } from "./overridden-mode.js";
-import { specialBitsOf, typeOfMode } from "./stat.js";
+import { baseNameOf, type FilePath, parentOf } from "../../model/paths/path.js";
+import { openBeneathSync, STATX_BYTES, statxSync } from "../native.js";
+import { trueMode } from "../overridden-mode.js";
+import { specialBitsOf, typeOfMode } from "../stat.js";
+import type { Stat, Surveyed } from "../volume.js";
 import { releaseSync } from "./sync-calls.js";
-import type { Stat, Surveyed } from "./volume.js";
 
 /**
  * The worker's reply. `stats` has one struct statx per path, all zeros if the stat failed. `lists` has one string per

@@ -2,7 +2,7 @@
  * An NFS client retransmits a call whose reply was lost. Rename and link are not idempotent, so the caller may get an
  * error although the call succeeded. These functions detect that by comparing inodes.
  */
-import { codeOf, type Name, type Volume } from "./volume.js";
+import { codeOf, type Name, type Volume } from "../volume.js";
 
 type Names = Pick<Volume, "kind" | "roots" | "stat" | "rename" | "link">;
 

@@ -1,13 +1,13 @@
-import { VolumeFullError } from "../errors/index.js";
-import { Emitter } from "../model/async/emitter.js";
-import { SingleFlight } from "../model/async/serial.js";
+import { VolumeFullError } from "../../errors/index.js";
+import { Emitter } from "../../model/async/emitter.js";
+import { SingleFlight } from "../../model/async/serial.js";
+import { joinRoots } from "../store/two-roots.js";
+import { threadVolumes } from "../thread/thread.js";
+import type { Capacity, Space, Volume } from "../volume.js";
 import { ReserveCalls } from "./reserve-calls.js";
 import { largeBytesOf, slotsOf, stepBytesOf } from "./reserve-size.js";
 import { afterReserveUse, mayUseReserve, withoutReserve } from "./reserve-use.js";
 import { Spares } from "./spares.js";
-import { threadVolumes } from "./thread.js";
-import { joinRoots } from "./two-roots.js";
-import type { Capacity, Space, Volume } from "./volume.js";
 
 const NEARLY_FULL = { freeBytes: 64 * 1024 * 1024, inodesFree: 64 };
 

@@ -1,5 +1,5 @@
 /** Sizes the reserve: preallocated space that lets a full volume be emptied (docs/internals/compaction.md). */
-import type { Capacity } from "./volume.js";
+import type { Capacity } from "../volume.js";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;

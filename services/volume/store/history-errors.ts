@@ -2,7 +2,7 @@
  * The history may be stored in a directory on another disk than the served tree: the *history root*. This module marks
  * the errors from there, so that a message can say which disk is full.
  */
-import type { Handle, Volume } from "./volume.js";
+import type { Handle, Volume } from "../volume.js";
 
 /** Sets `isOfHistoryRoot` on `error`, and rethrows it. The code that words the error message reads that flag. */
 function ofHistoryRoot(error: unknown): never {
