@@ -9,10 +9,10 @@ import { type Config, ConfigError, loadConfig } from "./config/config.js";
 import { VolumeUnavailableError } from "./errors/index.js";
 import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_LEFT } from "./model/exit-codes.js";
 import { shutdownTelemetry } from "./monitoring/telemetry/register.js";
-import { runMoveHistory } from "./replica/move-history-command.js";
-import { runRecover } from "./replica/recover-command.js";
+import { runMoveHistory } from "./replica/offline/move-history-command.js";
+import { runRecover } from "./replica/offline/recover-command.js";
+import { REPAIR_FLAGS, runRepair } from "./replica/offline/repair-command.js";
 import { failureOf, foreignFileOf, refusalOf } from "./replica/refusals.js";
-import { REPAIR_FLAGS, runRepair } from "./replica/repair-command.js";
 import { Replica } from "./replica/replica.js";
 import { isUnprotected, UNPROTECTED } from "./replica/unprotected.js";
 import { volumeError } from "./storage/protocol/client-error.js";
@@ -113,7 +113,7 @@ const [command, ...others] = process.argv.slice(2);
 if (command === "rebuild" && others.length === 1) {
   // `safefile-server rebuild` (server/program.ts) has already parsed the command line, and passes the options as one
   // JSON argument.
-  const { runRebuild } = await import("./replica/rebuild-command.js");
+  const { runRebuild } = await import("./replica/offline/rebuild-command.js");
   exit(await runRebuild(readConfig(), JSON.parse(others[0]!)));
 }
 const flags = command === "repair" ? REPAIR_FLAGS : command === "move-history" ? ["--back"] : [];

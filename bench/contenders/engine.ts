@@ -7,7 +7,7 @@ import { Index } from "../../services/index/redis/index.js";
 import { Leases } from "../../services/locks/leases/leases.js";
 import type { Intent } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/paths/path.js";
-import { buildEngine } from "../../services/replica/engine.js";
+import { buildEngine } from "../../services/replica/wiring/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { isAlone } from "../../services/storage/protocol/incarnation.js";
 import { PosixVolume } from "../../services/volume/posix.js";

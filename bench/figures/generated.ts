@@ -11,7 +11,7 @@ import { NewPack } from "../../services/history/writers/new-pack.js";
 import { type IncarnationId, NO_OPERATION, type OperationId, operationId } from "../../services/model/operation.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import type { OperationRecord, PathChange } from "../../services/model/record.js";
-import { openStorage } from "../../services/replica/storage.js";
+import { openStorage } from "../../services/replica/wiring/storage.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { Incarnation } from "../../services/storage/protocol/incarnation.js";
 import { Closing } from "../../services/storage/recovery/closing.js";

@@ -71,7 +71,7 @@ export function partsOf(root: Frame): Map<string, number> {
 }
 
 /**
- * services/write/pipeline/backup.ts counts for "services/write/pipeline", and services/replica/engine.ts for
+ * services/write/pipeline/backup.ts counts for "services/write/pipeline", and services/replica/wiring/engine.ts for
  * "services".
  */
 function partOf({ name, origin }: Frame): string | undefined {

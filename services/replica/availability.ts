@@ -3,8 +3,8 @@ import type { Config } from "../config/config.js";
 import { CutOffError, meaningOf, redisFailureIn, VolumeUnavailableError } from "../errors/index.js";
 import { pause, until, within } from "../model/async/waiting.js";
 import { codeOf, ignoreRefusal } from "../volume/volume.js";
-import type { Components } from "./assembly.js";
 import type { ReplicaState } from "./state.js";
+import type { Components } from "./wiring/assembly.js";
 
 /**
  * How long a drain (graceful shutdown) waits to learn whether other replicas run. Without an answer it assumes that

@@ -14,8 +14,8 @@ import { committedName } from "../storage/protocol/names.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import { trim } from "../volume/allocator.js";
 import { notPublished } from "../write/pipeline/published.js";
-import type { Components } from "./assembly.js";
 import { LeftIncidents } from "./left-incidents.js";
+import type { Components } from "./wiring/assembly.js";
 
 /**
  * After a host restart, the journal is replayed to redo lost file changes. If some files cannot be written, the error

@@ -1,5 +1,5 @@
 import type { Logger } from "pino";
-import type { Components } from "./assembly.js";
+import type { Components } from "./wiring/assembly.js";
 
 /**
  * The last step of a graceful shutdown. It releases this replica's leases (locks), and marks its incarnation as closed.

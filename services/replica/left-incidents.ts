@@ -2,7 +2,7 @@ import type { Config } from "../config/config.js";
 import { SCHEDULES, ScheduleFiles } from "../jobs/schedule-files.js";
 import type { Incident } from "../monitoring/incidents/incident.js";
 import { membersOf } from "../storage/journal/members.js";
-import type { Components } from "./assembly.js";
+import type { Components } from "./wiring/assembly.js";
 
 /**
  * An incident stays open while its *condition* holds. This lists the conditions that a replica notices only now and

@@ -21,8 +21,8 @@ import { membersOf } from "../storage/journal/members.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { ExpendableFiles } from "../volume/expendable.js";
 import { fileSystemOf } from "../volume/file-system.js";
-import type { Engine } from "./engine.js";
 import type { ReplicaState } from "./state.js";
+import type { Engine } from "./wiring/engine.js";
 
 /**
  * After measuring the size of the history, wait this many times as long as that took before measuring again. This

@@ -20,12 +20,12 @@ import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { UnfinishedReplayError } from "../storage/recovery/unfinished.js";
 import { orFromReserve } from "../volume/reserve/reserve-use.js";
 import { stallDetector } from "../volume/stall-detector.js";
-import { assemble, type Components } from "./assembly.js";
 import { Availability } from "./availability.js";
 import { BackgroundWork } from "./background-work.js";
 import { handOver } from "./hand-over.js";
 import { READS } from "./reads.js";
 import type { ReplicaState } from "./state.js";
+import { assemble, type Components } from "./wiring/assembly.js";
 
 const DRAIN_STEP_MS = 10;
 /** If recovery fails on a full volume, the pause before the retry is this many times the attempt's duration. */

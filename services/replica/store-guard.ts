@@ -10,8 +10,8 @@ import { formatLeft } from "../storage/protocol/format.js";
 import { describeForeign } from "../volume/store/foreign-names.js";
 import { inEachRoot } from "../volume/store/history-root.js";
 import { closeMode } from "../volume/store/store-mode.js";
-import type { Served } from "./serving.js";
 import { isHistoryLost, isOutdated, LOSSES, lossOf, type StoreLoss } from "./store-loss.js";
+import type { Served } from "./wiring/serving.js";
 
 /**
  * The time limit for finding out what happened to the store (`.safefile`). Without it, a hanging volume would keep the

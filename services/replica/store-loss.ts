@@ -7,7 +7,7 @@ import { formatLeft } from "../storage/protocol/format.js";
 import { readHistoryMark } from "../storage/protocol/history-mark.js";
 import { identityOf, isAlone } from "../storage/protocol/incarnation.js";
 import { closedName, stagingOf } from "../storage/protocol/names.js";
-import type { Engine } from "./engine.js";
+import type { Engine } from "./wiring/engine.js";
 
 /** What another program may have done to the store, such that a replica cannot go on. */
 export const LOSSES = {

@@ -1,4 +1,4 @@
-import type { Components } from "./assembly.js";
+import type { Components } from "./wiring/assembly.js";
 
 export const UNPROTECTED =
   "The files that are here already are not protected yet. Run `safefile capture` to give them a history.";

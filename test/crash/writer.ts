@@ -10,7 +10,7 @@ import { SafeOperationError } from "../../services/errors/index.js";
 import { Index } from "../../services/index/redis/index.js";
 import type { HeldLease, Leases } from "../../services/locks/leases/leases.js";
 import type { FilePath } from "../../services/model/paths/path.js";
-import { buildEngine } from "../../services/replica/engine.js";
+import { buildEngine } from "../../services/replica/wiring/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { thisHost } from "../../services/volume/process.js";

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SafefileClient } from "@safefile/client";
 import { loadConfig } from "../../services/config/config.js";
-import { recoverVolume } from "../../services/replica/recover-volume.js";
+import { recoverVolume } from "../../services/replica/offline/recover-volume.js";
 import { Cluster } from "../crash/cluster.js";
 import { contentOf } from "../crash/content.js";
 import { pretendReboot } from "../storage/recovery/copy.js";

@@ -7,7 +7,7 @@ import { type Config, schema } from "../../services/config/config.js";
 import { inline } from "../../services/history/packs/work.js";
 import { Index } from "../../services/index/redis/index.js";
 import { Leases } from "../../services/locks/leases/leases.js";
-import { buildEngine, type Engine } from "../../services/replica/engine.js";
+import { buildEngine, type Engine } from "../../services/replica/wiring/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import type { VolumeKind } from "../../services/volume/kind.js";
 import { FakeDisk, failure } from "../sim/fake-disk.js";

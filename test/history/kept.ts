@@ -8,7 +8,7 @@ import type { PackedPath } from "../../services/history/packs/pack.js";
 import { changeIn, joinRanges } from "../../services/history/packs/packed-change.js";
 import type { Content } from "../../services/model/content.js";
 import type { FilePath } from "../../services/model/paths/path.js";
-import type { Engine } from "../../services/replica/engine.js";
+import type { Engine } from "../../services/replica/wiring/engine.js";
 import { listOf } from "./packs/fixture.js";
 
 export const policy = (rules: Partial<Policy>): Policy => ({

@@ -1,7 +1,7 @@
 /** The work that the tests of crashes interrupt, and what must hold afterwards. */
 import assert from "node:assert/strict";
 import type { FilePath } from "../../services/model/paths/path.js";
-import type { Engine } from "../../services/replica/engine.js";
+import type { Engine } from "../../services/replica/wiring/engine.js";
 import { toWrite } from "../support/core.js";
 import { assertClosed, assertHeads, assertTidy, keptOf, policy, prune, textOf, upTo } from "./kept.js";
 

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Sweep } from "../../services/history/compaction/sweep.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { RevisionRemovedError } from "../../services/read/query/removed.js";
-import type { Engine } from "../../services/replica/engine.js";
+import type { Engine } from "../../services/replica/wiring/engine.js";
 import { toRemove, toWrite } from "../support/core.js";
 import { atEachStep, Site, type Work } from "./each-step.js";
 import { forgetAtOnce, numbersOf, purge } from "./forget/fixture.js";

@@ -5,7 +5,7 @@ import { pino } from "pino";
 import { OWN_WORK } from "../../services/access/shares.js";
 import { type Config, schema } from "../../services/config/config.js";
 import type { FilePath } from "../../services/model/paths/path.js";
-import { buildRestores } from "../../services/replica/restore-jobs.js";
+import { buildRestores } from "../../services/replica/wiring/restore-jobs.js";
 import type { RestoreView } from "../../services/restore/job.js";
 import type { RestoreItem } from "../../services/restore/step.js";
 import { BULK } from "../../services/restore/transactions.js";

@@ -8,7 +8,7 @@ import { pino } from "pino";
 import { OWN_WORK } from "../../services/access/shares.js";
 import { type Config, schema } from "../../services/config/config.js";
 import type { FilePath } from "../../services/model/paths/path.js";
-import { buildRestores } from "../../services/replica/restore-jobs.js";
+import { buildRestores } from "../../services/replica/wiring/restore-jobs.js";
 import type { Archives } from "../../services/restore/archives.js";
 import { firstStatus, type RestoreLogEntry } from "../../services/restore/job.js";
 import { UNCHANGED_LISTED } from "../../services/restore/plan.js";

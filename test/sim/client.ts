@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { DrainingError, SafeOperationError } from "../../services/errors/index.js";
 import type { Intent, Source } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/paths/path.js";
-import type { Engine } from "../../services/replica/engine.js";
+import type { Engine } from "../../services/replica/wiring/engine.js";
 import { codeOf, unless } from "../../services/volume/volume.js";
 import { type Simulation, Violation } from "./cluster.js";
 import type { Asked, Attempt, Request } from "./ledger.js";

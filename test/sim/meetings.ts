@@ -5,7 +5,7 @@
  *  SEEDS=500 make sim-meetings
  */
 import type { FilePath } from "../../services/model/paths/path.js";
-import type { Engine } from "../../services/replica/engine.js";
+import type { Engine } from "../../services/replica/wiring/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { purge } from "../history/forget/fixture.js";
 import { policy } from "../history/kept.js";

@@ -7,7 +7,7 @@ import { Peers } from "../../services/index/redis/peers.js";
 import { Placement } from "../../services/index/redis/placement.js";
 import { Leases } from "../../services/locks/leases/leases.js";
 import { until } from "../../services/model/async/waiting.js";
-import { buildEngine, type Engine } from "../../services/replica/engine.js";
+import { buildEngine, type Engine } from "../../services/replica/wiring/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { isAlone } from "../../services/storage/protocol/incarnation.js";
 import type { Host, ProcessIdentity } from "../../services/volume/process.js";

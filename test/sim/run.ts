@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { pathHash } from "../../services/model/paths/path.js";
-import type { Engine } from "../../services/replica/engine.js";
+import type { Engine } from "../../services/replica/wiring/engine.js";
 import { MEMBER_DIRECTORIES } from "../../services/storage/journal/members.js";
 import { type Baton, batonName } from "../../services/storage/protocol/baton.js";
 import { openFormat } from "../../services/storage/protocol/format.js";

@@ -14,7 +14,7 @@ import { Leases } from "../../services/locks/leases/leases.js";
 import type { Check, Intent, Precondition, Source } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import type { Receipt } from "../../services/model/receipt.js";
-import { buildEngine } from "../../services/replica/engine.js";
+import { buildEngine } from "../../services/replica/wiring/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { isAlone } from "../../services/storage/protocol/incarnation.js";
 import { PosixVolume } from "../../services/volume/posix.js";

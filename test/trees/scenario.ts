@@ -4,7 +4,7 @@ import { createCipheriv, hash } from "node:crypto";
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import type { LargeChange, SubtreeIntent, TreeIntent } from "../../services/model/large-change.js";
 import type { FilePath } from "../../services/model/paths/path.js";
-import type { Engine } from "../../services/replica/engine.js";
+import type { Engine } from "../../services/replica/wiring/engine.js";
 import type { Volume } from "../../services/volume/volume.js";
 import type { Submission } from "../../services/write/pipeline/submit.js";
 import { toLink, toRemove, toWrite } from "../support/core.js";

@@ -5,7 +5,7 @@ import path from "node:path";
 import type { CaptureDifference } from "../../../services/capture/engine/difference.js";
 import type { CaptureRequest, CaptureScope } from "../../../services/capture/engine/outcome.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
-import type { Engine } from "../../../services/replica/engine.js";
+import type { Engine } from "../../../services/replica/wiring/engine.js";
 import type { CoreOptions } from "../../support/core.js";
 
 /** A local volume is read by threads, and every other one by single calls. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { inspect } from "node:util";
 import type { FilePath } from "../../../services/model/paths/path.js";
-import type { Engine } from "../../../services/replica/engine.js";
+import type { Engine } from "../../../services/replica/wiring/engine.js";
 import { atEachStep, type Site, type Work } from "../../history/each-step.js";
 import { failure } from "../../sim/fake-disk.js";
 import { toWrite } from "../../support/core.js";

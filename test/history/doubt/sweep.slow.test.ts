@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { ManifestLostError } from "../../../services/history/manifest/witness.js";
 import { parseKeys } from "../../../services/history/packs/keys.js";
 import { PackKeyError } from "../../../services/history/store/locked-packs.js";
-import { repairVolume } from "../../../services/replica/repair-volume.js";
+import { repairVolume } from "../../../services/replica/offline/repair-volume.js";
 import { DoubtError } from "../../../services/storage/protocol/found.js";
 import { Site } from "../../integrity/repair/site.js";
 import { stored } from "../../integrity/verify/store.js";

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { PACKS_DIRECTORY } from "../../../services/history/packs/pack.js";
 import { PackFile, refOf } from "../../../services/history/packs/pack-file.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
-import type { Engine } from "../../../services/replica/engine.js";
+import type { Engine } from "../../../services/replica/wiring/engine.js";
 import { policy } from "../kept.js";
 
 export const FAST = { config: { compactBytesPerSecond: 0, inlineBytesMax: 400 } };

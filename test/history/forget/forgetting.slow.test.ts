@@ -8,7 +8,7 @@ import { bytesIn } from "../../../bench/contenders/job.js";
 import { Maintenance } from "../../../services/history/compaction/maintenance.js";
 import { eachOf } from "../../../services/model/async/each.js";
 import { pathHash } from "../../../services/model/paths/path.js";
-import { repairVolume } from "../../../services/replica/repair-volume.js";
+import { repairVolume } from "../../../services/replica/offline/repair-volume.js";
 import { Site } from "../../integrity/repair/site.js";
 import { type Core, ioError, type Tamper, World } from "../../support/core.js";
 import { put, retire, Stop } from "../cold/fixture.js";

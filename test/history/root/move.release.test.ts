@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { test } from "node:test";
 import { schema } from "../../../services/config/config.js";
-import { HistoryMove } from "../../../services/replica/history-move.js";
+import { HistoryMove } from "../../../services/replica/offline/history-move.js";
 import { openRoots } from "../../../services/volume/store/history-directory.js";
 import { HISTORY_NAMES } from "../../../services/volume/store/history-root.js";
 import { unpacked } from "../../formats/unpacked.js";

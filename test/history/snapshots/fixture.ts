@@ -6,7 +6,7 @@ import type { SnapshotSpec } from "../../../services/history/snapshots/snapshots
 import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Snapshot } from "../../../services/model/snapshot.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
-import type { Engine } from "../../../services/replica/engine.js";
+import type { Engine } from "../../../services/replica/wiring/engine.js";
 import { read } from "../kept.js";
 
 export function snap({ history }: Engine, name: string, more: Partial<SnapshotSpec> = {}, signal?: AbortSignal) {

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { repairVolume } from "../../../services/replica/repair-volume.js";
+import { repairVolume } from "../../../services/replica/offline/repair-volume.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";

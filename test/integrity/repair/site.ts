@@ -7,7 +7,7 @@ import { SafefileClient } from "@safefile/client";
 import { pino } from "pino";
 import { type Config, schema } from "../../../services/config/config.js";
 import type { Report } from "../../../services/integrity/repair/report.js";
-import { repairVolume } from "../../../services/replica/repair-volume.js";
+import { repairVolume } from "../../../services/replica/offline/repair-volume.js";
 import { Replica } from "../../../services/replica/replica.js";
 import { codeOf } from "../../../services/volume/volume.js";
 

@@ -9,7 +9,7 @@ import { type Config, schema } from "../../../services/config/config.js";
 import { Verification } from "../../../services/integrity/verify/verification.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Role } from "../../../services/model/snapshot.js";
-import { buildRestores } from "../../../services/replica/restore-jobs.js";
+import { buildRestores } from "../../../services/replica/wiring/restore-jobs.js";
 import type { RestoreRequest } from "../../../services/restore/request.js";
 import { Restoring } from "../../../services/restore/restoring.js";
 import { Transacting } from "../../../services/restore/transacting.js";

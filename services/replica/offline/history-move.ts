@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import type { Config } from "../config/config.js";
-import { HISTORY, Manifests } from "../history/manifest/manifests.js";
-import { Witness } from "../history/manifest/witness.js";
-import { assertNotShared, assertUnused } from "../history/pairing.js";
-import { PACKED_TIME } from "../mirror/packed-time.js";
-import { sizeText } from "../mirror/rebuild/report.js";
-import { hasColdPaths } from "../old-formats/capabilities.js";
-import { beatMs } from "../storage/journal/members.js";
+import type { Config } from "../../config/config.js";
+import { HISTORY, Manifests } from "../../history/manifest/manifests.js";
+import { Witness } from "../../history/manifest/witness.js";
+import { assertNotShared, assertUnused } from "../../history/pairing.js";
+import { PACKED_TIME } from "../../mirror/packed-time.js";
+import { sizeText } from "../../mirror/rebuild/report.js";
+import { hasColdPaths } from "../../old-formats/capabilities.js";
+import { beatMs } from "../../storage/journal/members.js";
 import {
   checkFormat,
   type Format,
@@ -14,17 +14,17 @@ import {
   MOVING_HISTORY,
   parseFormat,
   writeFormat,
-} from "../storage/protocol/format.js";
-import { FOUND, makeFound } from "../storage/protocol/found.js";
-import { createHistoryMark, HISTORY_MARK, isMarkOf, readHistoryMark } from "../storage/protocol/history-mark.js";
-import { livingReplica, membersLeft } from "../storage/recovery/living-replica.js";
-import { lockFile } from "../volume/fill/target.js";
-import { orFromReserve } from "../volume/reserve/reserve-use.js";
-import { HISTORY_NAMES } from "../volume/store/history-root.js";
-import { bytesBelow, closeToOthers, removeAll, StoreCopy } from "../volume/store/store-copy.js";
-import { HistoryRootError, type Roots, succeeded, type Volume } from "../volume/volume.js";
-import { readPackKeys } from "./pack-keys.js";
-import { assertServable } from "./storage.js";
+} from "../../storage/protocol/format.js";
+import { FOUND, makeFound } from "../../storage/protocol/found.js";
+import { createHistoryMark, HISTORY_MARK, isMarkOf, readHistoryMark } from "../../storage/protocol/history-mark.js";
+import { livingReplica, membersLeft } from "../../storage/recovery/living-replica.js";
+import { lockFile } from "../../volume/fill/target.js";
+import { orFromReserve } from "../../volume/reserve/reserve-use.js";
+import { HISTORY_NAMES } from "../../volume/store/history-root.js";
+import { bytesBelow, closeToOthers, removeAll, StoreCopy } from "../../volume/store/store-copy.js";
+import { HistoryRootError, type Roots, succeeded, type Volume } from "../../volume/volume.js";
+import { readPackKeys } from "../pack-keys.js";
+import { assertServable } from "../wiring/storage.js";
 
 const LOCK = "move.lock";
 /**

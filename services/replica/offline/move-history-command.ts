@@ -1,13 +1,13 @@
-import type { Config } from "../config/config.js";
-import { many, sizeText } from "../mirror/rebuild/report.js";
-import { EXIT_CONFIG, EXIT_LEFT } from "../model/exit-codes.js";
-import { hasControl } from "../volume/is-volume.js";
-import { Reserve } from "../volume/reserve/reserve.js";
-import { openRoots } from "../volume/store/history-directory.js";
-import type { StoreCopy } from "../volume/store/store-copy.js";
-import { HistoryRootError } from "../volume/volume.js";
+import type { Config } from "../../config/config.js";
+import { many, sizeText } from "../../mirror/rebuild/report.js";
+import { EXIT_CONFIG, EXIT_LEFT } from "../../model/exit-codes.js";
+import { hasControl } from "../../volume/is-volume.js";
+import { Reserve } from "../../volume/reserve/reserve.js";
+import { openRoots } from "../../volume/store/history-directory.js";
+import type { StoreCopy } from "../../volume/store/store-copy.js";
+import { HistoryRootError } from "../../volume/volume.js";
+import { causeOf, refusalOf } from "../refusals.js";
 import { HistoryMove } from "./history-move.js";
-import { causeOf, refusalOf } from "./refusals.js";
 
 const PROGRESS_MS = 5_000;
 

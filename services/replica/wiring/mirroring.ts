@@ -1,10 +1,10 @@
 import type { Logger } from "pino";
-import type { Config } from "../config/config.js";
-import { Mirror } from "../mirror/mirror.js";
-import type { MirrorStore } from "../mirror/stores/store.js";
-import type { DependencyReport } from "../model/dependency-report.js";
-import type { Incidents } from "../monitoring/incidents/incidents.js";
-import { onExport } from "../monitoring/telemetry/gauges.js";
+import type { Config } from "../../config/config.js";
+import { Mirror } from "../../mirror/mirror.js";
+import type { MirrorStore } from "../../mirror/stores/store.js";
+import type { DependencyReport } from "../../model/dependency-report.js";
+import type { Incidents } from "../../monitoring/incidents/incidents.js";
+import { onExport } from "../../monitoring/telemetry/gauges.js";
 import type { Engine } from "./engine.js";
 
 interface Around {

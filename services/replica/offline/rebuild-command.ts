@@ -1,20 +1,20 @@
-import type { Config } from "../config/config.js";
-import { NamedFileError } from "../config/named-files.js";
-import { PackRefusedError } from "../history/packs/pack.js";
-import { PackKeyError } from "../history/store/locked-packs.js";
-import { alarmLinesOf } from "../mirror/rebuild/alarms.js";
-import { type RebuiltVolume, rebuild } from "../mirror/rebuild/rebuild.js";
-import { many, type RebuildProgress, RebuildReport, sizeText, timeText } from "../mirror/rebuild/report.js";
-import { otherWayOf, RebuildRefusedError, type RebuildRequest } from "../mirror/rebuild/request.js";
-import { MirrorFileUnreadableError } from "../mirror/stores/store.js";
-import { EXIT_CONFIG, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
-import { restoreCommand } from "../model/repair-advice.js";
-import { isWhole } from "../model/snapshot.js";
-import { FormatError } from "../storage/protocol/format.js";
-import { giveControlAway } from "../volume/store/control-owner.js";
-import { VolumeRefusedError } from "../volume/volume.js";
-import { readPackKeys } from "./pack-keys.js";
-import { causeOf } from "./refusals.js";
+import type { Config } from "../../config/config.js";
+import { NamedFileError } from "../../config/named-files.js";
+import { PackRefusedError } from "../../history/packs/pack.js";
+import { PackKeyError } from "../../history/store/locked-packs.js";
+import { alarmLinesOf } from "../../mirror/rebuild/alarms.js";
+import { type RebuiltVolume, rebuild } from "../../mirror/rebuild/rebuild.js";
+import { many, type RebuildProgress, RebuildReport, sizeText, timeText } from "../../mirror/rebuild/report.js";
+import { otherWayOf, RebuildRefusedError, type RebuildRequest } from "../../mirror/rebuild/request.js";
+import { MirrorFileUnreadableError } from "../../mirror/stores/store.js";
+import { EXIT_CONFIG, EXIT_FAILED, EXIT_LEFT } from "../../model/exit-codes.js";
+import { restoreCommand } from "../../model/repair-advice.js";
+import { isWhole } from "../../model/snapshot.js";
+import { FormatError } from "../../storage/protocol/format.js";
+import { giveControlAway } from "../../volume/store/control-owner.js";
+import { VolumeRefusedError } from "../../volume/volume.js";
+import { readPackKeys } from "../pack-keys.js";
+import { causeOf } from "../refusals.js";
 
 /**
  * The interval between progress updates. On a terminal each update overwrites the last; otherwise each is a new line.

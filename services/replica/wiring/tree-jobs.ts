@@ -1,10 +1,10 @@
 import type { Logger } from "pino";
-import type { Config } from "../config/config.js";
-import { type JobAccess, jobRights } from "../jobs/job-rights.js";
-import { JobStore } from "../jobs/job-store.js";
-import { recording } from "../monitoring/audit/changes.js";
-import { TREE_JOBS } from "../trees/jobs/job.js";
-import { TreeJobs } from "../trees/jobs/tree-jobs.js";
+import type { Config } from "../../config/config.js";
+import { type JobAccess, jobRights } from "../../jobs/job-rights.js";
+import { JobStore } from "../../jobs/job-store.js";
+import { recording } from "../../monitoring/audit/changes.js";
+import { TREE_JOBS } from "../../trees/jobs/job.js";
+import { TreeJobs } from "../../trees/jobs/tree-jobs.js";
 import type { Engine } from "./engine.js";
 
 const METHOD = "TreeService/StartTreeJob";

@@ -1,9 +1,9 @@
-import type { Config } from "../config/config.js";
-import { NamedFileError } from "../config/named-files.js";
-import { counted, RepairRefusedError, type Report } from "../integrity/repair/report.js";
-import { EXIT_CONFIG, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
-import { VolumeRefusedError } from "../volume/volume.js";
-import { causeOf } from "./refusals.js";
+import type { Config } from "../../config/config.js";
+import { NamedFileError } from "../../config/named-files.js";
+import { counted, RepairRefusedError, type Report } from "../../integrity/repair/report.js";
+import { EXIT_CONFIG, EXIT_FAILED, EXIT_LEFT } from "../../model/exit-codes.js";
+import { VolumeRefusedError } from "../../volume/volume.js";
+import { causeOf } from "../refusals.js";
 import { repairVolume } from "./repair-volume.js";
 
 export const REPAIR_FLAGS: readonly string[] = ["--dry-run", "--skip-contents", "--give-up-keys"];

@@ -1,12 +1,12 @@
-import type { Config } from "../config/config.js";
-import { pause } from "../model/async/waiting.js";
-import { Incarnation } from "../storage/protocol/incarnation.js";
-import { Closing } from "../storage/recovery/closing.js";
-import { refusalIn } from "../storage/recovery/unfinished.js";
-import { thisHost } from "../volume/process.js";
-import type { Volume } from "../volume/volume.js";
-import { readPackKeys } from "./pack-keys.js";
-import { openStorage } from "./storage.js";
+import type { Config } from "../../config/config.js";
+import { pause } from "../../model/async/waiting.js";
+import { Incarnation } from "../../storage/protocol/incarnation.js";
+import { Closing } from "../../storage/recovery/closing.js";
+import { refusalIn } from "../../storage/recovery/unfinished.js";
+import { thisHost } from "../../volume/process.js";
+import type { Volume } from "../../volume/volume.js";
+import { readPackKeys } from "../pack-keys.js";
+import { openStorage } from "../wiring/storage.js";
 
 type Storage = Awaited<ReturnType<typeof openStorage>>;
 

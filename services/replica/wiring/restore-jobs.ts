@@ -1,15 +1,15 @@
 import type { Logger } from "pino";
-import type { Config } from "../config/config.js";
-import { jobLease } from "../jobs/job-lease.js";
-import { type JobAccess, jobRights } from "../jobs/job-rights.js";
-import { recording } from "../monitoring/audit/changes.js";
-import type { Archives } from "../restore/archives.js";
-import type { RestoreJob } from "../restore/job.js";
-import type { RestoreRequest } from "../restore/request.js";
-import { RestoreStore } from "../restore/restore-store.js";
-import { Restores } from "../restore/restores.js";
-import type { Drop } from "../restore/step.js";
-import { assertPublished } from "../write/pipeline/published.js";
+import type { Config } from "../../config/config.js";
+import { jobLease } from "../../jobs/job-lease.js";
+import { type JobAccess, jobRights } from "../../jobs/job-rights.js";
+import { recording } from "../../monitoring/audit/changes.js";
+import type { Archives } from "../../restore/archives.js";
+import type { RestoreJob } from "../../restore/job.js";
+import type { RestoreRequest } from "../../restore/request.js";
+import { RestoreStore } from "../../restore/restore-store.js";
+import { Restores } from "../../restore/restores.js";
+import type { Drop } from "../../restore/step.js";
+import { assertPublished } from "../../write/pipeline/published.js";
 import type { Engine } from "./engine.js";
 
 interface RestoreOptions extends JobAccess {

@@ -1,8 +1,8 @@
-import type { Config } from "../config/config.js";
-import { counted } from "../integrity/repair/report.js";
-import { EXIT_LEFT } from "../model/exit-codes.js";
+import type { Config } from "../../config/config.js";
+import { counted } from "../../integrity/repair/report.js";
+import { EXIT_LEFT } from "../../model/exit-codes.js";
+import { causeOf, refusalOf } from "../refusals.js";
 import { type Recovered, recoverVolume } from "./recover-volume.js";
-import { causeOf, refusalOf } from "./refusals.js";
 
 const refusedText = ([first, ...others]: readonly string[]): string =>
   first === undefined
