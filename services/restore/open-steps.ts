@@ -1,7 +1,7 @@
 import type { Items } from "../model/async/sequences.js";
+import { waveOf } from "./run/waves.js";
 import type { Step } from "./step.js";
 import { BULK, type IndexedStep } from "./transactions.js";
-import { waveOf } from "./waves.js";
 
 const WORD_BITS = 30;
 

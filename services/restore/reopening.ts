@@ -6,7 +6,7 @@ import type { FilePath } from "../model/paths/path.js";
 import { hasCapability } from "../volume/capabilities.js";
 import type { Spill, SpillMap } from "../volume/spill/spill.js";
 import { volumeUser } from "../volume/user.js";
-import type { Restoring } from "./restoring.js";
+import type { Restoring } from "./run/restoring.js";
 import { itemOf, left, type Step } from "./step.js";
 
 const LIST_AND_ENTER = 0o500;

@@ -8,7 +8,7 @@ import { checkPath, findRecord, isKnown } from "./admission.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreJob, RestoreLogEntry, RestoreStatus, RestoreView } from "./job.js";
 import type { RestoreRequest } from "./request.js";
-import { RestoreRunner } from "./runner.js";
+import { RestoreRunner } from "./run/runner.js";
 import type { RestoreItem } from "./step.js";
 
 /** The jobs that restore, undo and import. */

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { excludesFor } from "../../services/model/patterns/exclude.js";
 import { Gitignore } from "../../services/model/patterns/gitignore.js";
 import { TreeGlobs } from "../../services/read/query/tree-globs.js";
-import { Spared } from "../../services/restore/spared.js";
+import { Spared } from "../../services/restore/plan/spared.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
 

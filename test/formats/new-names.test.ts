@@ -5,7 +5,7 @@ import { ulid } from "ulid";
 import type { FilePath } from "../../services/model/paths/path.js";
 import type { Snapshot } from "../../services/model/snapshot.js";
 import { PastTree } from "../../services/past/past-tree.js";
-import { Selection } from "../../services/restore/selection.js";
+import { Selection } from "../../services/restore/plan/selection.js";
 import { capture, plant, settle } from "../capture/engine/fixture.js";
 import { snap } from "../history/snapshots/fixture.js";
 import { type Core, World } from "../support/core.js";

@@ -271,7 +271,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a restore takes the refusal of a repetition for the outcome of the first attempt",
-    file: "services/restore/restoring.js",
+    file: "services/restore/run/restoring.js",
     text: "doubt && !isConflict(error) ? doubt : error",
     planted: "error",
     suite: "restores in transactions",
@@ -279,7 +279,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a transaction that must replace nothing replaces a new file",
-    file: "services/restore/transacting.js",
+    file: "services/restore/run/transacting.js",
     text: "sparesNew: restoring.isGuarded",
     planted: "sparesNew: false",
     suite: "restores in transactions",
@@ -288,7 +288,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "each step that waits for the log of its job gets an entry of its own",
-    file: "services/restore/recorder.js",
+    file: "services/restore/run/recorder.js",
     text: "this.catchingUp.run(() => this.flush())",
     planted: "this.flush()",
     suite: "job logs",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Selected } from "../../services/restore/selection.js";
+import type { Selected } from "../../services/restore/plan/selection.js";
 import { selectionOf } from "../restore/selection.js";
 import { World } from "../support/core.js";
 

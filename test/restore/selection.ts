@@ -1,8 +1,8 @@
 import { ManagedPaths } from "../../services/past/managed-paths.js";
 import { PastTree } from "../../services/past/past-tree.js";
 import { Timeline } from "../../services/read/query/timeline.js";
+import { Selection } from "../../services/restore/plan/selection.js";
 import type { RestoreRequest } from "../../services/restore/request.js";
-import { Selection } from "../../services/restore/selection.js";
 import type { World } from "../support/core.js";
 
 type Core = Awaited<ReturnType<World["core"]>>;

@@ -11,7 +11,7 @@ import type { FilePath } from "../../services/model/paths/path.js";
 import { buildRestores } from "../../services/replica/wiring/restore-jobs.js";
 import type { Archives } from "../../services/restore/archives.js";
 import { firstStatus, type RestoreLogEntry } from "../../services/restore/job.js";
-import { UNCHANGED_LISTED } from "../../services/restore/plan.js";
+import { UNCHANGED_LISTED } from "../../services/restore/plan/plan.js";
 import type { RestoreRequest } from "../../services/restore/request.js";
 import { RestoreStore } from "../../services/restore/restore-store.js";
 import { all } from "../support/all.js";

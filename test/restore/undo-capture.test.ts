@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { FilePath } from "../../services/model/paths/path.js";
 import type { OperationRecord } from "../../services/model/record.js";
-import { UndoCapture } from "../../services/restore/undo-capture.js";
+import { UndoCapture } from "../../services/restore/undo/undo-capture.js";
 
 test("only a capture that had ended before a file was found proves that the file is new", async () => {
   const state = { uncaptured: [], leftOut: 0, beginMs: 100, timeMs: 200, endMs: 300, lastMs: 300 };

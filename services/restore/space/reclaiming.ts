@@ -5,7 +5,7 @@ import { type Items, mapped } from "../../model/async/sequences.js";
 import { gapAt } from "../../storage/journal/packed.js";
 import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import type { RestoreDependencies } from "../dependencies.js";
-import { type RestoreRecorder, UNLOGGED_MAX } from "../recorder.js";
+import { type RestoreRecorder, UNLOGGED_MAX } from "../run/recorder.js";
 import type { Drop, Step } from "../step.js";
 import type { IndexedStep } from "../transactions.js";
 import { STORED_DROPS_MAX } from "./candidates.js";

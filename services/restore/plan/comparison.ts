@@ -1,5 +1,5 @@
-import { allOf } from "../model/async/each.js";
-import { modeWithoutGroup } from "../model/attributes/acl-text.js";
+import { allOf } from "../../model/async/each.js";
+import { modeWithoutGroup } from "../../model/attributes/acl-text.js";
 import {
   allowedForOwner,
   completedBy,
@@ -8,27 +8,27 @@ import {
   NO_ATTRIBUTES,
   sameMetadata,
   withoutPrivileges,
-} from "../model/attributes/file-metadata.js";
-import { withoutGroup } from "../model/attributes/lost-group.js";
-import { sameBytes } from "../model/content.js";
-import type { FileInfo } from "../model/file-info.js";
-import { hasContent, sameTarget } from "../model/link.js";
-import type { FilePath } from "../model/paths/path.js";
-import type { FoundDirectories } from "../past/found-directories.js";
-import type { SourceRevision } from "../past/held.js";
-import { digestOf } from "../storage/objects/store.js";
-import { isGroupLost } from "../volume/capabilities.js";
-import { volumeUser } from "../volume/user.js";
-import { checkExpectedLink } from "../write/pipeline/link-rule.js";
-import { isUnowned } from "../write/pipeline/rights.js";
-import type { RestoreDependencies } from "./dependencies.js";
-import { hasRights, whyNotInPlace } from "./directory.js";
+} from "../../model/attributes/file-metadata.js";
+import { withoutGroup } from "../../model/attributes/lost-group.js";
+import { sameBytes } from "../../model/content.js";
+import type { FileInfo } from "../../model/file-info.js";
+import { hasContent, sameTarget } from "../../model/link.js";
+import type { FilePath } from "../../model/paths/path.js";
+import type { FoundDirectories } from "../../past/found-directories.js";
+import type { SourceRevision } from "../../past/held.js";
+import { digestOf } from "../../storage/objects/store.js";
+import { isGroupLost } from "../../volume/capabilities.js";
+import { volumeUser } from "../../volume/user.js";
+import { checkExpectedLink } from "../../write/pipeline/link-rule.js";
+import { isUnowned } from "../../write/pipeline/rights.js";
+import type { RestoreDependencies } from "../dependencies.js";
+import { hasRights, whyNotInPlace } from "../directory.js";
+import type { RestoreIntents } from "../intents.js";
+import type { RestoreJob } from "../job.js";
+import { REOPENED, reopens } from "../reopening.js";
+import { failed, left, marked, type Step, type StepChange, stateOf, unowned } from "../step.js";
 import type { HardLinks } from "./hard-links.js";
-import type { RestoreIntents } from "./intents.js";
-import type { RestoreJob } from "./job.js";
-import { REOPENED, reopens } from "./reopening.js";
 import type { Selected } from "./selection.js";
-import { failed, left, marked, type Step, type StepChange, stateOf, unowned } from "./step.js";
 
 const SINCE_START =
   "It was changed after the restore had started, and was left as it is. Restore it again to replace that change.";

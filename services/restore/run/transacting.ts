@@ -1,15 +1,15 @@
-import { SafeOperationError } from "../errors/index.js";
-import { mayPassAfterMs } from "../jobs/obstacles.js";
-import { inSlices } from "../model/async/event-loop.js";
-import type { LargeProgress, TreeIntent } from "../model/large-change.js";
-import type { FilePath } from "../model/paths/path.js";
-import type { Receipt } from "../model/receipt.js";
-import type { OperationRecord } from "../model/record.js";
-import { withLosses } from "./attribute-losses.js";
-import type { RestoreDependencies } from "./dependencies.js";
-import { type RestoreJob, transactionIdOf } from "./job.js";
+import { SafeOperationError } from "../../errors/index.js";
+import { mayPassAfterMs } from "../../jobs/obstacles.js";
+import { inSlices } from "../../model/async/event-loop.js";
+import type { LargeProgress, TreeIntent } from "../../model/large-change.js";
+import type { FilePath } from "../../model/paths/path.js";
+import type { Receipt } from "../../model/receipt.js";
+import type { OperationRecord } from "../../model/record.js";
+import { withLosses } from "../attribute-losses.js";
+import type { RestoreDependencies } from "../dependencies.js";
+import { type RestoreJob, transactionIdOf } from "../job.js";
+import { failed, isFileState, type Step } from "../step.js";
 import { isInDoubt, type Restoring } from "./restoring.js";
-import { failed, isFileState, type Step } from "./step.js";
 
 /** If one path makes a restore's transaction fail, it is retried without that path. This is the most such retries. */
 const REPEATS_MAX = 2;

@@ -1,4 +1,4 @@
-import type { Step } from "./step.js";
+import type { Step } from "../step.js";
 
 /** Files up to this size take little memory, so many of them are restored at once. */
 export const SMALL_BYTES_MAX = 64 * 1024;

@@ -1,9 +1,9 @@
-import { byText, yieldIfDue } from "../model/async/event-loop.js";
-import { type Items, mapped } from "../model/async/sequences.js";
-import type { OperationId } from "../model/operation.js";
-import { ancestorsOf, type FilePath } from "../model/paths/path.js";
-import type { Spill, SpillList, SpillMap, SpillSet } from "../volume/spill/spill.js";
-import { left, type Step } from "./step.js";
+import { byText, yieldIfDue } from "../../model/async/event-loop.js";
+import { type Items, mapped } from "../../model/async/sequences.js";
+import type { OperationId } from "../../model/operation.js";
+import { ancestorsOf, type FilePath } from "../../model/paths/path.js";
+import type { Spill, SpillList, SpillMap, SpillSet } from "../../volume/spill/spill.js";
+import { left, type Step } from "../step.js";
 
 /** One end of a move. A move is recorded as two changes: a removal at its source, and a creation at its target. */
 export interface UndoMoveEnd {

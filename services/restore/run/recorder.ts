@@ -1,8 +1,8 @@
-import { Recorder } from "../jobs/recorder.js";
-import { SingleFlight } from "../model/async/serial.js";
-import { FAILURES_MAX, type RestoreLogEntry, type RestoreProgress, type RestoreStatus } from "./job.js";
-import type { RestoreRequest } from "./request.js";
-import { type Drop, itemOf, type RestoreItem, type Step } from "./step.js";
+import { Recorder } from "../../jobs/recorder.js";
+import { SingleFlight } from "../../model/async/serial.js";
+import { FAILURES_MAX, type RestoreLogEntry, type RestoreProgress, type RestoreStatus } from "../job.js";
+import type { RestoreRequest } from "../request.js";
+import { type Drop, itemOf, type RestoreItem, type Step } from "../step.js";
 
 /**
  * The most completed steps that may be missing from a job's log before the job waits. A replica that takes over the job

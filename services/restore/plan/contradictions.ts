@@ -3,12 +3,12 @@
  * contradict each other. The two filters here resolve that. Both need their input in pre-order.
  */
 
-import type { Items } from "../model/async/sequences.js";
-import { hasContent } from "../model/link.js";
-import { isWithin } from "../model/paths/path.js";
-import type { SourceRevision } from "../past/held.js";
-import type { Spill, SpillList } from "../volume/spill/spill.js";
-import type { Step } from "./step.js";
+import type { Items } from "../../model/async/sequences.js";
+import { hasContent } from "../../model/link.js";
+import { isWithin } from "../../model/paths/path.js";
+import type { SourceRevision } from "../../past/held.js";
+import type { Spill, SpillList } from "../../volume/spill/spill.js";
+import type { Step } from "../step.js";
 
 /** The planned step for a path, and what the path held at the restore point. */
 export interface Compared {

@@ -1,9 +1,9 @@
-import { mapInSlices } from "../model/async/event-loop.js";
-import { isBelow } from "../model/paths/path.js";
-import { GITIGNORE } from "../model/patterns/exclude.js";
-import { otherReadingsOf, patternsIn } from "../model/patterns/foreign-excludes.js";
-import { type PathScope, TreeGlobs } from "../read/query/tree-globs.js";
-import type { Step } from "./step.js";
+import { mapInSlices } from "../../model/async/event-loop.js";
+import { isBelow } from "../../model/paths/path.js";
+import { GITIGNORE } from "../../model/patterns/exclude.js";
+import { otherReadingsOf, patternsIn } from "../../model/patterns/foreign-excludes.js";
+import { type PathScope, TreeGlobs } from "../../read/query/tree-globs.js";
+import type { Step } from "../step.js";
 
 export const SPARED =
   "An exclude seems meant for it, so it was not deleted. Excludes count from the top of the tree: write **/PATTERN for any depth, or /PATTERN for the top only.";

@@ -1,12 +1,12 @@
-import { BackupError, ValidationError } from "../errors/index.js";
-import { yieldIfDue } from "../model/async/event-loop.js";
-import { type CapturedTree, capturedUntil } from "../model/captured-state.js";
-import { type FilePath, isWithin } from "../model/paths/path.js";
-import type { OperationRecord } from "../model/record.js";
-import { ignoreUnknown } from "../past/past-tree.js";
-import { PointCaptures } from "../read/query/point-captures.js";
-import type { RestoreDependencies } from "./dependencies.js";
-import type { Cause } from "./request.js";
+import { BackupError, ValidationError } from "../../errors/index.js";
+import { yieldIfDue } from "../../model/async/event-loop.js";
+import { type CapturedTree, capturedUntil } from "../../model/captured-state.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
+import type { OperationRecord } from "../../model/record.js";
+import { ignoreUnknown } from "../../past/past-tree.js";
+import { PointCaptures } from "../../read/query/point-captures.js";
+import type { RestoreDependencies } from "../dependencies.js";
+import type { Cause } from "../request.js";
 
 /**
  * A margin for clock skew between replicas. All records of a capture share a trace id, called its mark, whose first 12

@@ -1,12 +1,12 @@
-import { byText, yieldIfDue } from "../model/async/event-loop.js";
-import { type Items, mapped } from "../model/async/sequences.js";
-import { inodeOfHardLink, storedHardLinkId } from "../model/hard-link.js";
-import type { FilePath } from "../model/paths/path.js";
-import { ignoreDamage } from "../storage/protocol/heads.js";
-import type { Spill, SpillList, SpillMap } from "../volume/spill/spill.js";
-import type { RestoreDependencies } from "./dependencies.js";
-import type { RestoreJob } from "./job.js";
-import type { Step, StepChange } from "./step.js";
+import { byText, yieldIfDue } from "../../model/async/event-loop.js";
+import { type Items, mapped } from "../../model/async/sequences.js";
+import { inodeOfHardLink, storedHardLinkId } from "../../model/hard-link.js";
+import type { FilePath } from "../../model/paths/path.js";
+import { ignoreDamage } from "../../storage/protocol/heads.js";
+import type { Spill, SpillList, SpillMap } from "../../volume/spill/spill.js";
+import type { RestoreDependencies } from "../dependencies.js";
+import type { RestoreJob } from "../job.js";
+import type { Step, StepChange } from "../step.js";
 
 /** A path that should be one of several hard links to a file. */
 interface Name {

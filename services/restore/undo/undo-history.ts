@@ -1,13 +1,13 @@
-import { isJobId } from "../jobs/job-store.js";
-import type { RevisionInfo } from "../model/file-info.js";
-import type { FilePath } from "../model/paths/path.js";
-import { changeOf } from "../model/record.js";
-import { type Held, heldFrom, NOTHING } from "../past/held.js";
-import { type StoredRights, storedRights } from "../past/stored-rights.js";
-import type { Revisions } from "../read/query/revisions.js";
-import { isOutside } from "../read/query/timeline.js";
-import { requestPrefixOf } from "./job.js";
-import type { Cause } from "./request.js";
+import { isJobId } from "../../jobs/job-store.js";
+import type { RevisionInfo } from "../../model/file-info.js";
+import type { FilePath } from "../../model/paths/path.js";
+import { changeOf } from "../../model/record.js";
+import { type Held, heldFrom, NOTHING } from "../../past/held.js";
+import { type StoredRights, storedRights } from "../../past/stored-rights.js";
+import type { Revisions } from "../../read/query/revisions.js";
+import { isOutside } from "../../read/query/timeline.js";
+import { requestPrefixOf } from "../job.js";
+import type { Cause } from "../request.js";
 
 /**
  * The key of a label on each revision that an undo makes. Its value is the number of the revision whose state was

@@ -1,11 +1,11 @@
-import { ArgumentInvalidError, PathNotPlainError } from "../errors/index.js";
-import type { FileInfo } from "../model/file-info.js";
-import { hasContent } from "../model/link.js";
-import { type FilePath, isBelow, problemOfPath } from "../model/paths/path.js";
-import type { SourceRevision } from "../past/held.js";
-import type { PastPath, PastTree } from "../past/past-tree.js";
-import { isDatabaseLog } from "./database-logs.js";
-import type { RestoreRequest } from "./request.js";
+import { ArgumentInvalidError, PathNotPlainError } from "../../errors/index.js";
+import type { FileInfo } from "../../model/file-info.js";
+import { hasContent } from "../../model/link.js";
+import { type FilePath, isBelow, problemOfPath } from "../../model/paths/path.js";
+import type { SourceRevision } from "../../past/held.js";
+import type { PastPath, PastTree } from "../../past/past-tree.js";
+import { isDatabaseLog } from "../database-logs.js";
+import type { RestoreRequest } from "../request.js";
 import { SPARED, Spared } from "./spared.js";
 
 const AHEAD =

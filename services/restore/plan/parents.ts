@@ -1,10 +1,10 @@
-import { type Items, mapped } from "../model/async/sequences.js";
-import type { FilePath } from "../model/paths/path.js";
-import type { SourceRevision } from "../past/held.js";
-import type { PastTree } from "../past/past-tree.js";
-import type { Spill, SpillSet } from "../volume/spill/spill.js";
-import type { RestoreRequest } from "./request.js";
-import { blank, type Step } from "./step.js";
+import { type Items, mapped } from "../../model/async/sequences.js";
+import type { FilePath } from "../../model/paths/path.js";
+import type { SourceRevision } from "../../past/held.js";
+import type { PastTree } from "../../past/past-tree.js";
+import type { Spill, SpillSet } from "../../volume/spill/spill.js";
+import type { RestoreRequest } from "../request.js";
+import { blank, type Step } from "../step.js";
 
 const UNREAD =
   "Its history at that point cannot be read, so this directory does not get the rights or the time that it had. See `safefile verify`, and set them by hand.";
