@@ -10,7 +10,7 @@ import { withPulse, withSource } from "./local-source.js";
 import { type LocalTarget, targetOf, writeTarget } from "./local-target.js";
 import { onDisk, shownName } from "./names.js";
 import { counted } from "./progress.js";
-import { watchRestore } from "./restore.js";
+import { watchRestore } from "./restore/restore.js";
 import { sizeText } from "./shown.js";
 import { treeExcludes } from "./tree-excludes.js";
 import { unsteadyLines } from "./unsteady.js";

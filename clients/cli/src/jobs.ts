@@ -9,8 +9,8 @@ import { captureDocument } from "./capture/shown.js";
 import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
-import { watchRestore } from "./restore.js";
-import { cancelRestore, restoreDocument, restores } from "./restore-jobs.js";
+import { cancelRestore, restoreDocument, restores } from "./restore/jobs.js";
+import { watchRestore } from "./restore/restore.js";
 import { cancelTreeJob, treeJobDocument, treeJobs, watchTreeJob } from "./tree-jobs.js";
 
 /** A job in the list. `document` also has the fields that are specific to its kind. */

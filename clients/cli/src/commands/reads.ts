@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import * as browse from "../browse.js";
-import { cat, get } from "../get.js";
+import { cat, get } from "../get/get.js";
 import type { Invocation } from "../invocation.js";
 import { lsDeleted } from "../past/deleted.js";
 import { du } from "../past/du.js";

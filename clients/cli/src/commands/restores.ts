@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Invocation } from "../invocation.js";
-import { applyPlan, watchRestore } from "../restore.js";
-import { cancelRestore, restores } from "../restore-jobs.js";
-import { restore } from "../restore-ways.js";
+import { cancelRestore, restores } from "../restore/jobs.js";
+import { applyPlan, watchRestore } from "../restore/restore.js";
+import { restore } from "../restore/ways.js";
 import { parseRevisionName } from "../revision-name.js";
 import { undo } from "../undo/undo.js";
 import { parseWhen } from "../when.js";

@@ -3,7 +3,7 @@
  */
 import { FileType, RestoreAction, type RestoreItem, restoreError, type SafefileError } from "@safefile/client";
 import { CliError } from "../failure.js";
-import { checkFinished, followJob } from "../restore-watch.js";
+import { checkFinished, followJob } from "../restore/watch.js";
 import { BoundedText } from "./bounded-text.js";
 import { PART_BYTES } from "./text-file.js";
 import type { AgentContext, Answer } from "./tool.js";

@@ -3,8 +3,8 @@ import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
 import type { Output } from "../output.js";
 import { Reasons } from "../reasons.js";
-import { HIDDEN, remarksOn } from "../restore.js";
-import { checkComplete } from "../restore-watch.js";
+import { HIDDEN, remarksOn } from "../restore/restore.js";
+import { checkComplete } from "../restore/watch.js";
 import { caveatsDocument } from "../shown.js";
 
 /** Prints what becomes of each path of an undo, and counts it. */

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { RecoveryService, type RestoreItem, SafefileError } from "@safefile/client";
 import { type CommandContext, volumePath } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
-import { checkFinished, followJob } from "../restore-watch.js";
+import { checkFinished, followJob } from "../restore/watch.js";
 import { treeExcludes } from "../tree-excludes.js";
 import { serverVersion } from "../version.js";
 import { Report } from "./report.js";

@@ -1,7 +1,7 @@
 import { status as Code } from "@grpc/grpc-js";
 import { type FileWrite, type MutationResult, SafefileError } from "@safefile/client";
 import type { LocalFile } from "@safefile/client/internal/sync/local-tree";
-import type { CommandContext } from "./command-context.js";
+import type { CommandContext } from "../command-context.js";
 
 /**
  * The status codes that count as a refusal: the service has rejected one file, and would do so again on a retry. Any

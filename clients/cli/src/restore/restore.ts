@@ -7,15 +7,15 @@ import {
   SafefileError,
   type StartRestoreResponse,
 } from "@safefile/client";
-import { type CommandContext, count, volumePath } from "./command-context.js";
-import { asOfFrom, type PointFlags } from "./commands/point.js";
-import { CliError, EXIT } from "./failure.js";
-import { shownName } from "./names.js";
-import { Reasons } from "./reasons.js";
-import { confirmDrops, proposeMakeRoom, spaceLines } from "./restore-space.js";
-import { checkComplete, checkFinished, followJob } from "./restore-watch.js";
-import { itemDocument, nameOf, progressDocument, sizeText } from "./shown.js";
-import { treeExcludes, withoutRepeats } from "./tree-excludes.js";
+import { type CommandContext, count, volumePath } from "../command-context.js";
+import { asOfFrom, type PointFlags } from "../commands/point.js";
+import { CliError, EXIT } from "../failure.js";
+import { shownName } from "../names.js";
+import { Reasons } from "../reasons.js";
+import { itemDocument, nameOf, progressDocument, sizeText } from "../shown.js";
+import { treeExcludes, withoutRepeats } from "../tree-excludes.js";
+import { confirmDrops, proposeMakeRoom, spaceLines } from "./space.js";
+import { checkComplete, checkFinished, followJob } from "./watch.js";
 
 export interface RestoreFlags extends PointFlags {
   readonly tree?: boolean;

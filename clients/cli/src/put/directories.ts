@@ -1,9 +1,9 @@
 import { FileType, SafefileError, type TreeStep } from "@safefile/client";
 import type { LocalDirectory, LocalFile } from "@safefile/client/internal/sync/local-tree";
 import { eachParallel } from "@safefile/client/internal/sync/pool";
-import type { CommandContext } from "./command-context.js";
-import type { PutOptions } from "./put-file.js";
-import { modeText } from "./shown.js";
+import type { CommandContext } from "../command-context.js";
+import { modeText } from "../shown.js";
+import type { PutOptions } from "./file.js";
 
 /** The mode of the missing parents that the service makes for a file. */
 const USUAL_MODE = 0o755;

@@ -1,15 +1,15 @@
 /** Dispatches `restore` to a rollback, an undelete or a restore job, depending on the options and the path's state. */
 import { type DeletedEntry, type DeletionSummary, FileType, isReason } from "@safefile/client";
 import { releaseOf } from "@safefile/client/internal/paths/release-link";
-import { rollback } from "./change.js";
-import { type CommandContext, count, filePath, volumePath } from "./command-context.js";
-import { asOfFrom } from "./commands/point.js";
-import { CliError, EXIT } from "./failure.js";
-import { shownName } from "./names.js";
+import { rollback } from "../change.js";
+import { type CommandContext, count, filePath, volumePath } from "../command-context.js";
+import { asOfFrom } from "../commands/point.js";
+import { CliError, EXIT } from "../failure.js";
+import { shownName } from "../names.js";
+import type { RevisionName } from "../revision-name.js";
+import { undelete } from "../revisions.js";
+import { msOf } from "../shown.js";
 import { type RestoreFlags, restoreAt } from "./restore.js";
-import type { RevisionName } from "./revision-name.js";
-import { undelete } from "./revisions.js";
-import { msOf } from "./shown.js";
 
 type Flags = RestoreFlags & { readonly revision?: RevisionName };
 

@@ -6,16 +6,16 @@ import { localAttributesOf } from "@safefile/client/internal/sync/local-attribut
 import { fileOf } from "@safefile/client/internal/sync/local-tree";
 import type { Uncopied } from "@safefile/client/internal/sync/uncopied";
 import { rawTextOf, spelled } from "#services/model/paths/spelling.js";
-import { changedLine, changeOptions } from "./change.js";
-import { baseName, type CommandContext, filePath, volumePath } from "./command-context.js";
-import { CliError, EXIT } from "./failure.js";
-import { sourceName, withPulse, withSource } from "./local-source.js";
-import { onDisk } from "./names.js";
-import { withProducer } from "./producer.js";
-import { counted, Progress } from "./progress.js";
-import { type PutOptions, type SentFile, send, WRITE_BYTES_MAX, widenedDocument } from "./put-file.js";
-import { putTree } from "./put-tree.js";
-import { resultDocument } from "./shown.js";
+import { changedLine, changeOptions } from "../change.js";
+import { baseName, type CommandContext, filePath, volumePath } from "../command-context.js";
+import { CliError, EXIT } from "../failure.js";
+import { sourceName, withPulse, withSource } from "../local-source.js";
+import { onDisk } from "../names.js";
+import { withProducer } from "../producer.js";
+import { counted, Progress } from "../progress.js";
+import { resultDocument } from "../shown.js";
+import { type PutOptions, type SentFile, send, WRITE_BYTES_MAX, widenedDocument } from "./file.js";
+import { putTree } from "./tree.js";
 
 /** `put LOCAL PATH` */
 export async function put(context: CommandContext, local: string, target: string, options: PutOptions): Promise<void> {

@@ -5,8 +5,8 @@ import { localReason } from "@safefile/client/internal/sync/local-reason";
 import type { LocalFile, LocalLink } from "@safefile/client/internal/sync/local-tree";
 import { isSameTime, stepOf } from "@safefile/client/internal/sync/plan";
 import { TargetTree } from "@safefile/client/internal/sync/target-tree";
-import type { CommandContext } from "./command-context.js";
-import type { PutOptions } from "./put-file.js";
+import type { CommandContext } from "../command-context.js";
+import type { PutOptions } from "./file.js";
 
 /**
  * The status codes with which the service may reject a transaction although most of its files could be written. After

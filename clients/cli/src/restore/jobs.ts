@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Restore, RestoreState } from "@safefile/client";
-import type { CommandContext } from "./command-context.js";
-import { shownName } from "./names.js";
-import { paceText } from "./progress.js";
+import type { CommandContext } from "../command-context.js";
+import { shownName } from "../names.js";
+import { paceText } from "../progress.js";
+import { itemDocument, nameOf, progressDocument, timeText } from "../shown.js";
 import { failureLine, remarksOn, summary } from "./restore.js";
-import { countsOf } from "./restore-watch.js";
-import { itemDocument, nameOf, progressDocument, timeText } from "./shown.js";
+import { countsOf } from "./watch.js";
 
 const KINDS = {
   asOfTime: "restore",

@@ -5,16 +5,16 @@ import { LocalChangeError } from "@safefile/client/internal/sync/local-change";
 import { type LocalFile, type LocalLink, type LocalTree, walkLocal } from "@safefile/client/internal/sync/local-tree";
 import { readFiles, wentAway } from "@safefile/client/internal/sync/source-tree";
 import { batchesOf, digestOfSteps } from "@safefile/client/internal/sync/transfer";
-import type { CommandContext } from "./command-context.js";
-import { excludesOf } from "./excludes.js";
-import { CliError, failureOf } from "./failure.js";
-import { shownName } from "./names.js";
-import { isRefusal, type Piece, pieceOf, sameIn, writtenIn } from "./put-batches.js";
-import { PutDirectories } from "./put-directories.js";
-import type { PutOptions } from "./put-file.js";
-import { againWith, PutReport } from "./put-report.js";
-import { putSingly } from "./put-singly.js";
-import { isUnimplemented, observed, transfer } from "./sync/transfer.js";
+import type { CommandContext } from "../command-context.js";
+import { excludesOf } from "../excludes.js";
+import { CliError, failureOf } from "../failure.js";
+import { shownName } from "../names.js";
+import { isUnimplemented, observed, transfer } from "../sync/transfer.js";
+import { isRefusal, type Piece, pieceOf, sameIn, writtenIn } from "./batches.js";
+import { PutDirectories } from "./directories.js";
+import type { PutOptions } from "./file.js";
+import { againWith, PutReport } from "./report.js";
+import { putSingly } from "./singly.js";
 
 /**
  * Matches the suffix `.singly-N` of a request id. A tree is written in batches, each of which is one transaction. If

@@ -1,9 +1,9 @@
 import { type RestoreItem, type RestoreProgress, RestoreState, restoreError, SafefileError } from "@safefile/client";
-import type { CommandContext } from "./command-context.js";
-import { CliError, EXIT } from "./failure.js";
-import { type Counts, Progress } from "./progress.js";
-import { showDropped } from "./restore-space.js";
-import { msOf } from "./shown.js";
+import type { CommandContext } from "../command-context.js";
+import { CliError, EXIT } from "../failure.js";
+import { type Counts, Progress } from "../progress.js";
+import { msOf } from "../shown.js";
+import { showDropped } from "./space.js";
 
 /** Shows the progress of a job until it ends, and returns the last progress message. */
 export async function followJob(

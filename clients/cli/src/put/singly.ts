@@ -8,13 +8,13 @@ import { timeOf } from "@safefile/client/internal/modified-time";
 import { localReason } from "@safefile/client/internal/sync/local-reason";
 import type { LocalFile, LocalLink } from "@safefile/client/internal/sync/local-tree";
 import { eachParallel } from "@safefile/client/internal/sync/pool";
-import { changeOptions } from "./change.js";
-import type { CommandContext } from "./command-context.js";
-import { onDisk, shownName } from "./names.js";
-import { Progress } from "./progress.js";
-import { changeOf, type PutOptions, type Sent, send, WRITE_BYTES_MAX } from "./put-file.js";
-import type { PutReport } from "./put-report.js";
-import { putStream } from "./put-stream.js";
+import { changeOptions } from "../change.js";
+import type { CommandContext } from "../command-context.js";
+import { onDisk, shownName } from "../names.js";
+import { Progress } from "../progress.js";
+import { changeOf, type PutOptions, type Sent, send, WRITE_BYTES_MAX } from "./file.js";
+import type { PutReport } from "./report.js";
+import { putStream } from "./stream.js";
 
 const PARALLEL = 16;
 /** The service works on this many writes of a stream at once. */
