@@ -153,6 +153,9 @@ const (
 	// UNAVAILABLE with RetryInfo: the mirror does not answer, or compaction is held up. The others are FAILED_PRECONDITION:
 	// the replica has `none`, the mirror has `refused` this volume, or a pack is `damaged` on the volume.
 	ErrorReason_ERROR_REASON_MIRROR_UNAVAILABLE ErrorReason = 85
+	// A watch may have missed changes. No RPC fails so: the client libraries raise it for a WatchGap where they yield only
+	// changes. DATA_LOSS. Read the files with ReadFiles, and watch from its token.
+	ErrorReason_ERROR_REASON_WATCH_GAP ErrorReason = 86
 	// The server has too much to do at once (RESOURCE_EXHAUSTED with RetryInfo): send fewer calls at a time. Or this one
 	// request is too large (INVALID_ARGUMENT): send it in parts.
 	ErrorReason_ERROR_REASON_LIMIT_EXCEEDED ErrorReason = 100
@@ -204,6 +207,7 @@ var (
 		83:  "ERROR_REASON_VOLUME_READ_ONLY",
 		84:  "ERROR_REASON_NOT_PUBLISHED",
 		85:  "ERROR_REASON_MIRROR_UNAVAILABLE",
+		86:  "ERROR_REASON_WATCH_GAP",
 		100: "ERROR_REASON_LIMIT_EXCEEDED",
 		101: "ERROR_REASON_REPLICA_DRAINING",
 		102: "ERROR_REASON_OUTCOME_UNKNOWN",
@@ -243,6 +247,7 @@ var (
 		"ERROR_REASON_VOLUME_READ_ONLY":    83,
 		"ERROR_REASON_NOT_PUBLISHED":       84,
 		"ERROR_REASON_MIRROR_UNAVAILABLE":  85,
+		"ERROR_REASON_WATCH_GAP":           86,
 		"ERROR_REASON_LIMIT_EXCEEDED":      100,
 		"ERROR_REASON_REPLICA_DRAINING":    101,
 		"ERROR_REASON_OUTCOME_UNKNOWN":     102,
@@ -282,7 +287,7 @@ var File_safefile_v1_errors_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_errors_proto_rawDesc = "" +
 	"\n" +
-	"\x18safefile/v1/errors.proto\x12\vsafefile.v1*\xe3\t\n" +
+	"\x18safefile/v1/errors.proto\x12\vsafefile.v1*\xff\t\n" +
 	"\vErrorReason\x12\x1c\n" +
 	"\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19ERROR_REASON_PATH_INVALID\x10\x01\x12\x1f\n" +
@@ -316,7 +321,8 @@ const file_safefile_v1_errors_proto_rawDesc = "" +
 	"\x18ERROR_REASON_VOLUME_FULL\x10R\x12!\n" +
 	"\x1dERROR_REASON_VOLUME_READ_ONLY\x10S\x12\x1e\n" +
 	"\x1aERROR_REASON_NOT_PUBLISHED\x10T\x12#\n" +
-	"\x1fERROR_REASON_MIRROR_UNAVAILABLE\x10U\x12\x1f\n" +
+	"\x1fERROR_REASON_MIRROR_UNAVAILABLE\x10U\x12\x1a\n" +
+	"\x16ERROR_REASON_WATCH_GAP\x10V\x12\x1f\n" +
 	"\x1bERROR_REASON_LIMIT_EXCEEDED\x10d\x12!\n" +
 	"\x1dERROR_REASON_REPLICA_DRAINING\x10e\x12 \n" +
 	"\x1cERROR_REASON_OUTCOME_UNKNOWN\x10f\x12 \n" +

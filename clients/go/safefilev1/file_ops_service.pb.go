@@ -585,6 +585,282 @@ func (*ReadFileResponse_Chunk) isReadFileResponse_Part() {}
 
 func (*ReadFileResponse_Trailer) isReadFileResponse_Part() {}
 
+// The paths to read as one state. Set either `paths` or `tree`.
+type ReadFilesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The volume. Empty means the replica's only volume.
+	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// The paths, which need not exist. Each gets one entry, in this order.
+	Paths []string `protobuf:"bytes,2,rep,name=paths,proto3" json:"paths,omitempty"`
+	// Reads all that lies below this directory, in the order of ListFiles. Empty means the root. A tree that does not
+	// exist has no entries, and a file is its only entry.
+	Tree *string `protobuf:"bytes,3,opt,name=tree,proto3,oneof" json:"tree,omitempty"`
+	// Describes the entries, and sends no contents.
+	WithoutContents bool `protobuf:"varint,4,opt,name=without_contents,json=withoutContents,proto3" json:"without_contents,omitempty"`
+	// With `tree`: the `resume_token` of an earlier read of that tree. The server may then send a delta: only the entries
+	// that may have changed since, missing ones included. Empty reads the whole tree.
+	ChangedSince  string `protobuf:"bytes,5,opt,name=changed_since,json=changedSince,proto3" json:"changed_since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadFilesRequest) Reset() {
+	*x = ReadFilesRequest{}
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadFilesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadFilesRequest) ProtoMessage() {}
+
+func (x *ReadFilesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadFilesRequest.ProtoReflect.Descriptor instead.
+func (*ReadFilesRequest) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ReadFilesRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *ReadFilesRequest) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+func (x *ReadFilesRequest) GetTree() string {
+	if x != nil && x.Tree != nil {
+		return *x.Tree
+	}
+	return ""
+}
+
+func (x *ReadFilesRequest) GetWithoutContents() bool {
+	if x != nil {
+		return x.WithoutContents
+	}
+	return false
+}
+
+func (x *ReadFilesRequest) GetChangedSince() string {
+	if x != nil {
+		return x.ChangedSince
+	}
+	return ""
+}
+
+// One path of a state.
+type StateEntry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The path, as in FileInfo.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// What the path holds. Unset when it is missing.
+	File *FileInfo `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`
+	// The bytes of a regular file, at most 1 MiB of them. Empty for other types, and with `without_contents`.
+	Data []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
+	// CRC32C (Castagnoli) of `data`.
+	Crc32C uint32 `protobuf:"fixed32,4,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
+	// True when `data` continues the content of the entry before. `path` and `file` are then unset.
+	Continued     bool `protobuf:"varint,5,opt,name=continued,proto3" json:"continued,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StateEntry) Reset() {
+	*x = StateEntry{}
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StateEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StateEntry) ProtoMessage() {}
+
+func (x *StateEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StateEntry.ProtoReflect.Descriptor instead.
+func (*StateEntry) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *StateEntry) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *StateEntry) GetFile() *FileInfo {
+	if x != nil {
+		return x.File
+	}
+	return nil
+}
+
+func (x *StateEntry) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *StateEntry) GetCrc32C() uint32 {
+	if x != nil {
+		return x.Crc32C
+	}
+	return 0
+}
+
+func (x *StateEntry) GetContinued() bool {
+	if x != nil {
+		return x.Continued
+	}
+	return false
+}
+
+// The end of a state.
+type StateTrailer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A watch with this token misses no change after the state. It may also report changes that the state has.
+	ResumeToken string `protobuf:"bytes,1,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
+	// True when the entries are a delta: apply them to the state of `changed_since`. False when they are the whole state.
+	Delta         bool `protobuf:"varint,2,opt,name=delta,proto3" json:"delta,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StateTrailer) Reset() {
+	*x = StateTrailer{}
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StateTrailer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StateTrailer) ProtoMessage() {}
+
+func (x *StateTrailer) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StateTrailer.ProtoReflect.Descriptor instead.
+func (*StateTrailer) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *StateTrailer) GetResumeToken() string {
+	if x != nil {
+		return x.ResumeToken
+	}
+	return ""
+}
+
+func (x *StateTrailer) GetDelta() bool {
+	if x != nil {
+		return x.Delta
+	}
+	return false
+}
+
+// The next part of a state.
+type ReadFilesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The next entries.
+	Entries []*StateEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	// Set in the last message. A stream that ends without it was cut off.
+	Trailer       *StateTrailer `protobuf:"bytes,2,opt,name=trailer,proto3" json:"trailer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadFilesResponse) Reset() {
+	*x = ReadFilesResponse{}
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadFilesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadFilesResponse) ProtoMessage() {}
+
+func (x *ReadFilesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadFilesResponse.ProtoReflect.Descriptor instead.
+func (*ReadFilesResponse) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ReadFilesResponse) GetEntries() []*StateEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *ReadFilesResponse) GetTrailer() *StateTrailer {
+	if x != nil {
+		return x.Trailer
+	}
+	return nil
+}
+
 // The file to write.
 type WriteFileRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -609,7 +885,7 @@ type WriteFileRequest struct {
 
 func (x *WriteFileRequest) Reset() {
 	*x = WriteFileRequest{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[7]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -621,7 +897,7 @@ func (x *WriteFileRequest) String() string {
 func (*WriteFileRequest) ProtoMessage() {}
 
 func (x *WriteFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[7]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -634,7 +910,7 @@ func (x *WriteFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteFileRequest.ProtoReflect.Descriptor instead.
 func (*WriteFileRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{7}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *WriteFileRequest) GetVolume() string {
@@ -697,7 +973,7 @@ type WriteFileResponse struct {
 
 func (x *WriteFileResponse) Reset() {
 	*x = WriteFileResponse{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[8]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -709,7 +985,7 @@ func (x *WriteFileResponse) String() string {
 func (*WriteFileResponse) ProtoMessage() {}
 
 func (x *WriteFileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[8]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -722,7 +998,7 @@ func (x *WriteFileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteFileResponse.ProtoReflect.Descriptor instead.
 func (*WriteFileResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{8}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WriteFileResponse) GetResult() *MutationResult {
@@ -750,7 +1026,7 @@ type WriteFilesRequest struct {
 
 func (x *WriteFilesRequest) Reset() {
 	*x = WriteFilesRequest{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[9]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +1038,7 @@ func (x *WriteFilesRequest) String() string {
 func (*WriteFilesRequest) ProtoMessage() {}
 
 func (x *WriteFilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[9]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +1051,7 @@ func (x *WriteFilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteFilesRequest.ProtoReflect.Descriptor instead.
 func (*WriteFilesRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{9}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WriteFilesRequest) GetWrite() *WriteFileRequest {
@@ -826,7 +1102,7 @@ type WriteFilesResponse struct {
 
 func (x *WriteFilesResponse) Reset() {
 	*x = WriteFilesResponse{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[10]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +1114,7 @@ func (x *WriteFilesResponse) String() string {
 func (*WriteFilesResponse) ProtoMessage() {}
 
 func (x *WriteFilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[10]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +1127,7 @@ func (x *WriteFilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteFilesResponse.ProtoReflect.Descriptor instead.
 func (*WriteFilesResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{10}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WriteFilesResponse) GetRequestId() string {
@@ -954,14 +1230,20 @@ type UploadHeader struct {
 	// with a crc32c, which is 0, only keeps the call alive. Version 0.2 of the server ignores this field and takes both.
 	//
 	// With the setting uploadEndRequired, a header with none of explicit_end, size_bytes and sha256 is INVALID_ARGUMENT.
-	ExplicitEnd   bool `protobuf:"varint,9,opt,name=explicit_end,json=explicitEnd,proto3" json:"explicit_end,omitempty"`
+	ExplicitEnd bool `protobuf:"varint,9,opt,name=explicit_end,json=explicitEnd,proto3" json:"explicit_end,omitempty"`
+	// With upload_id, for a source that can be read only once: how many bytes the client keeps to send them again. The
+	// server then flushes after each quarter of that, and keeps a broken upload for minutes only. To learn what it may
+	// forget, the client opens a second stream whose first chunk is empty and lies at 2^53 - 1. That does not disturb the
+	// first stream, and its error has `upload_durable_offset` in the metadata. Zero means that the client can send all
+	// bytes again. Negative is INVALID_ARGUMENT. A replica before 0.6 ignores it.
+	ReplayBytes   int64 `protobuf:"varint,10,opt,name=replay_bytes,json=replayBytes,proto3" json:"replay_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UploadHeader) Reset() {
 	*x = UploadHeader{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[11]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1255,7 @@ func (x *UploadHeader) String() string {
 func (*UploadHeader) ProtoMessage() {}
 
 func (x *UploadHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[11]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1268,7 @@ func (x *UploadHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadHeader.ProtoReflect.Descriptor instead.
 func (*UploadHeader) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{11}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UploadHeader) GetVolume() string {
@@ -1052,6 +1334,13 @@ func (x *UploadHeader) GetExplicitEnd() bool {
 	return false
 }
 
+func (x *UploadHeader) GetReplayBytes() int64 {
+	if x != nil {
+		return x.ReplayBytes
+	}
+	return 0
+}
+
 // A part of an upload.
 type UploadFileRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1068,7 +1357,7 @@ type UploadFileRequest struct {
 
 func (x *UploadFileRequest) Reset() {
 	*x = UploadFileRequest{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[12]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1080,7 +1369,7 @@ func (x *UploadFileRequest) String() string {
 func (*UploadFileRequest) ProtoMessage() {}
 
 func (x *UploadFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[12]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1093,7 +1382,7 @@ func (x *UploadFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadFileRequest.ProtoReflect.Descriptor instead.
 func (*UploadFileRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{12}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UploadFileRequest) GetPart() isUploadFileRequest_Part {
@@ -1151,7 +1440,7 @@ type UploadFileResponse struct {
 
 func (x *UploadFileResponse) Reset() {
 	*x = UploadFileResponse{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[13]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1163,7 +1452,7 @@ func (x *UploadFileResponse) String() string {
 func (*UploadFileResponse) ProtoMessage() {}
 
 func (x *UploadFileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[13]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1176,7 +1465,7 @@ func (x *UploadFileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadFileResponse.ProtoReflect.Descriptor instead.
 func (*UploadFileResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{13}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UploadFileResponse) GetResult() *MutationResult {
@@ -1207,7 +1496,7 @@ type AppendFileRequest struct {
 
 func (x *AppendFileRequest) Reset() {
 	*x = AppendFileRequest{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[14]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1219,7 +1508,7 @@ func (x *AppendFileRequest) String() string {
 func (*AppendFileRequest) ProtoMessage() {}
 
 func (x *AppendFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[14]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1232,7 +1521,7 @@ func (x *AppendFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendFileRequest.ProtoReflect.Descriptor instead.
 func (*AppendFileRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{14}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AppendFileRequest) GetVolume() string {
@@ -1290,7 +1579,7 @@ type AppendFileResponse struct {
 
 func (x *AppendFileResponse) Reset() {
 	*x = AppendFileResponse{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1302,7 +1591,7 @@ func (x *AppendFileResponse) String() string {
 func (*AppendFileResponse) ProtoMessage() {}
 
 func (x *AppendFileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1315,7 +1604,7 @@ func (x *AppendFileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendFileResponse.ProtoReflect.Descriptor instead.
 func (*AppendFileResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{15}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AppendFileResponse) GetResult() *MutationResult {
@@ -1347,7 +1636,7 @@ type FileEdit struct {
 
 func (x *FileEdit) Reset() {
 	*x = FileEdit{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[16]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1359,7 +1648,7 @@ func (x *FileEdit) String() string {
 func (*FileEdit) ProtoMessage() {}
 
 func (x *FileEdit) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[16]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1372,7 +1661,7 @@ func (x *FileEdit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileEdit.ProtoReflect.Descriptor instead.
 func (*FileEdit) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{16}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *FileEdit) GetOffset() int64 {
@@ -1416,7 +1705,7 @@ type PatchFileRequest struct {
 
 func (x *PatchFileRequest) Reset() {
 	*x = PatchFileRequest{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[17]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1428,7 +1717,7 @@ func (x *PatchFileRequest) String() string {
 func (*PatchFileRequest) ProtoMessage() {}
 
 func (x *PatchFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[17]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1441,7 +1730,7 @@ func (x *PatchFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchFileRequest.ProtoReflect.Descriptor instead.
 func (*PatchFileRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{17}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PatchFileRequest) GetVolume() string {
@@ -1490,7 +1779,7 @@ type PatchFileResponse struct {
 
 func (x *PatchFileResponse) Reset() {
 	*x = PatchFileResponse{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1502,7 +1791,7 @@ func (x *PatchFileResponse) String() string {
 func (*PatchFileResponse) ProtoMessage() {}
 
 func (x *PatchFileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1515,7 +1804,7 @@ func (x *PatchFileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchFileResponse.ProtoReflect.Descriptor instead.
 func (*PatchFileResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{18}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PatchFileResponse) GetResult() *MutationResult {
@@ -1544,7 +1833,7 @@ type DeleteFileRequest struct {
 
 func (x *DeleteFileRequest) Reset() {
 	*x = DeleteFileRequest{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1556,7 +1845,7 @@ func (x *DeleteFileRequest) String() string {
 func (*DeleteFileRequest) ProtoMessage() {}
 
 func (x *DeleteFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1569,7 +1858,7 @@ func (x *DeleteFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteFileRequest.ProtoReflect.Descriptor instead.
 func (*DeleteFileRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{19}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DeleteFileRequest) GetVolume() string {
@@ -1611,7 +1900,7 @@ type DeleteFileResponse struct {
 
 func (x *DeleteFileResponse) Reset() {
 	*x = DeleteFileResponse{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[20]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1912,7 @@ func (x *DeleteFileResponse) String() string {
 func (*DeleteFileResponse) ProtoMessage() {}
 
 func (x *DeleteFileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[20]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1925,7 @@ func (x *DeleteFileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteFileResponse.ProtoReflect.Descriptor instead.
 func (*DeleteFileResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{20}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DeleteFileResponse) GetResult() *MutationResult {
@@ -1668,7 +1957,7 @@ type MoveFileRequest struct {
 
 func (x *MoveFileRequest) Reset() {
 	*x = MoveFileRequest{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[21]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1680,7 +1969,7 @@ func (x *MoveFileRequest) String() string {
 func (*MoveFileRequest) ProtoMessage() {}
 
 func (x *MoveFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[21]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1693,7 +1982,7 @@ func (x *MoveFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveFileRequest.ProtoReflect.Descriptor instead.
 func (*MoveFileRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{21}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MoveFileRequest) GetVolume() string {
@@ -1751,7 +2040,7 @@ type MoveFileResponse struct {
 
 func (x *MoveFileResponse) Reset() {
 	*x = MoveFileResponse{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[22]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1763,7 +2052,7 @@ func (x *MoveFileResponse) String() string {
 func (*MoveFileResponse) ProtoMessage() {}
 
 func (x *MoveFileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[22]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1776,7 +2065,7 @@ func (x *MoveFileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveFileResponse.ProtoReflect.Descriptor instead.
 func (*MoveFileResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{22}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *MoveFileResponse) GetResult() *MutationResult {
@@ -1817,7 +2106,7 @@ type CopyFileRequest struct {
 
 func (x *CopyFileRequest) Reset() {
 	*x = CopyFileRequest{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[23]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1829,7 +2118,7 @@ func (x *CopyFileRequest) String() string {
 func (*CopyFileRequest) ProtoMessage() {}
 
 func (x *CopyFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[23]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1842,7 +2131,7 @@ func (x *CopyFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFileRequest.ProtoReflect.Descriptor instead.
 func (*CopyFileRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{23}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CopyFileRequest) GetVolume() string {
@@ -1905,7 +2194,7 @@ type CopyFileResponse struct {
 
 func (x *CopyFileResponse) Reset() {
 	*x = CopyFileResponse{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[24]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1917,7 +2206,7 @@ func (x *CopyFileResponse) String() string {
 func (*CopyFileResponse) ProtoMessage() {}
 
 func (x *CopyFileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[24]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1930,7 +2219,7 @@ func (x *CopyFileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFileResponse.ProtoReflect.Descriptor instead.
 func (*CopyFileResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{24}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CopyFileResponse) GetResult() *MutationResult {
@@ -1960,7 +2249,7 @@ type MakeDirectoryRequest struct {
 
 func (x *MakeDirectoryRequest) Reset() {
 	*x = MakeDirectoryRequest{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[25]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1972,7 +2261,7 @@ func (x *MakeDirectoryRequest) String() string {
 func (*MakeDirectoryRequest) ProtoMessage() {}
 
 func (x *MakeDirectoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[25]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1985,7 +2274,7 @@ func (x *MakeDirectoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeDirectoryRequest.ProtoReflect.Descriptor instead.
 func (*MakeDirectoryRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{25}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *MakeDirectoryRequest) GetVolume() string {
@@ -2034,7 +2323,7 @@ type MakeDirectoryResponse struct {
 
 func (x *MakeDirectoryResponse) Reset() {
 	*x = MakeDirectoryResponse{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[26]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2046,7 +2335,7 @@ func (x *MakeDirectoryResponse) String() string {
 func (*MakeDirectoryResponse) ProtoMessage() {}
 
 func (x *MakeDirectoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[26]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2059,7 +2348,7 @@ func (x *MakeDirectoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeDirectoryResponse.ProtoReflect.Descriptor instead.
 func (*MakeDirectoryResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{26}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *MakeDirectoryResponse) GetResult() *MutationResult {
@@ -2091,7 +2380,7 @@ type MakeLinkRequest struct {
 
 func (x *MakeLinkRequest) Reset() {
 	*x = MakeLinkRequest{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[27]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2103,7 +2392,7 @@ func (x *MakeLinkRequest) String() string {
 func (*MakeLinkRequest) ProtoMessage() {}
 
 func (x *MakeLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[27]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2116,7 +2405,7 @@ func (x *MakeLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeLinkRequest.ProtoReflect.Descriptor instead.
 func (*MakeLinkRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{27}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *MakeLinkRequest) GetVolume() string {
@@ -2172,7 +2461,7 @@ type MakeLinkResponse struct {
 
 func (x *MakeLinkResponse) Reset() {
 	*x = MakeLinkResponse{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[28]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2184,7 +2473,7 @@ func (x *MakeLinkResponse) String() string {
 func (*MakeLinkResponse) ProtoMessage() {}
 
 func (x *MakeLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[28]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2197,7 +2486,7 @@ func (x *MakeLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeLinkResponse.ProtoReflect.Descriptor instead.
 func (*MakeLinkResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{28}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *MakeLinkResponse) GetResult() *MutationResult {
@@ -2227,7 +2516,7 @@ type AdoptFileRequest struct {
 
 func (x *AdoptFileRequest) Reset() {
 	*x = AdoptFileRequest{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[29]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2239,7 +2528,7 @@ func (x *AdoptFileRequest) String() string {
 func (*AdoptFileRequest) ProtoMessage() {}
 
 func (x *AdoptFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[29]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2252,7 +2541,7 @@ func (x *AdoptFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptFileRequest.ProtoReflect.Descriptor instead.
 func (*AdoptFileRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{29}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AdoptFileRequest) GetVolume() string {
@@ -2301,7 +2590,7 @@ type AdoptFileResponse struct {
 
 func (x *AdoptFileResponse) Reset() {
 	*x = AdoptFileResponse{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[30]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2313,7 +2602,7 @@ func (x *AdoptFileResponse) String() string {
 func (*AdoptFileResponse) ProtoMessage() {}
 
 func (x *AdoptFileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[30]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2326,7 +2615,7 @@ func (x *AdoptFileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptFileResponse.ProtoReflect.Descriptor instead.
 func (*AdoptFileResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{30}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AdoptFileResponse) GetResult() *MutationResult {
@@ -2360,7 +2649,7 @@ type SetAttributesRequest struct {
 
 func (x *SetAttributesRequest) Reset() {
 	*x = SetAttributesRequest{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[31]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2372,7 +2661,7 @@ func (x *SetAttributesRequest) String() string {
 func (*SetAttributesRequest) ProtoMessage() {}
 
 func (x *SetAttributesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[31]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2385,7 +2674,7 @@ func (x *SetAttributesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAttributesRequest.ProtoReflect.Descriptor instead.
 func (*SetAttributesRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{31}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SetAttributesRequest) GetVolume() string {
@@ -2448,7 +2737,7 @@ type SetAttributesResponse struct {
 
 func (x *SetAttributesResponse) Reset() {
 	*x = SetAttributesResponse{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[32]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2460,7 +2749,7 @@ func (x *SetAttributesResponse) String() string {
 func (*SetAttributesResponse) ProtoMessage() {}
 
 func (x *SetAttributesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[32]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2762,7 @@ func (x *SetAttributesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAttributesResponse.ProtoReflect.Descriptor instead.
 func (*SetAttributesResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{32}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SetAttributesResponse) GetResult() *MutationResult {
@@ -2500,7 +2789,7 @@ type TransactionWrite struct {
 
 func (x *TransactionWrite) Reset() {
 	*x = TransactionWrite{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[33]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2512,7 +2801,7 @@ func (x *TransactionWrite) String() string {
 func (*TransactionWrite) ProtoMessage() {}
 
 func (x *TransactionWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[33]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2525,7 +2814,7 @@ func (x *TransactionWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionWrite.ProtoReflect.Descriptor instead.
 func (*TransactionWrite) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{33}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TransactionWrite) GetData() []byte {
@@ -2567,7 +2856,7 @@ type TransactionAppend struct {
 
 func (x *TransactionAppend) Reset() {
 	*x = TransactionAppend{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[34]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2579,7 +2868,7 @@ func (x *TransactionAppend) String() string {
 func (*TransactionAppend) ProtoMessage() {}
 
 func (x *TransactionAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[34]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2592,7 +2881,7 @@ func (x *TransactionAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionAppend.ProtoReflect.Descriptor instead.
 func (*TransactionAppend) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{34}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TransactionAppend) GetData() []byte {
@@ -2615,7 +2904,7 @@ type TransactionPatch struct {
 
 func (x *TransactionPatch) Reset() {
 	*x = TransactionPatch{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[35]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2627,7 +2916,7 @@ func (x *TransactionPatch) String() string {
 func (*TransactionPatch) ProtoMessage() {}
 
 func (x *TransactionPatch) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[35]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2640,7 +2929,7 @@ func (x *TransactionPatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionPatch.ProtoReflect.Descriptor instead.
 func (*TransactionPatch) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{35}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TransactionPatch) GetEdits() []*FileEdit {
@@ -2666,7 +2955,7 @@ type TransactionDelete struct {
 
 func (x *TransactionDelete) Reset() {
 	*x = TransactionDelete{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[36]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2678,7 +2967,7 @@ func (x *TransactionDelete) String() string {
 func (*TransactionDelete) ProtoMessage() {}
 
 func (x *TransactionDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[36]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2691,7 +2980,7 @@ func (x *TransactionDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionDelete.ProtoReflect.Descriptor instead.
 func (*TransactionDelete) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{36}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{40}
 }
 
 // In a transaction: moves the file. The target counts as a path of the transaction.
@@ -2709,7 +2998,7 @@ type TransactionMove struct {
 
 func (x *TransactionMove) Reset() {
 	*x = TransactionMove{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[37]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +3010,7 @@ func (x *TransactionMove) String() string {
 func (*TransactionMove) ProtoMessage() {}
 
 func (x *TransactionMove) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[37]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +3023,7 @@ func (x *TransactionMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionMove.ProtoReflect.Descriptor instead.
 func (*TransactionMove) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{37}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TransactionMove) GetTargetPath() string {
@@ -2775,7 +3064,7 @@ type TransactionCopy struct {
 
 func (x *TransactionCopy) Reset() {
 	*x = TransactionCopy{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[38]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2787,7 +3076,7 @@ func (x *TransactionCopy) String() string {
 func (*TransactionCopy) ProtoMessage() {}
 
 func (x *TransactionCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[38]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2800,7 +3089,7 @@ func (x *TransactionCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionCopy.ProtoReflect.Descriptor instead.
 func (*TransactionCopy) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{38}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TransactionCopy) GetTargetPath() string {
@@ -2842,7 +3131,7 @@ type TransactionRollback struct {
 
 func (x *TransactionRollback) Reset() {
 	*x = TransactionRollback{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[39]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2854,7 +3143,7 @@ func (x *TransactionRollback) String() string {
 func (*TransactionRollback) ProtoMessage() {}
 
 func (x *TransactionRollback) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[39]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2867,7 +3156,7 @@ func (x *TransactionRollback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionRollback.ProtoReflect.Descriptor instead.
 func (*TransactionRollback) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{39}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TransactionRollback) GetRevision() int64 {
@@ -2894,7 +3183,7 @@ type TransactionAttributes struct {
 
 func (x *TransactionAttributes) Reset() {
 	*x = TransactionAttributes{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[40]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2906,7 +3195,7 @@ func (x *TransactionAttributes) String() string {
 func (*TransactionAttributes) ProtoMessage() {}
 
 func (x *TransactionAttributes) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[40]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2919,7 +3208,7 @@ func (x *TransactionAttributes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionAttributes.ProtoReflect.Descriptor instead.
 func (*TransactionAttributes) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{40}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TransactionAttributes) GetMode() uint32 {
@@ -2976,7 +3265,7 @@ type TransactionOperation struct {
 
 func (x *TransactionOperation) Reset() {
 	*x = TransactionOperation{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[41]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2988,7 +3277,7 @@ func (x *TransactionOperation) String() string {
 func (*TransactionOperation) ProtoMessage() {}
 
 func (x *TransactionOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[41]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3001,7 +3290,7 @@ func (x *TransactionOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionOperation.ProtoReflect.Descriptor instead.
 func (*TransactionOperation) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{41}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TransactionOperation) GetPath() string {
@@ -3173,7 +3462,7 @@ type ExecuteTransactionRequest struct {
 
 func (x *ExecuteTransactionRequest) Reset() {
 	*x = ExecuteTransactionRequest{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[42]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3185,7 +3474,7 @@ func (x *ExecuteTransactionRequest) String() string {
 func (*ExecuteTransactionRequest) ProtoMessage() {}
 
 func (x *ExecuteTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[42]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3198,7 +3487,7 @@ func (x *ExecuteTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteTransactionRequest.ProtoReflect.Descriptor instead.
 func (*ExecuteTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{42}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ExecuteTransactionRequest) GetVolume() string {
@@ -3237,7 +3526,7 @@ type TransactionItem struct {
 
 func (x *TransactionItem) Reset() {
 	*x = TransactionItem{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[43]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3249,7 +3538,7 @@ func (x *TransactionItem) String() string {
 func (*TransactionItem) ProtoMessage() {}
 
 func (x *TransactionItem) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[43]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3262,7 +3551,7 @@ func (x *TransactionItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionItem.ProtoReflect.Descriptor instead.
 func (*TransactionItem) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{43}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TransactionItem) GetFile() *FileInfo {
@@ -3303,7 +3592,7 @@ type ExecuteTransactionResponse struct {
 
 func (x *ExecuteTransactionResponse) Reset() {
 	*x = ExecuteTransactionResponse{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[44]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3315,7 +3604,7 @@ func (x *ExecuteTransactionResponse) String() string {
 func (*ExecuteTransactionResponse) ProtoMessage() {}
 
 func (x *ExecuteTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[44]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3328,7 +3617,7 @@ func (x *ExecuteTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteTransactionResponse.ProtoReflect.Descriptor instead.
 func (*ExecuteTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{44}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ExecuteTransactionResponse) GetResult() *MutationResult {
@@ -3372,7 +3661,7 @@ type WatchFilesRequest struct {
 
 func (x *WatchFilesRequest) Reset() {
 	*x = WatchFilesRequest{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[45]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3384,7 +3673,7 @@ func (x *WatchFilesRequest) String() string {
 func (*WatchFilesRequest) ProtoMessage() {}
 
 func (x *WatchFilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[45]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3397,7 +3686,7 @@ func (x *WatchFilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchFilesRequest.ProtoReflect.Descriptor instead.
 func (*WatchFilesRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{45}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *WatchFilesRequest) GetVolume() string {
@@ -3441,14 +3730,18 @@ type FileChange struct {
 	// The revision that the change made. Deletes have one, too.
 	Revision *Revision `protobuf:"bytes,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	// When the server noticed the change.
-	EventTime     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=event_time,json=eventTime,proto3" json:"event_time,omitempty"`
+	EventTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=event_time,json=eventTime,proto3" json:"event_time,omitempty"`
+	// True for the last change of its operation among those that this watch reports. Unset from a replica before 0.6.
+	EndsOperation *bool `protobuf:"varint,3,opt,name=ends_operation,json=endsOperation,proto3,oneof" json:"ends_operation,omitempty"`
+	// True when the path holds nothing after this change: it was deleted or moved away. Unset from a replica before 0.6.
+	Deleted       *bool `protobuf:"varint,4,opt,name=deleted,proto3,oneof" json:"deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FileChange) Reset() {
 	*x = FileChange{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[46]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3460,7 +3753,7 @@ func (x *FileChange) String() string {
 func (*FileChange) ProtoMessage() {}
 
 func (x *FileChange) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[46]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3473,7 +3766,7 @@ func (x *FileChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileChange.ProtoReflect.Descriptor instead.
 func (*FileChange) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{46}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *FileChange) GetRevision() *Revision {
@@ -3490,6 +3783,20 @@ func (x *FileChange) GetEventTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *FileChange) GetEndsOperation() bool {
+	if x != nil && x.EndsOperation != nil {
+		return *x.EndsOperation
+	}
+	return false
+}
+
+func (x *FileChange) GetDeleted() bool {
+	if x != nil && x.Deleted != nil {
+		return *x.Deleted
+	}
+	return false
+}
+
 // Changes may be missing here, because the watch was too far behind, or the index was rebuilt. List the files again,
 // then continue with the watch.
 type WatchGap struct {
@@ -3500,7 +3807,7 @@ type WatchGap struct {
 
 func (x *WatchGap) Reset() {
 	*x = WatchGap{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[47]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3512,7 +3819,7 @@ func (x *WatchGap) String() string {
 func (*WatchGap) ProtoMessage() {}
 
 func (x *WatchGap) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[47]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3525,7 +3832,7 @@ func (x *WatchGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchGap.ProtoReflect.Descriptor instead.
 func (*WatchGap) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{47}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{51}
 }
 
 // Sent when there was no change for a while. Its token is newer than that of the last event.
@@ -3537,7 +3844,7 @@ type WatchHeartbeat struct {
 
 func (x *WatchHeartbeat) Reset() {
 	*x = WatchHeartbeat{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[48]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3549,7 +3856,7 @@ func (x *WatchHeartbeat) String() string {
 func (*WatchHeartbeat) ProtoMessage() {}
 
 func (x *WatchHeartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[48]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3562,7 +3869,7 @@ func (x *WatchHeartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchHeartbeat.ProtoReflect.Descriptor instead.
 func (*WatchHeartbeat) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{48}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{52}
 }
 
 // One event.
@@ -3586,7 +3893,7 @@ type WatchFilesResponse struct {
 
 func (x *WatchFilesResponse) Reset() {
 	*x = WatchFilesResponse{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[49]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3598,7 +3905,7 @@ func (x *WatchFilesResponse) String() string {
 func (*WatchFilesResponse) ProtoMessage() {}
 
 func (x *WatchFilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[49]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3611,7 +3918,7 @@ func (x *WatchFilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchFilesResponse.ProtoReflect.Descriptor instead.
 func (*WatchFilesResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{49}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *WatchFilesResponse) GetResumeToken() string {
@@ -3698,7 +4005,7 @@ type PathQuery struct {
 
 func (x *PathQuery) Reset() {
 	*x = PathQuery{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[50]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3710,7 +4017,7 @@ func (x *PathQuery) String() string {
 func (*PathQuery) ProtoMessage() {}
 
 func (x *PathQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[50]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3723,7 +4030,7 @@ func (x *PathQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathQuery.ProtoReflect.Descriptor instead.
 func (*PathQuery) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{50}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *PathQuery) GetPoint() *Point {
@@ -3754,7 +4061,7 @@ type PathResolution struct {
 
 func (x *PathResolution) Reset() {
 	*x = PathResolution{}
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[51]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3766,7 +4073,7 @@ func (x *PathResolution) String() string {
 func (*PathResolution) ProtoMessage() {}
 
 func (x *PathResolution) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[51]
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3779,7 +4086,7 @@ func (x *PathResolution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathResolution.ProtoReflect.Descriptor instead.
 func (*PathResolution) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{51}
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PathResolution) GetLinkPath() string {
@@ -3862,7 +4169,27 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.safefile.v1.ContentHeaderH\x00R\x06header\x121\n" +
 	"\x05chunk\x18\x02 \x01(\v2\x19.safefile.v1.ContentChunkH\x00R\x05chunk\x127\n" +
 	"\atrailer\x18\x03 \x01(\v2\x1b.safefile.v1.ContentTrailerH\x00R\atrailerB\x06\n" +
-	"\x04part\"\x81\x02\n" +
+	"\x04part\"\xb2\x01\n" +
+	"\x10ReadFilesRequest\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x14\n" +
+	"\x05paths\x18\x02 \x03(\tR\x05paths\x12\x17\n" +
+	"\x04tree\x18\x03 \x01(\tH\x00R\x04tree\x88\x01\x01\x12)\n" +
+	"\x10without_contents\x18\x04 \x01(\bR\x0fwithoutContents\x12#\n" +
+	"\rchanged_since\x18\x05 \x01(\tR\fchangedSinceB\a\n" +
+	"\x05_tree\"\x95\x01\n" +
+	"\n" +
+	"StateEntry\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12)\n" +
+	"\x04file\x18\x02 \x01(\v2\x15.safefile.v1.FileInfoR\x04file\x12\x12\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\x12\x16\n" +
+	"\x06crc32c\x18\x04 \x01(\aR\x06crc32c\x12\x1c\n" +
+	"\tcontinued\x18\x05 \x01(\bR\tcontinued\"G\n" +
+	"\fStateTrailer\x12!\n" +
+	"\fresume_token\x18\x01 \x01(\tR\vresumeToken\x12\x14\n" +
+	"\x05delta\x18\x02 \x01(\bR\x05delta\"{\n" +
+	"\x11ReadFilesResponse\x121\n" +
+	"\aentries\x18\x01 \x03(\v2\x17.safefile.v1.StateEntryR\aentries\x123\n" +
+	"\atrailer\x18\x02 \x01(\v2\x19.safefile.v1.StateTrailerR\atrailer\"\x81\x02\n" +
 	"\x10WriteFileRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x126\n" +
@@ -3886,7 +4213,7 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"\x06result\x18\x02 \x01(\v2\x1b.safefile.v1.MutationResultH\x00R\x06result\x12*\n" +
 	"\x05error\x18\x03 \x01(\v2\x12.google.rpc.StatusH\x00R\x05error\x129\n" +
 	"\aanswers\x18\x04 \x03(\v2\x1f.safefile.v1.WriteFilesResponseR\aanswersB\b\n" +
-	"\x06answer\"\xdc\x02\n" +
+	"\x06answer\"\xff\x02\n" +
 	"\fUploadHeader\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x126\n" +
@@ -3898,7 +4225,9 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"\tupload_id\x18\a \x01(\tR\buploadId\x12;\n" +
 	"\vupdate_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"updateTime\x12!\n" +
-	"\fexplicit_end\x18\t \x01(\bR\vexplicitEndB\a\n" +
+	"\fexplicit_end\x18\t \x01(\bR\vexplicitEnd\x12!\n" +
+	"\freplay_bytes\x18\n" +
+	" \x01(\x03R\vreplayBytesB\a\n" +
 	"\x05_modeB\r\n" +
 	"\v_size_bytes\"\x83\x01\n" +
 	"\x11UploadFileRequest\x123\n" +
@@ -4074,12 +4403,17 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1c\n" +
 	"\trecursive\x18\x03 \x01(\bR\trecursive\x12!\n" +
 	"\fresume_token\x18\x04 \x01(\tR\vresumeToken\x12'\n" +
-	"\x0ffollow_releases\x18\x05 \x01(\bR\x0efollowReleases\"z\n" +
+	"\x0ffollow_releases\x18\x05 \x01(\bR\x0efollowReleases\"\xe4\x01\n" +
 	"\n" +
 	"FileChange\x121\n" +
 	"\brevision\x18\x01 \x01(\v2\x15.safefile.v1.RevisionR\brevision\x129\n" +
 	"\n" +
-	"event_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\teventTime\"\n" +
+	"event_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\teventTime\x12*\n" +
+	"\x0eends_operation\x18\x03 \x01(\bH\x00R\rendsOperation\x88\x01\x01\x12\x1d\n" +
+	"\adeleted\x18\x04 \x01(\bH\x01R\adeleted\x88\x01\x01B\x11\n" +
+	"\x0f_ends_operationB\n" +
+	"\n" +
+	"\b_deleted\"\n" +
 	"\n" +
 	"\bWatchGap\"\x10\n" +
 	"\x0eWatchHeartbeat\"\x86\x02\n" +
@@ -4098,12 +4432,12 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"linkTarget\x12'\n" +
 	"\x0fcurrent_release\x18\x03 \x01(\x03R\x0ecurrentRelease\x12!\n" +
 	"\frelease_path\x18\x04 \x01(\tR\vreleasePath\x12!\n" +
-	"\flink_warning\x18\x05 \x01(\tR\vlinkWarning2\xd9\n" +
-	"\n" +
+	"\flink_warning\x18\x05 \x01(\tR\vlinkWarning2\xa7\v\n" +
 	"\x0eFileOpsService\x12G\n" +
 	"\bStatFile\x12\x1c.safefile.v1.StatFileRequest\x1a\x1d.safefile.v1.StatFileResponse\x12J\n" +
 	"\tListFiles\x12\x1d.safefile.v1.ListFilesRequest\x1a\x1e.safefile.v1.ListFilesResponse\x12I\n" +
-	"\bReadFile\x12\x1c.safefile.v1.ReadFileRequest\x1a\x1d.safefile.v1.ReadFileResponse0\x01\x12J\n" +
+	"\bReadFile\x12\x1c.safefile.v1.ReadFileRequest\x1a\x1d.safefile.v1.ReadFileResponse0\x01\x12L\n" +
+	"\tReadFiles\x12\x1d.safefile.v1.ReadFilesRequest\x1a\x1e.safefile.v1.ReadFilesResponse0\x01\x12J\n" +
 	"\tWriteFile\x12\x1d.safefile.v1.WriteFileRequest\x1a\x1e.safefile.v1.WriteFileResponse\x12Q\n" +
 	"\n" +
 	"WriteFiles\x12\x1e.safefile.v1.WriteFilesRequest\x1a\x1f.safefile.v1.WriteFilesResponse(\x010\x01\x12O\n" +
@@ -4137,7 +4471,7 @@ func file_safefile_v1_file_ops_service_proto_rawDescGZIP() []byte {
 	return file_safefile_v1_file_ops_service_proto_rawDescData
 }
 
-var file_safefile_v1_file_ops_service_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_safefile_v1_file_ops_service_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_safefile_v1_file_ops_service_proto_goTypes = []any{
 	(*StatFileRequest)(nil),            // 0: safefile.v1.StatFileRequest
 	(*StatFileResponse)(nil),           // 1: safefile.v1.StatFileResponse
@@ -4146,180 +4480,189 @@ var file_safefile_v1_file_ops_service_proto_goTypes = []any{
 	(*ListFilesResponse)(nil),          // 4: safefile.v1.ListFilesResponse
 	(*ReadFileRequest)(nil),            // 5: safefile.v1.ReadFileRequest
 	(*ReadFileResponse)(nil),           // 6: safefile.v1.ReadFileResponse
-	(*WriteFileRequest)(nil),           // 7: safefile.v1.WriteFileRequest
-	(*WriteFileResponse)(nil),          // 8: safefile.v1.WriteFileResponse
-	(*WriteFilesRequest)(nil),          // 9: safefile.v1.WriteFilesRequest
-	(*WriteFilesResponse)(nil),         // 10: safefile.v1.WriteFilesResponse
-	(*UploadHeader)(nil),               // 11: safefile.v1.UploadHeader
-	(*UploadFileRequest)(nil),          // 12: safefile.v1.UploadFileRequest
-	(*UploadFileResponse)(nil),         // 13: safefile.v1.UploadFileResponse
-	(*AppendFileRequest)(nil),          // 14: safefile.v1.AppendFileRequest
-	(*AppendFileResponse)(nil),         // 15: safefile.v1.AppendFileResponse
-	(*FileEdit)(nil),                   // 16: safefile.v1.FileEdit
-	(*PatchFileRequest)(nil),           // 17: safefile.v1.PatchFileRequest
-	(*PatchFileResponse)(nil),          // 18: safefile.v1.PatchFileResponse
-	(*DeleteFileRequest)(nil),          // 19: safefile.v1.DeleteFileRequest
-	(*DeleteFileResponse)(nil),         // 20: safefile.v1.DeleteFileResponse
-	(*MoveFileRequest)(nil),            // 21: safefile.v1.MoveFileRequest
-	(*MoveFileResponse)(nil),           // 22: safefile.v1.MoveFileResponse
-	(*CopyFileRequest)(nil),            // 23: safefile.v1.CopyFileRequest
-	(*CopyFileResponse)(nil),           // 24: safefile.v1.CopyFileResponse
-	(*MakeDirectoryRequest)(nil),       // 25: safefile.v1.MakeDirectoryRequest
-	(*MakeDirectoryResponse)(nil),      // 26: safefile.v1.MakeDirectoryResponse
-	(*MakeLinkRequest)(nil),            // 27: safefile.v1.MakeLinkRequest
-	(*MakeLinkResponse)(nil),           // 28: safefile.v1.MakeLinkResponse
-	(*AdoptFileRequest)(nil),           // 29: safefile.v1.AdoptFileRequest
-	(*AdoptFileResponse)(nil),          // 30: safefile.v1.AdoptFileResponse
-	(*SetAttributesRequest)(nil),       // 31: safefile.v1.SetAttributesRequest
-	(*SetAttributesResponse)(nil),      // 32: safefile.v1.SetAttributesResponse
-	(*TransactionWrite)(nil),           // 33: safefile.v1.TransactionWrite
-	(*TransactionAppend)(nil),          // 34: safefile.v1.TransactionAppend
-	(*TransactionPatch)(nil),           // 35: safefile.v1.TransactionPatch
-	(*TransactionDelete)(nil),          // 36: safefile.v1.TransactionDelete
-	(*TransactionMove)(nil),            // 37: safefile.v1.TransactionMove
-	(*TransactionCopy)(nil),            // 38: safefile.v1.TransactionCopy
-	(*TransactionRollback)(nil),        // 39: safefile.v1.TransactionRollback
-	(*TransactionAttributes)(nil),      // 40: safefile.v1.TransactionAttributes
-	(*TransactionOperation)(nil),       // 41: safefile.v1.TransactionOperation
-	(*ExecuteTransactionRequest)(nil),  // 42: safefile.v1.ExecuteTransactionRequest
-	(*TransactionItem)(nil),            // 43: safefile.v1.TransactionItem
-	(*ExecuteTransactionResponse)(nil), // 44: safefile.v1.ExecuteTransactionResponse
-	(*WatchFilesRequest)(nil),          // 45: safefile.v1.WatchFilesRequest
-	(*FileChange)(nil),                 // 46: safefile.v1.FileChange
-	(*WatchGap)(nil),                   // 47: safefile.v1.WatchGap
-	(*WatchHeartbeat)(nil),             // 48: safefile.v1.WatchHeartbeat
-	(*WatchFilesResponse)(nil),         // 49: safefile.v1.WatchFilesResponse
-	(*PathQuery)(nil),                  // 50: safefile.v1.PathQuery
-	(*PathResolution)(nil),             // 51: safefile.v1.PathResolution
-	nil,                                // 52: safefile.v1.SetAttributesRequest.SetXattrsEntry
-	nil,                                // 53: safefile.v1.TransactionAttributes.SetXattrsEntry
-	(*FileInfo)(nil),                   // 54: safefile.v1.FileInfo
-	(FileType)(0),                      // 55: safefile.v1.FileType
-	(*ContentHeader)(nil),              // 56: safefile.v1.ContentHeader
-	(*ContentChunk)(nil),               // 57: safefile.v1.ContentChunk
-	(*ContentTrailer)(nil),             // 58: safefile.v1.ContentTrailer
-	(*MutationOptions)(nil),            // 59: safefile.v1.MutationOptions
-	(*timestamppb.Timestamp)(nil),      // 60: google.protobuf.Timestamp
-	(*MutationResult)(nil),             // 61: safefile.v1.MutationResult
-	(*status.Status)(nil),              // 62: google.rpc.Status
-	(*Precondition)(nil),               // 63: safefile.v1.Precondition
-	(*Revision)(nil),                   // 64: safefile.v1.Revision
-	(*Point)(nil),                      // 65: safefile.v1.Point
+	(*ReadFilesRequest)(nil),           // 7: safefile.v1.ReadFilesRequest
+	(*StateEntry)(nil),                 // 8: safefile.v1.StateEntry
+	(*StateTrailer)(nil),               // 9: safefile.v1.StateTrailer
+	(*ReadFilesResponse)(nil),          // 10: safefile.v1.ReadFilesResponse
+	(*WriteFileRequest)(nil),           // 11: safefile.v1.WriteFileRequest
+	(*WriteFileResponse)(nil),          // 12: safefile.v1.WriteFileResponse
+	(*WriteFilesRequest)(nil),          // 13: safefile.v1.WriteFilesRequest
+	(*WriteFilesResponse)(nil),         // 14: safefile.v1.WriteFilesResponse
+	(*UploadHeader)(nil),               // 15: safefile.v1.UploadHeader
+	(*UploadFileRequest)(nil),          // 16: safefile.v1.UploadFileRequest
+	(*UploadFileResponse)(nil),         // 17: safefile.v1.UploadFileResponse
+	(*AppendFileRequest)(nil),          // 18: safefile.v1.AppendFileRequest
+	(*AppendFileResponse)(nil),         // 19: safefile.v1.AppendFileResponse
+	(*FileEdit)(nil),                   // 20: safefile.v1.FileEdit
+	(*PatchFileRequest)(nil),           // 21: safefile.v1.PatchFileRequest
+	(*PatchFileResponse)(nil),          // 22: safefile.v1.PatchFileResponse
+	(*DeleteFileRequest)(nil),          // 23: safefile.v1.DeleteFileRequest
+	(*DeleteFileResponse)(nil),         // 24: safefile.v1.DeleteFileResponse
+	(*MoveFileRequest)(nil),            // 25: safefile.v1.MoveFileRequest
+	(*MoveFileResponse)(nil),           // 26: safefile.v1.MoveFileResponse
+	(*CopyFileRequest)(nil),            // 27: safefile.v1.CopyFileRequest
+	(*CopyFileResponse)(nil),           // 28: safefile.v1.CopyFileResponse
+	(*MakeDirectoryRequest)(nil),       // 29: safefile.v1.MakeDirectoryRequest
+	(*MakeDirectoryResponse)(nil),      // 30: safefile.v1.MakeDirectoryResponse
+	(*MakeLinkRequest)(nil),            // 31: safefile.v1.MakeLinkRequest
+	(*MakeLinkResponse)(nil),           // 32: safefile.v1.MakeLinkResponse
+	(*AdoptFileRequest)(nil),           // 33: safefile.v1.AdoptFileRequest
+	(*AdoptFileResponse)(nil),          // 34: safefile.v1.AdoptFileResponse
+	(*SetAttributesRequest)(nil),       // 35: safefile.v1.SetAttributesRequest
+	(*SetAttributesResponse)(nil),      // 36: safefile.v1.SetAttributesResponse
+	(*TransactionWrite)(nil),           // 37: safefile.v1.TransactionWrite
+	(*TransactionAppend)(nil),          // 38: safefile.v1.TransactionAppend
+	(*TransactionPatch)(nil),           // 39: safefile.v1.TransactionPatch
+	(*TransactionDelete)(nil),          // 40: safefile.v1.TransactionDelete
+	(*TransactionMove)(nil),            // 41: safefile.v1.TransactionMove
+	(*TransactionCopy)(nil),            // 42: safefile.v1.TransactionCopy
+	(*TransactionRollback)(nil),        // 43: safefile.v1.TransactionRollback
+	(*TransactionAttributes)(nil),      // 44: safefile.v1.TransactionAttributes
+	(*TransactionOperation)(nil),       // 45: safefile.v1.TransactionOperation
+	(*ExecuteTransactionRequest)(nil),  // 46: safefile.v1.ExecuteTransactionRequest
+	(*TransactionItem)(nil),            // 47: safefile.v1.TransactionItem
+	(*ExecuteTransactionResponse)(nil), // 48: safefile.v1.ExecuteTransactionResponse
+	(*WatchFilesRequest)(nil),          // 49: safefile.v1.WatchFilesRequest
+	(*FileChange)(nil),                 // 50: safefile.v1.FileChange
+	(*WatchGap)(nil),                   // 51: safefile.v1.WatchGap
+	(*WatchHeartbeat)(nil),             // 52: safefile.v1.WatchHeartbeat
+	(*WatchFilesResponse)(nil),         // 53: safefile.v1.WatchFilesResponse
+	(*PathQuery)(nil),                  // 54: safefile.v1.PathQuery
+	(*PathResolution)(nil),             // 55: safefile.v1.PathResolution
+	nil,                                // 56: safefile.v1.SetAttributesRequest.SetXattrsEntry
+	nil,                                // 57: safefile.v1.TransactionAttributes.SetXattrsEntry
+	(*FileInfo)(nil),                   // 58: safefile.v1.FileInfo
+	(FileType)(0),                      // 59: safefile.v1.FileType
+	(*ContentHeader)(nil),              // 60: safefile.v1.ContentHeader
+	(*ContentChunk)(nil),               // 61: safefile.v1.ContentChunk
+	(*ContentTrailer)(nil),             // 62: safefile.v1.ContentTrailer
+	(*MutationOptions)(nil),            // 63: safefile.v1.MutationOptions
+	(*timestamppb.Timestamp)(nil),      // 64: google.protobuf.Timestamp
+	(*MutationResult)(nil),             // 65: safefile.v1.MutationResult
+	(*status.Status)(nil),              // 66: google.rpc.Status
+	(*Precondition)(nil),               // 67: safefile.v1.Precondition
+	(*Revision)(nil),                   // 68: safefile.v1.Revision
+	(*Point)(nil),                      // 69: safefile.v1.Point
 }
 var file_safefile_v1_file_ops_service_proto_depIdxs = []int32{
-	50, // 0: safefile.v1.StatFileRequest.resolve:type_name -> safefile.v1.PathQuery
-	54, // 1: safefile.v1.StatFileResponse.file:type_name -> safefile.v1.FileInfo
-	51, // 2: safefile.v1.StatFileResponse.resolution:type_name -> safefile.v1.PathResolution
-	55, // 3: safefile.v1.LeftOutEntry.type:type_name -> safefile.v1.FileType
-	54, // 4: safefile.v1.ListFilesResponse.files:type_name -> safefile.v1.FileInfo
+	54, // 0: safefile.v1.StatFileRequest.resolve:type_name -> safefile.v1.PathQuery
+	58, // 1: safefile.v1.StatFileResponse.file:type_name -> safefile.v1.FileInfo
+	55, // 2: safefile.v1.StatFileResponse.resolution:type_name -> safefile.v1.PathResolution
+	59, // 3: safefile.v1.LeftOutEntry.type:type_name -> safefile.v1.FileType
+	58, // 4: safefile.v1.ListFilesResponse.files:type_name -> safefile.v1.FileInfo
 	3,  // 5: safefile.v1.ListFilesResponse.left_out:type_name -> safefile.v1.LeftOutEntry
-	56, // 6: safefile.v1.ReadFileResponse.header:type_name -> safefile.v1.ContentHeader
-	57, // 7: safefile.v1.ReadFileResponse.chunk:type_name -> safefile.v1.ContentChunk
-	58, // 8: safefile.v1.ReadFileResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	59, // 9: safefile.v1.WriteFileRequest.options:type_name -> safefile.v1.MutationOptions
-	60, // 10: safefile.v1.WriteFileRequest.update_time:type_name -> google.protobuf.Timestamp
-	61, // 11: safefile.v1.WriteFileResponse.result:type_name -> safefile.v1.MutationResult
-	7,  // 12: safefile.v1.WriteFilesRequest.write:type_name -> safefile.v1.WriteFileRequest
-	7,  // 13: safefile.v1.WriteFilesRequest.writes:type_name -> safefile.v1.WriteFileRequest
-	61, // 14: safefile.v1.WriteFilesResponse.result:type_name -> safefile.v1.MutationResult
-	62, // 15: safefile.v1.WriteFilesResponse.error:type_name -> google.rpc.Status
-	10, // 16: safefile.v1.WriteFilesResponse.answers:type_name -> safefile.v1.WriteFilesResponse
-	59, // 17: safefile.v1.UploadHeader.options:type_name -> safefile.v1.MutationOptions
-	60, // 18: safefile.v1.UploadHeader.update_time:type_name -> google.protobuf.Timestamp
-	11, // 19: safefile.v1.UploadFileRequest.header:type_name -> safefile.v1.UploadHeader
-	57, // 20: safefile.v1.UploadFileRequest.chunk:type_name -> safefile.v1.ContentChunk
-	61, // 21: safefile.v1.UploadFileResponse.result:type_name -> safefile.v1.MutationResult
-	59, // 22: safefile.v1.AppendFileRequest.options:type_name -> safefile.v1.MutationOptions
-	61, // 23: safefile.v1.AppendFileResponse.result:type_name -> safefile.v1.MutationResult
-	59, // 24: safefile.v1.PatchFileRequest.options:type_name -> safefile.v1.MutationOptions
-	16, // 25: safefile.v1.PatchFileRequest.edits:type_name -> safefile.v1.FileEdit
-	61, // 26: safefile.v1.PatchFileResponse.result:type_name -> safefile.v1.MutationResult
-	59, // 27: safefile.v1.DeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
-	61, // 28: safefile.v1.DeleteFileResponse.result:type_name -> safefile.v1.MutationResult
-	59, // 29: safefile.v1.MoveFileRequest.options:type_name -> safefile.v1.MutationOptions
-	63, // 30: safefile.v1.MoveFileRequest.target_precondition:type_name -> safefile.v1.Precondition
-	61, // 31: safefile.v1.MoveFileResponse.result:type_name -> safefile.v1.MutationResult
-	64, // 32: safefile.v1.MoveFileResponse.source_revision:type_name -> safefile.v1.Revision
-	59, // 33: safefile.v1.CopyFileRequest.options:type_name -> safefile.v1.MutationOptions
-	63, // 34: safefile.v1.CopyFileRequest.target_precondition:type_name -> safefile.v1.Precondition
-	61, // 35: safefile.v1.CopyFileResponse.result:type_name -> safefile.v1.MutationResult
-	59, // 36: safefile.v1.MakeDirectoryRequest.options:type_name -> safefile.v1.MutationOptions
-	61, // 37: safefile.v1.MakeDirectoryResponse.result:type_name -> safefile.v1.MutationResult
-	59, // 38: safefile.v1.MakeLinkRequest.options:type_name -> safefile.v1.MutationOptions
-	60, // 39: safefile.v1.MakeLinkRequest.update_time:type_name -> google.protobuf.Timestamp
-	61, // 40: safefile.v1.MakeLinkResponse.result:type_name -> safefile.v1.MutationResult
-	59, // 41: safefile.v1.AdoptFileRequest.options:type_name -> safefile.v1.MutationOptions
-	61, // 42: safefile.v1.AdoptFileResponse.result:type_name -> safefile.v1.MutationResult
-	59, // 43: safefile.v1.SetAttributesRequest.options:type_name -> safefile.v1.MutationOptions
-	60, // 44: safefile.v1.SetAttributesRequest.update_time:type_name -> google.protobuf.Timestamp
-	52, // 45: safefile.v1.SetAttributesRequest.set_xattrs:type_name -> safefile.v1.SetAttributesRequest.SetXattrsEntry
-	61, // 46: safefile.v1.SetAttributesResponse.result:type_name -> safefile.v1.MutationResult
-	60, // 47: safefile.v1.TransactionWrite.update_time:type_name -> google.protobuf.Timestamp
-	16, // 48: safefile.v1.TransactionPatch.edits:type_name -> safefile.v1.FileEdit
-	63, // 49: safefile.v1.TransactionMove.target_precondition:type_name -> safefile.v1.Precondition
-	63, // 50: safefile.v1.TransactionCopy.target_precondition:type_name -> safefile.v1.Precondition
-	60, // 51: safefile.v1.TransactionAttributes.update_time:type_name -> google.protobuf.Timestamp
-	53, // 52: safefile.v1.TransactionAttributes.set_xattrs:type_name -> safefile.v1.TransactionAttributes.SetXattrsEntry
-	63, // 53: safefile.v1.TransactionOperation.precondition:type_name -> safefile.v1.Precondition
-	33, // 54: safefile.v1.TransactionOperation.write:type_name -> safefile.v1.TransactionWrite
-	34, // 55: safefile.v1.TransactionOperation.append:type_name -> safefile.v1.TransactionAppend
-	35, // 56: safefile.v1.TransactionOperation.patch:type_name -> safefile.v1.TransactionPatch
-	36, // 57: safefile.v1.TransactionOperation.delete:type_name -> safefile.v1.TransactionDelete
-	37, // 58: safefile.v1.TransactionOperation.move:type_name -> safefile.v1.TransactionMove
-	38, // 59: safefile.v1.TransactionOperation.copy:type_name -> safefile.v1.TransactionCopy
-	39, // 60: safefile.v1.TransactionOperation.rollback:type_name -> safefile.v1.TransactionRollback
-	40, // 61: safefile.v1.TransactionOperation.attributes:type_name -> safefile.v1.TransactionAttributes
-	59, // 62: safefile.v1.ExecuteTransactionRequest.options:type_name -> safefile.v1.MutationOptions
-	41, // 63: safefile.v1.ExecuteTransactionRequest.operations:type_name -> safefile.v1.TransactionOperation
-	54, // 64: safefile.v1.TransactionItem.file:type_name -> safefile.v1.FileInfo
-	64, // 65: safefile.v1.TransactionItem.revision:type_name -> safefile.v1.Revision
-	61, // 66: safefile.v1.ExecuteTransactionResponse.result:type_name -> safefile.v1.MutationResult
-	43, // 67: safefile.v1.ExecuteTransactionResponse.items:type_name -> safefile.v1.TransactionItem
-	64, // 68: safefile.v1.FileChange.revision:type_name -> safefile.v1.Revision
-	60, // 69: safefile.v1.FileChange.event_time:type_name -> google.protobuf.Timestamp
-	46, // 70: safefile.v1.WatchFilesResponse.change:type_name -> safefile.v1.FileChange
-	47, // 71: safefile.v1.WatchFilesResponse.gap:type_name -> safefile.v1.WatchGap
-	48, // 72: safefile.v1.WatchFilesResponse.heartbeat:type_name -> safefile.v1.WatchHeartbeat
-	65, // 73: safefile.v1.PathQuery.point:type_name -> safefile.v1.Point
-	0,  // 74: safefile.v1.FileOpsService.StatFile:input_type -> safefile.v1.StatFileRequest
-	2,  // 75: safefile.v1.FileOpsService.ListFiles:input_type -> safefile.v1.ListFilesRequest
-	5,  // 76: safefile.v1.FileOpsService.ReadFile:input_type -> safefile.v1.ReadFileRequest
-	7,  // 77: safefile.v1.FileOpsService.WriteFile:input_type -> safefile.v1.WriteFileRequest
-	9,  // 78: safefile.v1.FileOpsService.WriteFiles:input_type -> safefile.v1.WriteFilesRequest
-	12, // 79: safefile.v1.FileOpsService.UploadFile:input_type -> safefile.v1.UploadFileRequest
-	14, // 80: safefile.v1.FileOpsService.AppendFile:input_type -> safefile.v1.AppendFileRequest
-	17, // 81: safefile.v1.FileOpsService.PatchFile:input_type -> safefile.v1.PatchFileRequest
-	19, // 82: safefile.v1.FileOpsService.DeleteFile:input_type -> safefile.v1.DeleteFileRequest
-	21, // 83: safefile.v1.FileOpsService.MoveFile:input_type -> safefile.v1.MoveFileRequest
-	23, // 84: safefile.v1.FileOpsService.CopyFile:input_type -> safefile.v1.CopyFileRequest
-	25, // 85: safefile.v1.FileOpsService.MakeDirectory:input_type -> safefile.v1.MakeDirectoryRequest
-	27, // 86: safefile.v1.FileOpsService.MakeLink:input_type -> safefile.v1.MakeLinkRequest
-	29, // 87: safefile.v1.FileOpsService.AdoptFile:input_type -> safefile.v1.AdoptFileRequest
-	31, // 88: safefile.v1.FileOpsService.SetAttributes:input_type -> safefile.v1.SetAttributesRequest
-	42, // 89: safefile.v1.FileOpsService.ExecuteTransaction:input_type -> safefile.v1.ExecuteTransactionRequest
-	45, // 90: safefile.v1.FileOpsService.WatchFiles:input_type -> safefile.v1.WatchFilesRequest
-	1,  // 91: safefile.v1.FileOpsService.StatFile:output_type -> safefile.v1.StatFileResponse
-	4,  // 92: safefile.v1.FileOpsService.ListFiles:output_type -> safefile.v1.ListFilesResponse
-	6,  // 93: safefile.v1.FileOpsService.ReadFile:output_type -> safefile.v1.ReadFileResponse
-	8,  // 94: safefile.v1.FileOpsService.WriteFile:output_type -> safefile.v1.WriteFileResponse
-	10, // 95: safefile.v1.FileOpsService.WriteFiles:output_type -> safefile.v1.WriteFilesResponse
-	13, // 96: safefile.v1.FileOpsService.UploadFile:output_type -> safefile.v1.UploadFileResponse
-	15, // 97: safefile.v1.FileOpsService.AppendFile:output_type -> safefile.v1.AppendFileResponse
-	18, // 98: safefile.v1.FileOpsService.PatchFile:output_type -> safefile.v1.PatchFileResponse
-	20, // 99: safefile.v1.FileOpsService.DeleteFile:output_type -> safefile.v1.DeleteFileResponse
-	22, // 100: safefile.v1.FileOpsService.MoveFile:output_type -> safefile.v1.MoveFileResponse
-	24, // 101: safefile.v1.FileOpsService.CopyFile:output_type -> safefile.v1.CopyFileResponse
-	26, // 102: safefile.v1.FileOpsService.MakeDirectory:output_type -> safefile.v1.MakeDirectoryResponse
-	28, // 103: safefile.v1.FileOpsService.MakeLink:output_type -> safefile.v1.MakeLinkResponse
-	30, // 104: safefile.v1.FileOpsService.AdoptFile:output_type -> safefile.v1.AdoptFileResponse
-	32, // 105: safefile.v1.FileOpsService.SetAttributes:output_type -> safefile.v1.SetAttributesResponse
-	44, // 106: safefile.v1.FileOpsService.ExecuteTransaction:output_type -> safefile.v1.ExecuteTransactionResponse
-	49, // 107: safefile.v1.FileOpsService.WatchFiles:output_type -> safefile.v1.WatchFilesResponse
-	91, // [91:108] is the sub-list for method output_type
-	74, // [74:91] is the sub-list for method input_type
-	74, // [74:74] is the sub-list for extension type_name
-	74, // [74:74] is the sub-list for extension extendee
-	0,  // [0:74] is the sub-list for field type_name
+	60, // 6: safefile.v1.ReadFileResponse.header:type_name -> safefile.v1.ContentHeader
+	61, // 7: safefile.v1.ReadFileResponse.chunk:type_name -> safefile.v1.ContentChunk
+	62, // 8: safefile.v1.ReadFileResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	58, // 9: safefile.v1.StateEntry.file:type_name -> safefile.v1.FileInfo
+	8,  // 10: safefile.v1.ReadFilesResponse.entries:type_name -> safefile.v1.StateEntry
+	9,  // 11: safefile.v1.ReadFilesResponse.trailer:type_name -> safefile.v1.StateTrailer
+	63, // 12: safefile.v1.WriteFileRequest.options:type_name -> safefile.v1.MutationOptions
+	64, // 13: safefile.v1.WriteFileRequest.update_time:type_name -> google.protobuf.Timestamp
+	65, // 14: safefile.v1.WriteFileResponse.result:type_name -> safefile.v1.MutationResult
+	11, // 15: safefile.v1.WriteFilesRequest.write:type_name -> safefile.v1.WriteFileRequest
+	11, // 16: safefile.v1.WriteFilesRequest.writes:type_name -> safefile.v1.WriteFileRequest
+	65, // 17: safefile.v1.WriteFilesResponse.result:type_name -> safefile.v1.MutationResult
+	66, // 18: safefile.v1.WriteFilesResponse.error:type_name -> google.rpc.Status
+	14, // 19: safefile.v1.WriteFilesResponse.answers:type_name -> safefile.v1.WriteFilesResponse
+	63, // 20: safefile.v1.UploadHeader.options:type_name -> safefile.v1.MutationOptions
+	64, // 21: safefile.v1.UploadHeader.update_time:type_name -> google.protobuf.Timestamp
+	15, // 22: safefile.v1.UploadFileRequest.header:type_name -> safefile.v1.UploadHeader
+	61, // 23: safefile.v1.UploadFileRequest.chunk:type_name -> safefile.v1.ContentChunk
+	65, // 24: safefile.v1.UploadFileResponse.result:type_name -> safefile.v1.MutationResult
+	63, // 25: safefile.v1.AppendFileRequest.options:type_name -> safefile.v1.MutationOptions
+	65, // 26: safefile.v1.AppendFileResponse.result:type_name -> safefile.v1.MutationResult
+	63, // 27: safefile.v1.PatchFileRequest.options:type_name -> safefile.v1.MutationOptions
+	20, // 28: safefile.v1.PatchFileRequest.edits:type_name -> safefile.v1.FileEdit
+	65, // 29: safefile.v1.PatchFileResponse.result:type_name -> safefile.v1.MutationResult
+	63, // 30: safefile.v1.DeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
+	65, // 31: safefile.v1.DeleteFileResponse.result:type_name -> safefile.v1.MutationResult
+	63, // 32: safefile.v1.MoveFileRequest.options:type_name -> safefile.v1.MutationOptions
+	67, // 33: safefile.v1.MoveFileRequest.target_precondition:type_name -> safefile.v1.Precondition
+	65, // 34: safefile.v1.MoveFileResponse.result:type_name -> safefile.v1.MutationResult
+	68, // 35: safefile.v1.MoveFileResponse.source_revision:type_name -> safefile.v1.Revision
+	63, // 36: safefile.v1.CopyFileRequest.options:type_name -> safefile.v1.MutationOptions
+	67, // 37: safefile.v1.CopyFileRequest.target_precondition:type_name -> safefile.v1.Precondition
+	65, // 38: safefile.v1.CopyFileResponse.result:type_name -> safefile.v1.MutationResult
+	63, // 39: safefile.v1.MakeDirectoryRequest.options:type_name -> safefile.v1.MutationOptions
+	65, // 40: safefile.v1.MakeDirectoryResponse.result:type_name -> safefile.v1.MutationResult
+	63, // 41: safefile.v1.MakeLinkRequest.options:type_name -> safefile.v1.MutationOptions
+	64, // 42: safefile.v1.MakeLinkRequest.update_time:type_name -> google.protobuf.Timestamp
+	65, // 43: safefile.v1.MakeLinkResponse.result:type_name -> safefile.v1.MutationResult
+	63, // 44: safefile.v1.AdoptFileRequest.options:type_name -> safefile.v1.MutationOptions
+	65, // 45: safefile.v1.AdoptFileResponse.result:type_name -> safefile.v1.MutationResult
+	63, // 46: safefile.v1.SetAttributesRequest.options:type_name -> safefile.v1.MutationOptions
+	64, // 47: safefile.v1.SetAttributesRequest.update_time:type_name -> google.protobuf.Timestamp
+	56, // 48: safefile.v1.SetAttributesRequest.set_xattrs:type_name -> safefile.v1.SetAttributesRequest.SetXattrsEntry
+	65, // 49: safefile.v1.SetAttributesResponse.result:type_name -> safefile.v1.MutationResult
+	64, // 50: safefile.v1.TransactionWrite.update_time:type_name -> google.protobuf.Timestamp
+	20, // 51: safefile.v1.TransactionPatch.edits:type_name -> safefile.v1.FileEdit
+	67, // 52: safefile.v1.TransactionMove.target_precondition:type_name -> safefile.v1.Precondition
+	67, // 53: safefile.v1.TransactionCopy.target_precondition:type_name -> safefile.v1.Precondition
+	64, // 54: safefile.v1.TransactionAttributes.update_time:type_name -> google.protobuf.Timestamp
+	57, // 55: safefile.v1.TransactionAttributes.set_xattrs:type_name -> safefile.v1.TransactionAttributes.SetXattrsEntry
+	67, // 56: safefile.v1.TransactionOperation.precondition:type_name -> safefile.v1.Precondition
+	37, // 57: safefile.v1.TransactionOperation.write:type_name -> safefile.v1.TransactionWrite
+	38, // 58: safefile.v1.TransactionOperation.append:type_name -> safefile.v1.TransactionAppend
+	39, // 59: safefile.v1.TransactionOperation.patch:type_name -> safefile.v1.TransactionPatch
+	40, // 60: safefile.v1.TransactionOperation.delete:type_name -> safefile.v1.TransactionDelete
+	41, // 61: safefile.v1.TransactionOperation.move:type_name -> safefile.v1.TransactionMove
+	42, // 62: safefile.v1.TransactionOperation.copy:type_name -> safefile.v1.TransactionCopy
+	43, // 63: safefile.v1.TransactionOperation.rollback:type_name -> safefile.v1.TransactionRollback
+	44, // 64: safefile.v1.TransactionOperation.attributes:type_name -> safefile.v1.TransactionAttributes
+	63, // 65: safefile.v1.ExecuteTransactionRequest.options:type_name -> safefile.v1.MutationOptions
+	45, // 66: safefile.v1.ExecuteTransactionRequest.operations:type_name -> safefile.v1.TransactionOperation
+	58, // 67: safefile.v1.TransactionItem.file:type_name -> safefile.v1.FileInfo
+	68, // 68: safefile.v1.TransactionItem.revision:type_name -> safefile.v1.Revision
+	65, // 69: safefile.v1.ExecuteTransactionResponse.result:type_name -> safefile.v1.MutationResult
+	47, // 70: safefile.v1.ExecuteTransactionResponse.items:type_name -> safefile.v1.TransactionItem
+	68, // 71: safefile.v1.FileChange.revision:type_name -> safefile.v1.Revision
+	64, // 72: safefile.v1.FileChange.event_time:type_name -> google.protobuf.Timestamp
+	50, // 73: safefile.v1.WatchFilesResponse.change:type_name -> safefile.v1.FileChange
+	51, // 74: safefile.v1.WatchFilesResponse.gap:type_name -> safefile.v1.WatchGap
+	52, // 75: safefile.v1.WatchFilesResponse.heartbeat:type_name -> safefile.v1.WatchHeartbeat
+	69, // 76: safefile.v1.PathQuery.point:type_name -> safefile.v1.Point
+	0,  // 77: safefile.v1.FileOpsService.StatFile:input_type -> safefile.v1.StatFileRequest
+	2,  // 78: safefile.v1.FileOpsService.ListFiles:input_type -> safefile.v1.ListFilesRequest
+	5,  // 79: safefile.v1.FileOpsService.ReadFile:input_type -> safefile.v1.ReadFileRequest
+	7,  // 80: safefile.v1.FileOpsService.ReadFiles:input_type -> safefile.v1.ReadFilesRequest
+	11, // 81: safefile.v1.FileOpsService.WriteFile:input_type -> safefile.v1.WriteFileRequest
+	13, // 82: safefile.v1.FileOpsService.WriteFiles:input_type -> safefile.v1.WriteFilesRequest
+	16, // 83: safefile.v1.FileOpsService.UploadFile:input_type -> safefile.v1.UploadFileRequest
+	18, // 84: safefile.v1.FileOpsService.AppendFile:input_type -> safefile.v1.AppendFileRequest
+	21, // 85: safefile.v1.FileOpsService.PatchFile:input_type -> safefile.v1.PatchFileRequest
+	23, // 86: safefile.v1.FileOpsService.DeleteFile:input_type -> safefile.v1.DeleteFileRequest
+	25, // 87: safefile.v1.FileOpsService.MoveFile:input_type -> safefile.v1.MoveFileRequest
+	27, // 88: safefile.v1.FileOpsService.CopyFile:input_type -> safefile.v1.CopyFileRequest
+	29, // 89: safefile.v1.FileOpsService.MakeDirectory:input_type -> safefile.v1.MakeDirectoryRequest
+	31, // 90: safefile.v1.FileOpsService.MakeLink:input_type -> safefile.v1.MakeLinkRequest
+	33, // 91: safefile.v1.FileOpsService.AdoptFile:input_type -> safefile.v1.AdoptFileRequest
+	35, // 92: safefile.v1.FileOpsService.SetAttributes:input_type -> safefile.v1.SetAttributesRequest
+	46, // 93: safefile.v1.FileOpsService.ExecuteTransaction:input_type -> safefile.v1.ExecuteTransactionRequest
+	49, // 94: safefile.v1.FileOpsService.WatchFiles:input_type -> safefile.v1.WatchFilesRequest
+	1,  // 95: safefile.v1.FileOpsService.StatFile:output_type -> safefile.v1.StatFileResponse
+	4,  // 96: safefile.v1.FileOpsService.ListFiles:output_type -> safefile.v1.ListFilesResponse
+	6,  // 97: safefile.v1.FileOpsService.ReadFile:output_type -> safefile.v1.ReadFileResponse
+	10, // 98: safefile.v1.FileOpsService.ReadFiles:output_type -> safefile.v1.ReadFilesResponse
+	12, // 99: safefile.v1.FileOpsService.WriteFile:output_type -> safefile.v1.WriteFileResponse
+	14, // 100: safefile.v1.FileOpsService.WriteFiles:output_type -> safefile.v1.WriteFilesResponse
+	17, // 101: safefile.v1.FileOpsService.UploadFile:output_type -> safefile.v1.UploadFileResponse
+	19, // 102: safefile.v1.FileOpsService.AppendFile:output_type -> safefile.v1.AppendFileResponse
+	22, // 103: safefile.v1.FileOpsService.PatchFile:output_type -> safefile.v1.PatchFileResponse
+	24, // 104: safefile.v1.FileOpsService.DeleteFile:output_type -> safefile.v1.DeleteFileResponse
+	26, // 105: safefile.v1.FileOpsService.MoveFile:output_type -> safefile.v1.MoveFileResponse
+	28, // 106: safefile.v1.FileOpsService.CopyFile:output_type -> safefile.v1.CopyFileResponse
+	30, // 107: safefile.v1.FileOpsService.MakeDirectory:output_type -> safefile.v1.MakeDirectoryResponse
+	32, // 108: safefile.v1.FileOpsService.MakeLink:output_type -> safefile.v1.MakeLinkResponse
+	34, // 109: safefile.v1.FileOpsService.AdoptFile:output_type -> safefile.v1.AdoptFileResponse
+	36, // 110: safefile.v1.FileOpsService.SetAttributes:output_type -> safefile.v1.SetAttributesResponse
+	48, // 111: safefile.v1.FileOpsService.ExecuteTransaction:output_type -> safefile.v1.ExecuteTransactionResponse
+	53, // 112: safefile.v1.FileOpsService.WatchFiles:output_type -> safefile.v1.WatchFilesResponse
+	95, // [95:113] is the sub-list for method output_type
+	77, // [77:95] is the sub-list for method input_type
+	77, // [77:77] is the sub-list for extension type_name
+	77, // [77:77] is the sub-list for extension extendee
+	0,  // [0:77] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_file_ops_service_proto_init() }
@@ -4334,21 +4677,22 @@ func file_safefile_v1_file_ops_service_proto_init() {
 		(*ReadFileResponse_Trailer)(nil),
 	}
 	file_safefile_v1_file_ops_service_proto_msgTypes[7].OneofWrappers = []any{}
-	file_safefile_v1_file_ops_service_proto_msgTypes[10].OneofWrappers = []any{
+	file_safefile_v1_file_ops_service_proto_msgTypes[11].OneofWrappers = []any{}
+	file_safefile_v1_file_ops_service_proto_msgTypes[14].OneofWrappers = []any{
 		(*WriteFilesResponse_Result)(nil),
 		(*WriteFilesResponse_Error)(nil),
 	}
-	file_safefile_v1_file_ops_service_proto_msgTypes[11].OneofWrappers = []any{}
-	file_safefile_v1_file_ops_service_proto_msgTypes[12].OneofWrappers = []any{
+	file_safefile_v1_file_ops_service_proto_msgTypes[15].OneofWrappers = []any{}
+	file_safefile_v1_file_ops_service_proto_msgTypes[16].OneofWrappers = []any{
 		(*UploadFileRequest_Header)(nil),
 		(*UploadFileRequest_Chunk)(nil),
 	}
-	file_safefile_v1_file_ops_service_proto_msgTypes[14].OneofWrappers = []any{}
-	file_safefile_v1_file_ops_service_proto_msgTypes[25].OneofWrappers = []any{}
-	file_safefile_v1_file_ops_service_proto_msgTypes[31].OneofWrappers = []any{}
-	file_safefile_v1_file_ops_service_proto_msgTypes[33].OneofWrappers = []any{}
-	file_safefile_v1_file_ops_service_proto_msgTypes[40].OneofWrappers = []any{}
-	file_safefile_v1_file_ops_service_proto_msgTypes[41].OneofWrappers = []any{
+	file_safefile_v1_file_ops_service_proto_msgTypes[18].OneofWrappers = []any{}
+	file_safefile_v1_file_ops_service_proto_msgTypes[29].OneofWrappers = []any{}
+	file_safefile_v1_file_ops_service_proto_msgTypes[35].OneofWrappers = []any{}
+	file_safefile_v1_file_ops_service_proto_msgTypes[37].OneofWrappers = []any{}
+	file_safefile_v1_file_ops_service_proto_msgTypes[44].OneofWrappers = []any{}
+	file_safefile_v1_file_ops_service_proto_msgTypes[45].OneofWrappers = []any{
 		(*TransactionOperation_Write)(nil),
 		(*TransactionOperation_Append)(nil),
 		(*TransactionOperation_Patch)(nil),
@@ -4358,7 +4702,8 @@ func file_safefile_v1_file_ops_service_proto_init() {
 		(*TransactionOperation_Rollback)(nil),
 		(*TransactionOperation_Attributes)(nil),
 	}
-	file_safefile_v1_file_ops_service_proto_msgTypes[49].OneofWrappers = []any{
+	file_safefile_v1_file_ops_service_proto_msgTypes[50].OneofWrappers = []any{}
+	file_safefile_v1_file_ops_service_proto_msgTypes[53].OneofWrappers = []any{
 		(*WatchFilesResponse_Change)(nil),
 		(*WatchFilesResponse_Gap)(nil),
 		(*WatchFilesResponse_Heartbeat)(nil),
@@ -4369,7 +4714,7 @@ func file_safefile_v1_file_ops_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_file_ops_service_proto_rawDesc), len(file_safefile_v1_file_ops_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   54,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -24,6 +24,7 @@ const (
 	FileOpsService_StatFile_FullMethodName           = "/safefile.v1.FileOpsService/StatFile"
 	FileOpsService_ListFiles_FullMethodName          = "/safefile.v1.FileOpsService/ListFiles"
 	FileOpsService_ReadFile_FullMethodName           = "/safefile.v1.FileOpsService/ReadFile"
+	FileOpsService_ReadFiles_FullMethodName          = "/safefile.v1.FileOpsService/ReadFiles"
 	FileOpsService_WriteFile_FullMethodName          = "/safefile.v1.FileOpsService/WriteFile"
 	FileOpsService_WriteFiles_FullMethodName         = "/safefile.v1.FileOpsService/WriteFiles"
 	FileOpsService_UploadFile_FullMethodName         = "/safefile.v1.FileOpsService/UploadFile"
@@ -59,6 +60,10 @@ type FileOpsServiceClient interface {
 	// Reads the content of the live file or of a revision. All bytes come from one revision, even when the file is
 	// replaced meanwhile.
 	ReadFile(ctx context.Context, in *ReadFileRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadFileResponse], error)
+	// Reads named paths, or a tree, as one state. That state has every change that was acknowledged before the call, and
+	// all of a transaction or deploy or none of it. Changes by other programs have no such isolation. The call waits for
+	// no client's lock. More than 10,000 entries or 64 MiB of contents is LIMIT_EXCEEDED (INVALID_ARGUMENT).
+	ReadFiles(ctx context.Context, in *ReadFilesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadFilesResponse], error)
 	// Creates or replaces a file with at most 1 MiB of data. Missing parent directories are created.
 	WriteFile(ctx context.Context, in *WriteFileRequest, opts ...grpc.CallOption) (*WriteFileResponse, error)
 	// Writes many small files over one stream. The writes are independent: each is answered when it commits, in any
@@ -152,6 +157,25 @@ func (c *fileOpsServiceClient) ReadFile(ctx context.Context, in *ReadFileRequest
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type FileOpsService_ReadFileClient = grpc.ServerStreamingClient[ReadFileResponse]
 
+func (c *fileOpsServiceClient) ReadFiles(ctx context.Context, in *ReadFilesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadFilesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &FileOpsService_ServiceDesc.Streams[1], FileOpsService_ReadFiles_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ReadFilesRequest, ReadFilesResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type FileOpsService_ReadFilesClient = grpc.ServerStreamingClient[ReadFilesResponse]
+
 func (c *fileOpsServiceClient) WriteFile(ctx context.Context, in *WriteFileRequest, opts ...grpc.CallOption) (*WriteFileResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(WriteFileResponse)
@@ -164,7 +188,7 @@ func (c *fileOpsServiceClient) WriteFile(ctx context.Context, in *WriteFileReque
 
 func (c *fileOpsServiceClient) WriteFiles(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteFilesRequest, WriteFilesResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &FileOpsService_ServiceDesc.Streams[1], FileOpsService_WriteFiles_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &FileOpsService_ServiceDesc.Streams[2], FileOpsService_WriteFiles_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +201,7 @@ type FileOpsService_WriteFilesClient = grpc.BidiStreamingClient[WriteFilesReques
 
 func (c *fileOpsServiceClient) UploadFile(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[UploadFileRequest, UploadFileResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &FileOpsService_ServiceDesc.Streams[2], FileOpsService_UploadFile_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &FileOpsService_ServiceDesc.Streams[3], FileOpsService_UploadFile_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -290,7 +314,7 @@ func (c *fileOpsServiceClient) ExecuteTransaction(ctx context.Context, in *Execu
 
 func (c *fileOpsServiceClient) WatchFiles(ctx context.Context, in *WatchFilesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchFilesResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &FileOpsService_ServiceDesc.Streams[3], FileOpsService_WatchFiles_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &FileOpsService_ServiceDesc.Streams[4], FileOpsService_WatchFiles_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -326,6 +350,10 @@ type FileOpsServiceServer interface {
 	// Reads the content of the live file or of a revision. All bytes come from one revision, even when the file is
 	// replaced meanwhile.
 	ReadFile(*ReadFileRequest, grpc.ServerStreamingServer[ReadFileResponse]) error
+	// Reads named paths, or a tree, as one state. That state has every change that was acknowledged before the call, and
+	// all of a transaction or deploy or none of it. Changes by other programs have no such isolation. The call waits for
+	// no client's lock. More than 10,000 entries or 64 MiB of contents is LIMIT_EXCEEDED (INVALID_ARGUMENT).
+	ReadFiles(*ReadFilesRequest, grpc.ServerStreamingServer[ReadFilesResponse]) error
 	// Creates or replaces a file with at most 1 MiB of data. Missing parent directories are created.
 	WriteFile(context.Context, *WriteFileRequest) (*WriteFileResponse, error)
 	// Writes many small files over one stream. The writes are independent: each is answered when it commits, in any
@@ -388,6 +416,9 @@ func (UnimplementedFileOpsServiceServer) ListFiles(context.Context, *ListFilesRe
 }
 func (UnimplementedFileOpsServiceServer) ReadFile(*ReadFileRequest, grpc.ServerStreamingServer[ReadFileResponse]) error {
 	return status.Error(codes.Unimplemented, "method ReadFile not implemented")
+}
+func (UnimplementedFileOpsServiceServer) ReadFiles(*ReadFilesRequest, grpc.ServerStreamingServer[ReadFilesResponse]) error {
+	return status.Error(codes.Unimplemented, "method ReadFiles not implemented")
 }
 func (UnimplementedFileOpsServiceServer) WriteFile(context.Context, *WriteFileRequest) (*WriteFileResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method WriteFile not implemented")
@@ -498,6 +529,17 @@ func _FileOpsService_ReadFile_Handler(srv interface{}, stream grpc.ServerStream)
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type FileOpsService_ReadFileServer = grpc.ServerStreamingServer[ReadFileResponse]
+
+func _FileOpsService_ReadFiles_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(ReadFilesRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(FileOpsServiceServer).ReadFiles(m, &grpc.GenericServerStream[ReadFilesRequest, ReadFilesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type FileOpsService_ReadFilesServer = grpc.ServerStreamingServer[ReadFilesResponse]
 
 func _FileOpsService_WriteFile_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(WriteFileRequest)
@@ -786,6 +828,11 @@ var FileOpsService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "ReadFile",
 			Handler:       _FileOpsService_ReadFile_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "ReadFiles",
+			Handler:       _FileOpsService_ReadFiles_Handler,
 			ServerStreams: true,
 		},
 		{

@@ -701,7 +701,11 @@ type AcquireLockRequest struct {
 	Session string `protobuf:"bytes,9,opt,name=session,proto3" json:"session,omitempty"`
 	// The owner's name when `owner_name` is empty, such as PROGRAM@HOST:PID; at most 128 characters. It may differ when a
 	// request id is repeated, so a program that has restarted gets its lock back. A replica before 0.5 ignores it.
-	ProcessName   string `protobuf:"bytes,10,opt,name=process_name,json=processName,proto3" json:"process_name,omitempty"`
+	ProcessName string `protobuf:"bytes,10,opt,name=process_name,json=processName,proto3" json:"process_name,omitempty"`
+	// If this is shorter than `ttl`, the lock lasts only so long until its first renewal. So a caller that is cancelled
+	// while the answer is on its way leaves no lock for long. It never shortens a lock that a repeated request id finds.
+	// Unset or zero means `ttl`. Negative is INVALID_ARGUMENT. A replica before 0.6 ignores it.
+	FirstTtl      *durationpb.Duration `protobuf:"bytes,11,opt,name=first_ttl,json=firstTtl,proto3" json:"first_ttl,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -806,6 +810,13 @@ func (x *AcquireLockRequest) GetProcessName() string {
 	return ""
 }
 
+func (x *AcquireLockRequest) GetFirstTtl() *durationpb.Duration {
+	if x != nil {
+		return x.FirstTtl
+	}
+	return nil
+}
+
 // The new lock.
 type AcquireLockResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -816,7 +827,9 @@ type AcquireLockResponse struct {
 	// The request id: the caller's, or the one that the server made.
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The W3C trace id, 32 lower-case hex digits.
-	TraceId       string `protobuf:"bytes,4,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	TraceId string `protobuf:"bytes,4,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	// Set when the request had `first_ttl`: its `ttl` after the server's default and limit. Renew the lock with it at once.
+	Ttl           *durationpb.Duration `protobuf:"bytes,5,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -877,6 +890,13 @@ func (x *AcquireLockResponse) GetTraceId() string {
 		return x.TraceId
 	}
 	return ""
+}
+
+func (x *AcquireLockResponse) GetTtl() *durationpb.Duration {
+	if x != nil {
+		return x.Ttl
+	}
+	return nil
 }
 
 // The lock to renew.
@@ -1944,7 +1964,7 @@ const file_safefile_v1_lock_service_proto_rawDesc = "" +
 	"\bpriority\x18\x05 \x01(\x05R\bpriority\x12B\n" +
 	"\x0fwait_start_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\rwaitStartTime\x12\x1a\n" +
 	"\bposition\x18\a \x01(\x05R\bposition\x12(\n" +
-	"\x10targets_left_out\x18\b \x01(\x05R\x0etargetsLeftOut\"\xdb\x03\n" +
+	"\x10targets_left_out\x18\b \x01(\x05R\x0etargetsLeftOut\"\x93\x04\n" +
 	"\x12AcquireLockRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x121\n" +
 	"\atargets\x18\x02 \x03(\v2\x17.safefile.v1.LockTargetR\atargets\x12+\n" +
@@ -1958,16 +1978,18 @@ const file_safefile_v1_lock_service_proto_rawDesc = "" +
 	"\x06labels\x18\b \x03(\v2+.safefile.v1.AcquireLockRequest.LabelsEntryR\x06labels\x12\x18\n" +
 	"\asession\x18\t \x01(\tR\asession\x12!\n" +
 	"\fprocess_name\x18\n" +
-	" \x01(\tR\vprocessName\x1a9\n" +
+	" \x01(\tR\vprocessName\x126\n" +
+	"\tfirst_ttl\x18\v \x01(\v2\x19.google.protobuf.DurationR\bfirstTtl\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa9\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd6\x01\n" +
 	"\x13AcquireLockResponse\x12%\n" +
 	"\x04lock\x18\x01 \x01(\v2\x11.safefile.v1.LockR\x04lock\x121\n" +
 	"\x06waited\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06waited\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x19\n" +
-	"\btrace_id\x18\x04 \x01(\tR\atraceId\"X\n" +
+	"\btrace_id\x18\x04 \x01(\tR\atraceId\x12+\n" +
+	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"X\n" +
 	"\x10RenewLockRequest\x12\x17\n" +
 	"\alock_id\x18\x01 \x01(\tR\x06lockId\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\":\n" +
@@ -2132,47 +2154,49 @@ var file_safefile_v1_lock_service_proto_depIdxs = []int32{
 	29, // 13: safefile.v1.AcquireLockRequest.ttl:type_name -> google.protobuf.Duration
 	29, // 14: safefile.v1.AcquireLockRequest.lock_wait:type_name -> google.protobuf.Duration
 	27, // 15: safefile.v1.AcquireLockRequest.labels:type_name -> safefile.v1.AcquireLockRequest.LabelsEntry
-	6,  // 16: safefile.v1.AcquireLockResponse.lock:type_name -> safefile.v1.Lock
-	29, // 17: safefile.v1.AcquireLockResponse.waited:type_name -> google.protobuf.Duration
-	29, // 18: safefile.v1.RenewLockRequest.ttl:type_name -> google.protobuf.Duration
-	6,  // 19: safefile.v1.RenewLockResponse.lock:type_name -> safefile.v1.Lock
-	6,  // 20: safefile.v1.LockEntry.lock:type_name -> safefile.v1.Lock
-	7,  // 21: safefile.v1.LockEntry.waiters:type_name -> safefile.v1.LockWaiter
-	15, // 22: safefile.v1.ListLocksResponse.locks:type_name -> safefile.v1.LockEntry
-	4,  // 23: safefile.v1.WaitParty.owner:type_name -> safefile.v1.LockOwner
-	28, // 24: safefile.v1.WaitParty.start_time:type_name -> google.protobuf.Timestamp
-	3,  // 25: safefile.v1.WaitEdge.target:type_name -> safefile.v1.LockTarget
-	28, // 26: safefile.v1.WaitEdge.wait_start_time:type_name -> google.protobuf.Timestamp
-	18, // 27: safefile.v1.GetWaitGraphResponse.parties:type_name -> safefile.v1.WaitParty
-	19, // 28: safefile.v1.GetWaitGraphResponse.edges:type_name -> safefile.v1.WaitEdge
-	20, // 29: safefile.v1.GetWaitGraphResponse.cycles:type_name -> safefile.v1.WaitCycle
-	28, // 30: safefile.v1.GetWaitGraphResponse.snapshot_time:type_name -> google.protobuf.Timestamp
-	6,  // 31: safefile.v1.BreakLockResponse.lock:type_name -> safefile.v1.Lock
-	30, // 32: safefile.v1.BreakLockResponse.outcome:type_name -> safefile.v1.Outcome
-	2,  // 33: safefile.v1.WatchLocksResponse.kind:type_name -> safefile.v1.LockEventKind
-	28, // 34: safefile.v1.WatchLocksResponse.event_time:type_name -> google.protobuf.Timestamp
-	6,  // 35: safefile.v1.WatchLocksResponse.lock:type_name -> safefile.v1.Lock
-	7,  // 36: safefile.v1.WatchLocksResponse.waiter:type_name -> safefile.v1.LockWaiter
-	20, // 37: safefile.v1.WatchLocksResponse.cycle:type_name -> safefile.v1.WaitCycle
-	8,  // 38: safefile.v1.LockService.AcquireLock:input_type -> safefile.v1.AcquireLockRequest
-	10, // 39: safefile.v1.LockService.RenewLock:input_type -> safefile.v1.RenewLockRequest
-	12, // 40: safefile.v1.LockService.ReleaseLock:input_type -> safefile.v1.ReleaseLockRequest
-	14, // 41: safefile.v1.LockService.ListLocks:input_type -> safefile.v1.ListLocksRequest
-	17, // 42: safefile.v1.LockService.GetWaitGraph:input_type -> safefile.v1.GetWaitGraphRequest
-	22, // 43: safefile.v1.LockService.BreakLock:input_type -> safefile.v1.BreakLockRequest
-	24, // 44: safefile.v1.LockService.WatchLocks:input_type -> safefile.v1.WatchLocksRequest
-	9,  // 45: safefile.v1.LockService.AcquireLock:output_type -> safefile.v1.AcquireLockResponse
-	11, // 46: safefile.v1.LockService.RenewLock:output_type -> safefile.v1.RenewLockResponse
-	13, // 47: safefile.v1.LockService.ReleaseLock:output_type -> safefile.v1.ReleaseLockResponse
-	16, // 48: safefile.v1.LockService.ListLocks:output_type -> safefile.v1.ListLocksResponse
-	21, // 49: safefile.v1.LockService.GetWaitGraph:output_type -> safefile.v1.GetWaitGraphResponse
-	23, // 50: safefile.v1.LockService.BreakLock:output_type -> safefile.v1.BreakLockResponse
-	25, // 51: safefile.v1.LockService.WatchLocks:output_type -> safefile.v1.WatchLocksResponse
-	45, // [45:52] is the sub-list for method output_type
-	38, // [38:45] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	29, // 16: safefile.v1.AcquireLockRequest.first_ttl:type_name -> google.protobuf.Duration
+	6,  // 17: safefile.v1.AcquireLockResponse.lock:type_name -> safefile.v1.Lock
+	29, // 18: safefile.v1.AcquireLockResponse.waited:type_name -> google.protobuf.Duration
+	29, // 19: safefile.v1.AcquireLockResponse.ttl:type_name -> google.protobuf.Duration
+	29, // 20: safefile.v1.RenewLockRequest.ttl:type_name -> google.protobuf.Duration
+	6,  // 21: safefile.v1.RenewLockResponse.lock:type_name -> safefile.v1.Lock
+	6,  // 22: safefile.v1.LockEntry.lock:type_name -> safefile.v1.Lock
+	7,  // 23: safefile.v1.LockEntry.waiters:type_name -> safefile.v1.LockWaiter
+	15, // 24: safefile.v1.ListLocksResponse.locks:type_name -> safefile.v1.LockEntry
+	4,  // 25: safefile.v1.WaitParty.owner:type_name -> safefile.v1.LockOwner
+	28, // 26: safefile.v1.WaitParty.start_time:type_name -> google.protobuf.Timestamp
+	3,  // 27: safefile.v1.WaitEdge.target:type_name -> safefile.v1.LockTarget
+	28, // 28: safefile.v1.WaitEdge.wait_start_time:type_name -> google.protobuf.Timestamp
+	18, // 29: safefile.v1.GetWaitGraphResponse.parties:type_name -> safefile.v1.WaitParty
+	19, // 30: safefile.v1.GetWaitGraphResponse.edges:type_name -> safefile.v1.WaitEdge
+	20, // 31: safefile.v1.GetWaitGraphResponse.cycles:type_name -> safefile.v1.WaitCycle
+	28, // 32: safefile.v1.GetWaitGraphResponse.snapshot_time:type_name -> google.protobuf.Timestamp
+	6,  // 33: safefile.v1.BreakLockResponse.lock:type_name -> safefile.v1.Lock
+	30, // 34: safefile.v1.BreakLockResponse.outcome:type_name -> safefile.v1.Outcome
+	2,  // 35: safefile.v1.WatchLocksResponse.kind:type_name -> safefile.v1.LockEventKind
+	28, // 36: safefile.v1.WatchLocksResponse.event_time:type_name -> google.protobuf.Timestamp
+	6,  // 37: safefile.v1.WatchLocksResponse.lock:type_name -> safefile.v1.Lock
+	7,  // 38: safefile.v1.WatchLocksResponse.waiter:type_name -> safefile.v1.LockWaiter
+	20, // 39: safefile.v1.WatchLocksResponse.cycle:type_name -> safefile.v1.WaitCycle
+	8,  // 40: safefile.v1.LockService.AcquireLock:input_type -> safefile.v1.AcquireLockRequest
+	10, // 41: safefile.v1.LockService.RenewLock:input_type -> safefile.v1.RenewLockRequest
+	12, // 42: safefile.v1.LockService.ReleaseLock:input_type -> safefile.v1.ReleaseLockRequest
+	14, // 43: safefile.v1.LockService.ListLocks:input_type -> safefile.v1.ListLocksRequest
+	17, // 44: safefile.v1.LockService.GetWaitGraph:input_type -> safefile.v1.GetWaitGraphRequest
+	22, // 45: safefile.v1.LockService.BreakLock:input_type -> safefile.v1.BreakLockRequest
+	24, // 46: safefile.v1.LockService.WatchLocks:input_type -> safefile.v1.WatchLocksRequest
+	9,  // 47: safefile.v1.LockService.AcquireLock:output_type -> safefile.v1.AcquireLockResponse
+	11, // 48: safefile.v1.LockService.RenewLock:output_type -> safefile.v1.RenewLockResponse
+	13, // 49: safefile.v1.LockService.ReleaseLock:output_type -> safefile.v1.ReleaseLockResponse
+	16, // 50: safefile.v1.LockService.ListLocks:output_type -> safefile.v1.ListLocksResponse
+	21, // 51: safefile.v1.LockService.GetWaitGraph:output_type -> safefile.v1.GetWaitGraphResponse
+	23, // 52: safefile.v1.LockService.BreakLock:output_type -> safefile.v1.BreakLockResponse
+	25, // 53: safefile.v1.LockService.WatchLocks:output_type -> safefile.v1.WatchLocksResponse
+	47, // [47:54] is the sub-list for method output_type
+	40, // [40:47] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_lock_service_proto_init() }

@@ -95,6 +95,50 @@ class ReadFileResponse(_message.Message):
     trailer: _common_pb2.ContentTrailer
     def __init__(self, header: _Optional[_Union[_common_pb2.ContentHeader, _Mapping]] = ..., chunk: _Optional[_Union[_common_pb2.ContentChunk, _Mapping]] = ..., trailer: _Optional[_Union[_common_pb2.ContentTrailer, _Mapping]] = ...) -> None: ...
 
+class ReadFilesRequest(_message.Message):
+    __slots__ = ("volume", "paths", "tree", "without_contents", "changed_since")
+    VOLUME_FIELD_NUMBER: _ClassVar[int]
+    PATHS_FIELD_NUMBER: _ClassVar[int]
+    TREE_FIELD_NUMBER: _ClassVar[int]
+    WITHOUT_CONTENTS_FIELD_NUMBER: _ClassVar[int]
+    CHANGED_SINCE_FIELD_NUMBER: _ClassVar[int]
+    volume: str
+    paths: _containers.RepeatedScalarFieldContainer[str]
+    tree: str
+    without_contents: bool
+    changed_since: str
+    def __init__(self, volume: _Optional[str] = ..., paths: _Optional[_Iterable[str]] = ..., tree: _Optional[str] = ..., without_contents: _Optional[bool] = ..., changed_since: _Optional[str] = ...) -> None: ...
+
+class StateEntry(_message.Message):
+    __slots__ = ("path", "file", "data", "crc32c", "continued")
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    FILE_FIELD_NUMBER: _ClassVar[int]
+    DATA_FIELD_NUMBER: _ClassVar[int]
+    CRC32C_FIELD_NUMBER: _ClassVar[int]
+    CONTINUED_FIELD_NUMBER: _ClassVar[int]
+    path: str
+    file: _common_pb2.FileInfo
+    data: bytes
+    crc32c: int
+    continued: bool
+    def __init__(self, path: _Optional[str] = ..., file: _Optional[_Union[_common_pb2.FileInfo, _Mapping]] = ..., data: _Optional[bytes] = ..., crc32c: _Optional[int] = ..., continued: _Optional[bool] = ...) -> None: ...
+
+class StateTrailer(_message.Message):
+    __slots__ = ("resume_token", "delta")
+    RESUME_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    DELTA_FIELD_NUMBER: _ClassVar[int]
+    resume_token: str
+    delta: bool
+    def __init__(self, resume_token: _Optional[str] = ..., delta: _Optional[bool] = ...) -> None: ...
+
+class ReadFilesResponse(_message.Message):
+    __slots__ = ("entries", "trailer")
+    ENTRIES_FIELD_NUMBER: _ClassVar[int]
+    TRAILER_FIELD_NUMBER: _ClassVar[int]
+    entries: _containers.RepeatedCompositeFieldContainer[StateEntry]
+    trailer: StateTrailer
+    def __init__(self, entries: _Optional[_Iterable[_Union[StateEntry, _Mapping]]] = ..., trailer: _Optional[_Union[StateTrailer, _Mapping]] = ...) -> None: ...
+
 class WriteFileRequest(_message.Message):
     __slots__ = ("volume", "path", "options", "data", "mode", "sha256", "update_time")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
@@ -144,7 +188,7 @@ class WriteFilesResponse(_message.Message):
     def __init__(self, request_id: _Optional[str] = ..., result: _Optional[_Union[_common_pb2.MutationResult, _Mapping]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., answers: _Optional[_Iterable[_Union[WriteFilesResponse, _Mapping]]] = ...) -> None: ...
 
 class UploadHeader(_message.Message):
-    __slots__ = ("volume", "path", "options", "mode", "size_bytes", "sha256", "upload_id", "update_time", "explicit_end")
+    __slots__ = ("volume", "path", "options", "mode", "size_bytes", "sha256", "upload_id", "update_time", "explicit_end", "replay_bytes")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     OPTIONS_FIELD_NUMBER: _ClassVar[int]
@@ -154,6 +198,7 @@ class UploadHeader(_message.Message):
     UPLOAD_ID_FIELD_NUMBER: _ClassVar[int]
     UPDATE_TIME_FIELD_NUMBER: _ClassVar[int]
     EXPLICIT_END_FIELD_NUMBER: _ClassVar[int]
+    REPLAY_BYTES_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     options: _common_pb2.MutationOptions
@@ -163,7 +208,8 @@ class UploadHeader(_message.Message):
     upload_id: str
     update_time: _timestamp_pb2.Timestamp
     explicit_end: bool
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., options: _Optional[_Union[_common_pb2.MutationOptions, _Mapping]] = ..., mode: _Optional[int] = ..., size_bytes: _Optional[int] = ..., sha256: _Optional[bytes] = ..., upload_id: _Optional[str] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., explicit_end: _Optional[bool] = ...) -> None: ...
+    replay_bytes: int
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., options: _Optional[_Union[_common_pb2.MutationOptions, _Mapping]] = ..., mode: _Optional[int] = ..., size_bytes: _Optional[int] = ..., sha256: _Optional[bytes] = ..., upload_id: _Optional[str] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., explicit_end: _Optional[bool] = ..., replay_bytes: _Optional[int] = ...) -> None: ...
 
 class UploadFileRequest(_message.Message):
     __slots__ = ("header", "chunk")
@@ -538,12 +584,16 @@ class WatchFilesRequest(_message.Message):
     def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., recursive: _Optional[bool] = ..., resume_token: _Optional[str] = ..., follow_releases: _Optional[bool] = ...) -> None: ...
 
 class FileChange(_message.Message):
-    __slots__ = ("revision", "event_time")
+    __slots__ = ("revision", "event_time", "ends_operation", "deleted")
     REVISION_FIELD_NUMBER: _ClassVar[int]
     EVENT_TIME_FIELD_NUMBER: _ClassVar[int]
+    ENDS_OPERATION_FIELD_NUMBER: _ClassVar[int]
+    DELETED_FIELD_NUMBER: _ClassVar[int]
     revision: _common_pb2.Revision
     event_time: _timestamp_pb2.Timestamp
-    def __init__(self, revision: _Optional[_Union[_common_pb2.Revision, _Mapping]] = ..., event_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    ends_operation: bool
+    deleted: bool
+    def __init__(self, revision: _Optional[_Union[_common_pb2.Revision, _Mapping]] = ..., event_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., ends_operation: _Optional[bool] = ..., deleted: _Optional[bool] = ...) -> None: ...
 
 class WatchGap(_message.Message):
     __slots__ = ()

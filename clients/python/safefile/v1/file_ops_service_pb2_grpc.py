@@ -56,6 +56,11 @@ class FileOpsServiceStub:
                 request_serializer=safefile_dot_v1_dot_file__ops__service__pb2.ReadFileRequest.SerializeToString,
                 response_deserializer=safefile_dot_v1_dot_file__ops__service__pb2.ReadFileResponse.FromString,
                 _registered_method=True)
+        self.ReadFiles = channel.unary_stream(
+                '/safefile.v1.FileOpsService/ReadFiles',
+                request_serializer=safefile_dot_v1_dot_file__ops__service__pb2.ReadFilesRequest.SerializeToString,
+                response_deserializer=safefile_dot_v1_dot_file__ops__service__pb2.ReadFilesResponse.FromString,
+                _registered_method=True)
         self.WriteFile = channel.unary_unary(
                 '/safefile.v1.FileOpsService/WriteFile',
                 request_serializer=safefile_dot_v1_dot_file__ops__service__pb2.WriteFileRequest.SerializeToString,
@@ -155,6 +160,15 @@ class FileOpsServiceServicer:
     def ReadFile(self, request, context):
         """Reads the content of the live file or of a revision. All bytes come from one revision, even when the file is
         replaced meanwhile.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ReadFiles(self, request, context):
+        """Reads named paths, or a tree, as one state. That state has every change that was acknowledged before the call, and
+        all of a transaction or deploy or none of it. Changes by other programs have no such isolation. The call waits for
+        no client's lock. More than 10,000 entries or 64 MiB of contents is LIMIT_EXCEEDED (INVALID_ARGUMENT).
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -291,6 +305,11 @@ def add_FileOpsServiceServicer_to_server(servicer, server):
                     servicer.ReadFile,
                     request_deserializer=safefile_dot_v1_dot_file__ops__service__pb2.ReadFileRequest.FromString,
                     response_serializer=safefile_dot_v1_dot_file__ops__service__pb2.ReadFileResponse.SerializeToString,
+            ),
+            'ReadFiles': grpc.unary_stream_rpc_method_handler(
+                    servicer.ReadFiles,
+                    request_deserializer=safefile_dot_v1_dot_file__ops__service__pb2.ReadFilesRequest.FromString,
+                    response_serializer=safefile_dot_v1_dot_file__ops__service__pb2.ReadFilesResponse.SerializeToString,
             ),
             'WriteFile': grpc.unary_unary_rpc_method_handler(
                     servicer.WriteFile,
@@ -451,6 +470,33 @@ class FileOpsService:
             '/safefile.v1.FileOpsService/ReadFile',
             safefile_dot_v1_dot_file__ops__service__pb2.ReadFileRequest.SerializeToString,
             safefile_dot_v1_dot_file__ops__service__pb2.ReadFileResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ReadFiles(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_stream(
+            request,
+            target,
+            '/safefile.v1.FileOpsService/ReadFiles',
+            safefile_dot_v1_dot_file__ops__service__pb2.ReadFilesRequest.SerializeToString,
+            safefile_dot_v1_dot_file__ops__service__pb2.ReadFilesResponse.FromString,
             options,
             channel_credentials,
             insecure,

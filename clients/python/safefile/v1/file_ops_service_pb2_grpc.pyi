@@ -48,6 +48,11 @@ class FileOpsServiceStub:
     """Reads the content of the live file or of a revision. All bytes come from one revision, even when the file is
     replaced meanwhile.
     """
+    ReadFiles: _grpc.UnaryStreamMultiCallable[_file_ops_service_pb2.ReadFilesRequest, _file_ops_service_pb2.ReadFilesResponse]
+    """Reads named paths, or a tree, as one state. That state has every change that was acknowledged before the call, and
+    all of a transaction or deploy or none of it. Changes by other programs have no such isolation. The call waits for
+    no client's lock. More than 10,000 entries or 64 MiB of contents is LIMIT_EXCEEDED (INVALID_ARGUMENT).
+    """
     WriteFile: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.WriteFileRequest, _file_ops_service_pb2.WriteFileResponse]
     """Creates or replaces a file with at most 1 MiB of data. Missing parent directories are created."""
     WriteFiles: _grpc.StreamStreamMultiCallable[_file_ops_service_pb2.WriteFilesRequest, _file_ops_service_pb2.WriteFilesResponse]
@@ -119,6 +124,11 @@ class FileOpsServiceAsyncStub(FileOpsServiceStub):
     ReadFile: _aio.UnaryStreamMultiCallable[_file_ops_service_pb2.ReadFileRequest, _file_ops_service_pb2.ReadFileResponse]  # type: ignore[assignment]
     """Reads the content of the live file or of a revision. All bytes come from one revision, even when the file is
     replaced meanwhile.
+    """
+    ReadFiles: _aio.UnaryStreamMultiCallable[_file_ops_service_pb2.ReadFilesRequest, _file_ops_service_pb2.ReadFilesResponse]  # type: ignore[assignment]
+    """Reads named paths, or a tree, as one state. That state has every change that was acknowledged before the call, and
+    all of a transaction or deploy or none of it. Changes by other programs have no such isolation. The call waits for
+    no client's lock. More than 10,000 entries or 64 MiB of contents is LIMIT_EXCEEDED (INVALID_ARGUMENT).
     """
     WriteFile: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.WriteFileRequest, _file_ops_service_pb2.WriteFileResponse]  # type: ignore[assignment]
     """Creates or replaces a file with at most 1 MiB of data. Missing parent directories are created."""
@@ -206,6 +216,17 @@ class FileOpsServiceServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_abc.Iterator[_file_ops_service_pb2.ReadFileResponse], _abc.AsyncIterator[_file_ops_service_pb2.ReadFileResponse]]:
         """Reads the content of the live file or of a revision. All bytes come from one revision, even when the file is
         replaced meanwhile.
+        """
+
+    @_abc_1.abstractmethod
+    def ReadFiles(
+        self,
+        request: _file_ops_service_pb2.ReadFilesRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_abc.Iterator[_file_ops_service_pb2.ReadFilesResponse], _abc.AsyncIterator[_file_ops_service_pb2.ReadFilesResponse]]:
+        """Reads named paths, or a tree, as one state. That state has every change that was acknowledged before the call, and
+        all of a transaction or deploy or none of it. Changes by other programs have no such isolation. The call waits for
+        no client's lock. More than 10,000 entries or 64 MiB of contents is LIMIT_EXCEEDED (INVALID_ARGUMENT).
         """
 
     @_abc_1.abstractmethod

@@ -143,7 +143,7 @@ class LockWaiter(_message.Message):
     def __init__(self, waiter_id: _Optional[str] = ..., volume: _Optional[str] = ..., targets: _Optional[_Iterable[_Union[LockTarget, _Mapping]]] = ..., owner: _Optional[_Union[LockOwner, _Mapping]] = ..., priority: _Optional[int] = ..., wait_start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., position: _Optional[int] = ..., targets_left_out: _Optional[int] = ...) -> None: ...
 
 class AcquireLockRequest(_message.Message):
-    __slots__ = ("volume", "targets", "ttl", "lock_wait", "priority", "request_id", "owner_name", "labels", "session", "process_name")
+    __slots__ = ("volume", "targets", "ttl", "lock_wait", "priority", "request_id", "owner_name", "labels", "session", "process_name", "first_ttl")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -161,6 +161,7 @@ class AcquireLockRequest(_message.Message):
     LABELS_FIELD_NUMBER: _ClassVar[int]
     SESSION_FIELD_NUMBER: _ClassVar[int]
     PROCESS_NAME_FIELD_NUMBER: _ClassVar[int]
+    FIRST_TTL_FIELD_NUMBER: _ClassVar[int]
     volume: str
     targets: _containers.RepeatedCompositeFieldContainer[LockTarget]
     ttl: _duration_pb2.Duration
@@ -171,19 +172,22 @@ class AcquireLockRequest(_message.Message):
     labels: _containers.ScalarMap[str, str]
     session: str
     process_name: str
-    def __init__(self, volume: _Optional[str] = ..., targets: _Optional[_Iterable[_Union[LockTarget, _Mapping]]] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lock_wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., priority: _Optional[int] = ..., request_id: _Optional[str] = ..., owner_name: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., session: _Optional[str] = ..., process_name: _Optional[str] = ...) -> None: ...
+    first_ttl: _duration_pb2.Duration
+    def __init__(self, volume: _Optional[str] = ..., targets: _Optional[_Iterable[_Union[LockTarget, _Mapping]]] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lock_wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., priority: _Optional[int] = ..., request_id: _Optional[str] = ..., owner_name: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., session: _Optional[str] = ..., process_name: _Optional[str] = ..., first_ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class AcquireLockResponse(_message.Message):
-    __slots__ = ("lock", "waited", "request_id", "trace_id")
+    __slots__ = ("lock", "waited", "request_id", "trace_id", "ttl")
     LOCK_FIELD_NUMBER: _ClassVar[int]
     WAITED_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     TRACE_ID_FIELD_NUMBER: _ClassVar[int]
+    TTL_FIELD_NUMBER: _ClassVar[int]
     lock: Lock
     waited: _duration_pb2.Duration
     request_id: str
     trace_id: str
-    def __init__(self, lock: _Optional[_Union[Lock, _Mapping]] = ..., waited: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ...) -> None: ...
+    ttl: _duration_pb2.Duration
+    def __init__(self, lock: _Optional[_Union[Lock, _Mapping]] = ..., waited: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class RenewLockRequest(_message.Message):
     __slots__ = ("lock_id", "ttl")

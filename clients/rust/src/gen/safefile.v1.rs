@@ -938,6 +938,9 @@ pub enum ErrorReason {
     /// UNAVAILABLE with RetryInfo: the mirror does not answer, or compaction is held up. The others are FAILED_PRECONDITION:
     /// the replica has `none`, the mirror has `refused` this volume, or a pack is `damaged` on the volume.
     MirrorUnavailable = 85,
+    /// A watch may have missed changes. No RPC fails so: the client libraries raise it for a WatchGap where they yield only
+    /// changes. DATA_LOSS. Read the files with ReadFiles, and watch from its token.
+    WatchGap = 86,
     /// The server has too much to do at once (RESOURCE_EXHAUSTED with RetryInfo): send fewer calls at a time. Or this one
     /// request is too large (INVALID_ARGUMENT): send it in parts.
     LimitExceeded = 100,
@@ -992,6 +995,7 @@ impl ErrorReason {
             Self::VolumeReadOnly => "ERROR_REASON_VOLUME_READ_ONLY",
             Self::NotPublished => "ERROR_REASON_NOT_PUBLISHED",
             Self::MirrorUnavailable => "ERROR_REASON_MIRROR_UNAVAILABLE",
+            Self::WatchGap => "ERROR_REASON_WATCH_GAP",
             Self::LimitExceeded => "ERROR_REASON_LIMIT_EXCEEDED",
             Self::ReplicaDraining => "ERROR_REASON_REPLICA_DRAINING",
             Self::OutcomeUnknown => "ERROR_REASON_OUTCOME_UNKNOWN",
@@ -1034,6 +1038,7 @@ impl ErrorReason {
             "ERROR_REASON_VOLUME_READ_ONLY" => Some(Self::VolumeReadOnly),
             "ERROR_REASON_NOT_PUBLISHED" => Some(Self::NotPublished),
             "ERROR_REASON_MIRROR_UNAVAILABLE" => Some(Self::MirrorUnavailable),
+            "ERROR_REASON_WATCH_GAP" => Some(Self::WatchGap),
             "ERROR_REASON_LIMIT_EXCEEDED" => Some(Self::LimitExceeded),
             "ERROR_REASON_REPLICA_DRAINING" => Some(Self::ReplicaDraining),
             "ERROR_REASON_OUTCOME_UNKNOWN" => Some(Self::OutcomeUnknown),
@@ -2615,6 +2620,66 @@ pub mod read_file_response {
         Trailer(super::ContentTrailer),
     }
 }
+/// The paths to read as one state. Set either `paths` or `tree`.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadFilesRequest {
+    /// The volume. Empty means the replica's only volume.
+    #[prost(string, tag="1")]
+    pub volume: ::prost::alloc::string::String,
+    /// The paths, which need not exist. Each gets one entry, in this order.
+    #[prost(string, repeated, tag="2")]
+    pub paths: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Reads all that lies below this directory, in the order of ListFiles. Empty means the root. A tree that does not
+    /// exist has no entries, and a file is its only entry.
+    #[prost(string, optional, tag="3")]
+    pub tree: ::core::option::Option<::prost::alloc::string::String>,
+    /// Describes the entries, and sends no contents.
+    #[prost(bool, tag="4")]
+    pub without_contents: bool,
+    /// With `tree`: the `resume_token` of an earlier read of that tree. The server may then send a delta: only the entries
+    /// that may have changed since, missing ones included. Empty reads the whole tree.
+    #[prost(string, tag="5")]
+    pub changed_since: ::prost::alloc::string::String,
+}
+/// One path of a state.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct StateEntry {
+    /// The path, as in FileInfo.
+    #[prost(string, tag="1")]
+    pub path: ::prost::alloc::string::String,
+    /// What the path holds. Unset when it is missing.
+    #[prost(message, optional, tag="2")]
+    pub file: ::core::option::Option<FileInfo>,
+    /// The bytes of a regular file, at most 1 MiB of them. Empty for other types, and with `without_contents`.
+    #[prost(bytes="bytes", tag="3")]
+    pub data: ::prost::bytes::Bytes,
+    /// CRC32C (Castagnoli) of `data`.
+    #[prost(fixed32, tag="4")]
+    pub crc32c: u32,
+    /// True when `data` continues the content of the entry before. `path` and `file` are then unset.
+    #[prost(bool, tag="5")]
+    pub continued: bool,
+}
+/// The end of a state.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StateTrailer {
+    /// A watch with this token misses no change after the state. It may also report changes that the state has.
+    #[prost(string, tag="1")]
+    pub resume_token: ::prost::alloc::string::String,
+    /// True when the entries are a delta: apply them to the state of `changed_since`. False when they are the whole state.
+    #[prost(bool, tag="2")]
+    pub delta: bool,
+}
+/// The next part of a state.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReadFilesResponse {
+    /// The next entries.
+    #[prost(message, repeated, tag="1")]
+    pub entries: ::prost::alloc::vec::Vec<StateEntry>,
+    /// Set in the last message. A stream that ends without it was cut off.
+    #[prost(message, optional, tag="2")]
+    pub trailer: ::core::option::Option<StateTrailer>,
+}
 /// The file to write.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct WriteFileRequest {
@@ -2744,6 +2809,13 @@ pub struct UploadHeader {
     /// With the setting uploadEndRequired, a header with none of explicit_end, size_bytes and sha256 is INVALID_ARGUMENT.
     #[prost(bool, tag="9")]
     pub explicit_end: bool,
+    /// With upload_id, for a source that can be read only once: how many bytes the client keeps to send them again. The
+    /// server then flushes after each quarter of that, and keeps a broken upload for minutes only. To learn what it may
+    /// forget, the client opens a second stream whose first chunk is empty and lies at 2^53 - 1. That does not disturb the
+    /// first stream, and its error has `upload_durable_offset` in the metadata. Zero means that the client can send all
+    /// bytes again. Negative is INVALID_ARGUMENT. A replica before 0.6 ignores it.
+    #[prost(int64, tag="10")]
+    pub replay_bytes: i64,
 }
 /// A part of an upload.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -3257,6 +3329,12 @@ pub struct FileChange {
     /// When the server noticed the change.
     #[prost(message, optional, tag="2")]
     pub event_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// True for the last change of its operation among those that this watch reports. Unset from a replica before 0.6.
+    #[prost(bool, optional, tag="3")]
+    pub ends_operation: ::core::option::Option<bool>,
+    /// True when the path holds nothing after this change: it was deleted or moved away. Unset from a replica before 0.6.
+    #[prost(bool, optional, tag="4")]
+    pub deleted: ::core::option::Option<bool>,
 }
 /// Changes may be missing here, because the watch was too far behind, or the index was rebuilt. List the files again,
 /// then continue with the watch.
@@ -3906,6 +3984,11 @@ pub struct AcquireLockRequest {
     /// request id is repeated, so a program that has restarted gets its lock back. A replica before 0.5 ignores it.
     #[prost(string, tag="10")]
     pub process_name: ::prost::alloc::string::String,
+    /// If this is shorter than `ttl`, the lock lasts only so long until its first renewal. So a caller that is cancelled
+    /// while the answer is on its way leaves no lock for long. It never shortens a lock that a repeated request id finds.
+    /// Unset or zero means `ttl`. Negative is INVALID_ARGUMENT. A replica before 0.6 ignores it.
+    #[prost(message, optional, tag="11")]
+    pub first_ttl: ::core::option::Option<::prost_types::Duration>,
 }
 /// The new lock.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -3922,6 +4005,9 @@ pub struct AcquireLockResponse {
     /// The W3C trace id, 32 lower-case hex digits.
     #[prost(string, tag="4")]
     pub trace_id: ::prost::alloc::string::String,
+    /// Set when the request had `first_ttl`: its `ttl` after the server's default and limit. Renew the lock with it at once.
+    #[prost(message, optional, tag="5")]
+    pub ttl: ::core::option::Option<::prost_types::Duration>,
 }
 /// The lock to renew.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

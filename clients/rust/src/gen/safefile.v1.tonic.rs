@@ -708,6 +708,30 @@ pub mod file_ops_service_client {
                 .insert(GrpcMethod::new("safefile.v1.FileOpsService", "ReadFile"));
             self.inner.server_streaming(req, path, codec).await
         }
+        pub async fn read_files(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReadFilesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::ReadFilesResponse>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/safefile.v1.FileOpsService/ReadFiles",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("safefile.v1.FileOpsService", "ReadFiles"));
+            self.inner.server_streaming(req, path, codec).await
+        }
         pub async fn write_file(
             &mut self,
             request: impl tonic::IntoRequest<super::WriteFileRequest>,

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/v1/file_ops_service.proto.
  */
 export const file_safefile_v1_file_ops_service: GenFile = /*@__PURE__*/
-  fileDesc("CiJzYWZlZmlsZS92MS9maWxlX29wc19zZXJ2aWNlLnByb3RvEgtzYWZlZmlsZS52MSJoCg9TdGF0RmlsZVJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSDgoGdmVyaWZ5GAMgASgIEicKB3Jlc29sdmUYHiABKAsyFi5zYWZlZmlsZS52MS5QYXRoUXVlcnkiaAoQU3RhdEZpbGVSZXNwb25zZRIjCgRmaWxlGAEgASgLMhUuc2FmZWZpbGUudjEuRmlsZUluZm8SLwoKcmVzb2x1dGlvbhgeIAEoCzIbLnNhZmVmaWxlLnYxLlBhdGhSZXNvbHV0aW9uInoKEExpc3RGaWxlc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSEQoJcmVjdXJzaXZlGAMgASgIEhEKCXBhZ2Vfc2l6ZRgEIAEoBRISCgpwYWdlX3Rva2VuGAUgASgJEg4KBnZlcmlmeRgGIAEoCCJ4CgxMZWZ0T3V0RW50cnkSEQoJZGlyZWN0b3J5GAEgASgJEgwKBG5hbWUYAiABKAwSIwoEdHlwZRgDIAEoDjIVLnNhZmVmaWxlLnYxLkZpbGVUeXBlEg4KBnJlYXNvbhgEIAEoCRISCgp1bnJlYWRhYmxlGAUgASgIIn8KEUxpc3RGaWxlc1Jlc3BvbnNlEiQKBWZpbGVzGAEgAygLMhUuc2FmZWZpbGUudjEuRmlsZUluZm8SFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEisKCGxlZnRfb3V0GAMgAygLMhkuc2FmZWZpbGUudjEuTGVmdE91dEVudHJ5ImAKD1JlYWRGaWxlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIQCghyZXZpc2lvbhgDIAEoAxIOCgZvZmZzZXQYBCABKAMSDQoFbGltaXQYBSABKAMipAEKEFJlYWRGaWxlUmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhouc2FmZWZpbGUudjEuQ29udGVudEhlYWRlckgAEioKBWNodW5rGAIgASgLMhkuc2FmZWZpbGUudjEuQ29udGVudENodW5rSAASLgoHdHJhaWxlchgDIAEoCzIbLnNhZmVmaWxlLnYxLkNvbnRlbnRUcmFpbGVySABCBgoEcGFydCLKAQoQV3JpdGVGaWxlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRItCgdvcHRpb25zGAMgASgLMhwuc2FmZWZpbGUudjEuTXV0YXRpb25PcHRpb25zEgwKBGRhdGEYBCABKAwSEQoEbW9kZRgFIAEoDUgAiAEBEg4KBnNoYTI1NhgGIAEoDBIvCgt1cGRhdGVfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBCBwoFX21vZGUiQAoRV3JpdGVGaWxlUmVzcG9uc2USKwoGcmVzdWx0GAEgASgLMhsuc2FmZWZpbGUudjEuTXV0YXRpb25SZXN1bHQioAEKEVdyaXRlRmlsZXNSZXF1ZXN0EiwKBXdyaXRlGAEgASgLMh0uc2FmZWZpbGUudjEuV3JpdGVGaWxlUmVxdWVzdBItCgZ3cml0ZXMYAiADKAsyHS5zYWZlZmlsZS52MS5Xcml0ZUZpbGVSZXF1ZXN0EhcKD2dyb3VwZWRfYW5zd2VycxgDIAEoCBIVCg1zaG9ydF9hbnN3ZXJzGAQgASgIIrgBChJXcml0ZUZpbGVzUmVzcG9uc2USEgoKcmVxdWVzdF9pZBgBIAEoCRItCgZyZXN1bHQYAiABKAsyGy5zYWZlZmlsZS52MS5NdXRhdGlvblJlc3VsdEgAEiMKBWVycm9yGAMgASgLMhIuZ29vZ2xlLnJwYy5TdGF0dXNIABIwCgdhbnN3ZXJzGAQgAygLMh8uc2FmZWZpbGUudjEuV3JpdGVGaWxlc1Jlc3BvbnNlQggKBmFuc3dlciKJAgoMVXBsb2FkSGVhZGVyEg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEi0KB29wdGlvbnMYAyABKAsyHC5zYWZlZmlsZS52MS5NdXRhdGlvbk9wdGlvbnMSEQoEbW9kZRgEIAEoDUgAiAEBEhcKCnNpemVfYnl0ZXMYBSABKANIAYgBARIOCgZzaGEyNTYYBiABKAwSEQoJdXBsb2FkX2lkGAcgASgJEi8KC3VwZGF0ZV90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIUCgxleHBsaWNpdF9lbmQYCSABKAhCBwoFX21vZGVCDQoLX3NpemVfYnl0ZXMidAoRVXBsb2FkRmlsZVJlcXVlc3QSKwoGaGVhZGVyGAEgASgLMhkuc2FmZWZpbGUudjEuVXBsb2FkSGVhZGVySAASKgoFY2h1bmsYAiABKAsyGS5zYWZlZmlsZS52MS5Db250ZW50Q2h1bmtIAEIGCgRwYXJ0IkEKElVwbG9hZEZpbGVSZXNwb25zZRIrCgZyZXN1bHQYASABKAsyGy5zYWZlZmlsZS52MS5NdXRhdGlvblJlc3VsdCKaAQoRQXBwZW5kRmlsZVJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSLQoHb3B0aW9ucxgDIAEoCzIcLnNhZmVmaWxlLnYxLk11dGF0aW9uT3B0aW9ucxIMCgRkYXRhGAQgASgMEhEKBG1vZGUYBSABKA1IAIgBARIOCgZzaGEyNTYYBiABKAxCBwoFX21vZGUiUQoSQXBwZW5kRmlsZVJlc3BvbnNlEisKBnJlc3VsdBgBIAEoCzIbLnNhZmVmaWxlLnYxLk11dGF0aW9uUmVzdWx0Eg4KBm9mZnNldBgCIAEoAyI4CghGaWxlRWRpdBIOCgZvZmZzZXQYASABKAMSDgoGbGVuZ3RoGAIgASgDEgwKBGRhdGEYAyABKAwilQEKEFBhdGNoRmlsZVJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSLQoHb3B0aW9ucxgDIAEoCzIcLnNhZmVmaWxlLnYxLk11dGF0aW9uT3B0aW9ucxIkCgVlZGl0cxgEIAMoCzIVLnNhZmVmaWxlLnYxLkZpbGVFZGl0Eg4KBnNoYTI1NhgFIAEoDCJAChFQYXRjaEZpbGVSZXNwb25zZRIrCgZyZXN1bHQYASABKAsyGy5zYWZlZmlsZS52MS5NdXRhdGlvblJlc3VsdCJzChFEZWxldGVGaWxlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRItCgdvcHRpb25zGAMgASgLMhwuc2FmZWZpbGUudjEuTXV0YXRpb25PcHRpb25zEhEKCXJlY3Vyc2l2ZRgEIAEoCCJBChJEZWxldGVGaWxlUmVzcG9uc2USKwoGcmVzdWx0GAEgASgLMhsuc2FmZWZpbGUudjEuTXV0YXRpb25SZXN1bHQivgEKD01vdmVGaWxlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRItCgdvcHRpb25zGAMgASgLMhwuc2FmZWZpbGUudjEuTXV0YXRpb25PcHRpb25zEhMKC3RhcmdldF9wYXRoGAQgASgJEhEKCW92ZXJ3cml0ZRgFIAEoCBI2ChN0YXJnZXRfcHJlY29uZGl0aW9uGAYgASgLMhkuc2FmZWZpbGUudjEuUHJlY29uZGl0aW9uIm8KEE1vdmVGaWxlUmVzcG9uc2USKwoGcmVzdWx0GAEgASgLMhsuc2FmZWZpbGUudjEuTXV0YXRpb25SZXN1bHQSLgoPc291cmNlX3JldmlzaW9uGAIgASgLMhUuc2FmZWZpbGUudjEuUmV2aXNpb24i0AEKD0NvcHlGaWxlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRItCgdvcHRpb25zGAMgASgLMhwuc2FmZWZpbGUudjEuTXV0YXRpb25PcHRpb25zEhMKC3RhcmdldF9wYXRoGAQgASgJEhEKCW92ZXJ3cml0ZRgFIAEoCBI2ChN0YXJnZXRfcHJlY29uZGl0aW9uGAYgASgLMhkuc2FmZWZpbGUudjEuUHJlY29uZGl0aW9uEhAKCHJldmlzaW9uGAcgASgDIj8KEENvcHlGaWxlUmVzcG9uc2USKwoGcmVzdWx0GAEgASgLMhsuc2FmZWZpbGUudjEuTXV0YXRpb25SZXN1bHQilwEKFE1ha2VEaXJlY3RvcnlSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEi0KB29wdGlvbnMYAyABKAsyHC5zYWZlZmlsZS52MS5NdXRhdGlvbk9wdGlvbnMSEQoEbW9kZRgEIAEoDUgAiAEBEhYKDmFsbG93X2V4aXN0aW5nGAUgASgIQgcKBV9tb2RlIkQKFU1ha2VEaXJlY3RvcnlSZXNwb25zZRIrCgZyZXN1bHQYASABKAsyGy5zYWZlZmlsZS52MS5NdXRhdGlvblJlc3VsdCKyAQoPTWFrZUxpbmtSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEi0KB29wdGlvbnMYAyABKAsyHC5zYWZlZmlsZS52MS5NdXRhdGlvbk9wdGlvbnMSDgoGdGFyZ2V0GAQgASgMEhEKCW92ZXJ3cml0ZRgFIAEoCBIvCgt1cGRhdGVfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiPwoQTWFrZUxpbmtSZXNwb25zZRIrCgZyZXN1bHQYASABKAsyGy5zYWZlZmlsZS52MS5NdXRhdGlvblJlc3VsdCKHAQoQQWRvcHRGaWxlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSEQoJZGlyZWN0b3J5GAIgASgJEi0KB29wdGlvbnMYAyABKAsyHC5zYWZlZmlsZS52MS5NdXRhdGlvbk9wdGlvbnMSDAoEbmFtZRgEIAEoDBITCgt0YXJnZXRfbmFtZRgFIAEoCSJAChFBZG9wdEZpbGVSZXNwb25zZRIrCgZyZXN1bHQYASABKAsyGy5zYWZlZmlsZS52MS5NdXRhdGlvblJlc3VsdCK/AgoUU2V0QXR0cmlidXRlc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSLQoHb3B0aW9ucxgDIAEoCzIcLnNhZmVmaWxlLnYxLk11dGF0aW9uT3B0aW9ucxIRCgRtb2RlGAQgASgNSACIAQESLwoLdXBkYXRlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEkQKCnNldF94YXR0cnMYBiADKAsyMC5zYWZlZmlsZS52MS5TZXRBdHRyaWJ1dGVzUmVxdWVzdC5TZXRYYXR0cnNFbnRyeRIVCg1yZW1vdmVfeGF0dHJzGAcgAygJGjAKDlNldFhhdHRyc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoDDoCOAFCBwoFX21vZGUiRAoVU2V0QXR0cmlidXRlc1Jlc3BvbnNlEisKBnJlc3VsdBgBIAEoCzIbLnNhZmVmaWxlLnYxLk11dGF0aW9uUmVzdWx0In0KEFRyYW5zYWN0aW9uV3JpdGUSDAoEZGF0YRgBIAEoDBIRCgRtb2RlGAIgASgNSACIAQESDgoGc2hhMjU2GAMgASgMEi8KC3VwZGF0ZV90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcEIHCgVfbW9kZSIhChFUcmFuc2FjdGlvbkFwcGVuZBIMCgRkYXRhGAEgASgMIkgKEFRyYW5zYWN0aW9uUGF0Y2gSJAoFZWRpdHMYASADKAsyFS5zYWZlZmlsZS52MS5GaWxlRWRpdBIOCgZzaGEyNTYYAiABKAwiEwoRVHJhbnNhY3Rpb25EZWxldGUicQoPVHJhbnNhY3Rpb25Nb3ZlEhMKC3RhcmdldF9wYXRoGAEgASgJEhEKCW92ZXJ3cml0ZRgCIAEoCBI2ChN0YXJnZXRfcHJlY29uZGl0aW9uGAMgASgLMhkuc2FmZWZpbGUudjEuUHJlY29uZGl0aW9uIoMBCg9UcmFuc2FjdGlvbkNvcHkSEwoLdGFyZ2V0X3BhdGgYASABKAkSEQoJb3ZlcndyaXRlGAIgASgIEjYKE3RhcmdldF9wcmVjb25kaXRpb24YAyABKAsyGS5zYWZlZmlsZS52MS5QcmVjb25kaXRpb24SEAoIcmV2aXNpb24YBCABKAMiJwoTVHJhbnNhY3Rpb25Sb2xsYmFjaxIQCghyZXZpc2lvbhgBIAEoAyL0AQoVVHJhbnNhY3Rpb25BdHRyaWJ1dGVzEhEKBG1vZGUYASABKA1IAIgBARIvCgt1cGRhdGVfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASRQoKc2V0X3hhdHRycxgDIAMoCzIxLnNhZmVmaWxlLnYxLlRyYW5zYWN0aW9uQXR0cmlidXRlcy5TZXRYYXR0cnNFbnRyeRIVCg1yZW1vdmVfeGF0dHJzGAQgAygJGjAKDlNldFhhdHRyc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoDDoCOAFCBwoFX21vZGUi7wMKFFRyYW5zYWN0aW9uT3BlcmF0aW9uEgwKBHBhdGgYASABKAkSLwoMcHJlY29uZGl0aW9uGAIgASgLMhkuc2FmZWZpbGUudjEuUHJlY29uZGl0aW9uEi4KBXdyaXRlGAMgASgLMh0uc2FmZWZpbGUudjEuVHJhbnNhY3Rpb25Xcml0ZUgAEjAKBmFwcGVuZBgEIAEoCzIeLnNhZmVmaWxlLnYxLlRyYW5zYWN0aW9uQXBwZW5kSAASLgoFcGF0Y2gYBSABKAsyHS5zYWZlZmlsZS52MS5UcmFuc2FjdGlvblBhdGNoSAASMAoGZGVsZXRlGAYgASgLMh4uc2FmZWZpbGUudjEuVHJhbnNhY3Rpb25EZWxldGVIABIsCgRtb3ZlGAcgASgLMhwuc2FmZWZpbGUudjEuVHJhbnNhY3Rpb25Nb3ZlSAASLAoEY29weRgIIAEoCzIcLnNhZmVmaWxlLnYxLlRyYW5zYWN0aW9uQ29weUgAEjQKCHJvbGxiYWNrGAkgASgLMiAuc2FmZWZpbGUudjEuVHJhbnNhY3Rpb25Sb2xsYmFja0gAEjgKCmF0dHJpYnV0ZXMYCiABKAsyIi5zYWZlZmlsZS52MS5UcmFuc2FjdGlvbkF0dHJpYnV0ZXNIAEIICgZhY3Rpb24ikQEKGUV4ZWN1dGVUcmFuc2FjdGlvblJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEi0KB29wdGlvbnMYAyABKAsyHC5zYWZlZmlsZS52MS5NdXRhdGlvbk9wdGlvbnMSNQoKb3BlcmF0aW9ucxgEIAMoCzIhLnNhZmVmaWxlLnYxLlRyYW5zYWN0aW9uT3BlcmF0aW9uIngKD1RyYW5zYWN0aW9uSXRlbRIjCgRmaWxlGAEgASgLMhUuc2FmZWZpbGUudjEuRmlsZUluZm8SJwoIcmV2aXNpb24YAiABKAsyFS5zYWZlZmlsZS52MS5SZXZpc2lvbhIXCg9iYWNrdXBfcmV2aXNpb24YAyABKAMiiAEKGkV4ZWN1dGVUcmFuc2FjdGlvblJlc3BvbnNlEisKBnJlc3VsdBgBIAEoCzIbLnNhZmVmaWxlLnYxLk11dGF0aW9uUmVzdWx0EisKBWl0ZW1zGAIgAygLMhwuc2FmZWZpbGUudjEuVHJhbnNhY3Rpb25JdGVtEhAKCGFicmlkZ2VkGAMgASgIInMKEVdhdGNoRmlsZXNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEhEKCXJlY3Vyc2l2ZRgDIAEoCBIUCgxyZXN1bWVfdG9rZW4YBCABKAkSFwoPZm9sbG93X3JlbGVhc2VzGAUgASgIImUKCkZpbGVDaGFuZ2USJwoIcmV2aXNpb24YASABKAsyFS5zYWZlZmlsZS52MS5SZXZpc2lvbhIuCgpldmVudF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIKCghXYXRjaEdhcCIQCg5XYXRjaEhlYXJ0YmVhdCLQAQoSV2F0Y2hGaWxlc1Jlc3BvbnNlEhQKDHJlc3VtZV90b2tlbhgBIAEoCRIpCgZjaGFuZ2UYAiABKAsyFy5zYWZlZmlsZS52MS5GaWxlQ2hhbmdlSAASJAoDZ2FwGAMgASgLMhUuc2FmZWZpbGUudjEuV2F0Y2hHYXBIABIwCgloZWFydGJlYXQYBCABKAsyGy5zYWZlZmlsZS52MS5XYXRjaEhlYXJ0YmVhdEgAEhgKEGZvbGxvd3NfcmVsZWFzZXMYBSABKAhCBwoFZXZlbnQiLgoJUGF0aFF1ZXJ5EiEKBXBvaW50GAEgASgLMhIuc2FmZWZpbGUudjEuUG9pbnQifQoOUGF0aFJlc29sdXRpb24SEQoJbGlua19wYXRoGAEgASgJEhMKC2xpbmtfdGFyZ2V0GAIgASgMEhcKD2N1cnJlbnRfcmVsZWFzZRgDIAEoAxIUCgxyZWxlYXNlX3BhdGgYBCABKAkSFAoMbGlua193YXJuaW5nGAUgASgJMtkKCg5GaWxlT3BzU2VydmljZRJHCghTdGF0RmlsZRIcLnNhZmVmaWxlLnYxLlN0YXRGaWxlUmVxdWVzdBodLnNhZmVmaWxlLnYxLlN0YXRGaWxlUmVzcG9uc2USSgoJTGlzdEZpbGVzEh0uc2FmZWZpbGUudjEuTGlzdEZpbGVzUmVxdWVzdBoeLnNhZmVmaWxlLnYxLkxpc3RGaWxlc1Jlc3BvbnNlEkkKCFJlYWRGaWxlEhwuc2FmZWZpbGUudjEuUmVhZEZpbGVSZXF1ZXN0Gh0uc2FmZWZpbGUudjEuUmVhZEZpbGVSZXNwb25zZTABEkoKCVdyaXRlRmlsZRIdLnNhZmVmaWxlLnYxLldyaXRlRmlsZVJlcXVlc3QaHi5zYWZlZmlsZS52MS5Xcml0ZUZpbGVSZXNwb25zZRJRCgpXcml0ZUZpbGVzEh4uc2FmZWZpbGUudjEuV3JpdGVGaWxlc1JlcXVlc3QaHy5zYWZlZmlsZS52MS5Xcml0ZUZpbGVzUmVzcG9uc2UoATABEk8KClVwbG9hZEZpbGUSHi5zYWZlZmlsZS52MS5VcGxvYWRGaWxlUmVxdWVzdBofLnNhZmVmaWxlLnYxLlVwbG9hZEZpbGVSZXNwb25zZSgBEk0KCkFwcGVuZEZpbGUSHi5zYWZlZmlsZS52MS5BcHBlbmRGaWxlUmVxdWVzdBofLnNhZmVmaWxlLnYxLkFwcGVuZEZpbGVSZXNwb25zZRJKCglQYXRjaEZpbGUSHS5zYWZlZmlsZS52MS5QYXRjaEZpbGVSZXF1ZXN0Gh4uc2FmZWZpbGUudjEuUGF0Y2hGaWxlUmVzcG9uc2USTQoKRGVsZXRlRmlsZRIeLnNhZmVmaWxlLnYxLkRlbGV0ZUZpbGVSZXF1ZXN0Gh8uc2FmZWZpbGUudjEuRGVsZXRlRmlsZVJlc3BvbnNlEkcKCE1vdmVGaWxlEhwuc2FmZWZpbGUudjEuTW92ZUZpbGVSZXF1ZXN0Gh0uc2FmZWZpbGUudjEuTW92ZUZpbGVSZXNwb25zZRJHCghDb3B5RmlsZRIcLnNhZmVmaWxlLnYxLkNvcHlGaWxlUmVxdWVzdBodLnNhZmVmaWxlLnYxLkNvcHlGaWxlUmVzcG9uc2USVgoNTWFrZURpcmVjdG9yeRIhLnNhZmVmaWxlLnYxLk1ha2VEaXJlY3RvcnlSZXF1ZXN0GiIuc2FmZWZpbGUudjEuTWFrZURpcmVjdG9yeVJlc3BvbnNlEkcKCE1ha2VMaW5rEhwuc2FmZWZpbGUudjEuTWFrZUxpbmtSZXF1ZXN0Gh0uc2FmZWZpbGUudjEuTWFrZUxpbmtSZXNwb25zZRJKCglBZG9wdEZpbGUSHS5zYWZlZmlsZS52MS5BZG9wdEZpbGVSZXF1ZXN0Gh4uc2FmZWZpbGUudjEuQWRvcHRGaWxlUmVzcG9uc2USVgoNU2V0QXR0cmlidXRlcxIhLnNhZmVmaWxlLnYxLlNldEF0dHJpYnV0ZXNSZXF1ZXN0GiIuc2FmZWZpbGUudjEuU2V0QXR0cmlidXRlc1Jlc3BvbnNlEmUKEkV4ZWN1dGVUcmFuc2FjdGlvbhImLnNhZmVmaWxlLnYxLkV4ZWN1dGVUcmFuc2FjdGlvblJlcXVlc3QaJy5zYWZlZmlsZS52MS5FeGVjdXRlVHJhbnNhY3Rpb25SZXNwb25zZRJPCgpXYXRjaEZpbGVzEh4uc2FmZWZpbGUudjEuV2F0Y2hGaWxlc1JlcXVlc3QaHy5zYWZlZmlsZS52MS5XYXRjaEZpbGVzUmVzcG9uc2UwAUI/Wj1naXRodWIuY29tL3NhZmVmaWxlL3NhZmVmaWxlL2NsaWVudHMvZ28vc2FmZWZpbGV2MTtzYWZlZmlsZXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_google_rpc_status, file_safefile_v1_common]);
+  fileDesc("CiJzYWZlZmlsZS92MS9maWxlX29wc19zZXJ2aWNlLnByb3RvEgtzYWZlZmlsZS52MSJoCg9TdGF0RmlsZVJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSDgoGdmVyaWZ5GAMgASgIEicKB3Jlc29sdmUYHiABKAsyFi5zYWZlZmlsZS52MS5QYXRoUXVlcnkiaAoQU3RhdEZpbGVSZXNwb25zZRIjCgRmaWxlGAEgASgLMhUuc2FmZWZpbGUudjEuRmlsZUluZm8SLwoKcmVzb2x1dGlvbhgeIAEoCzIbLnNhZmVmaWxlLnYxLlBhdGhSZXNvbHV0aW9uInoKEExpc3RGaWxlc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSEQoJcmVjdXJzaXZlGAMgASgIEhEKCXBhZ2Vfc2l6ZRgEIAEoBRISCgpwYWdlX3Rva2VuGAUgASgJEg4KBnZlcmlmeRgGIAEoCCJ4CgxMZWZ0T3V0RW50cnkSEQoJZGlyZWN0b3J5GAEgASgJEgwKBG5hbWUYAiABKAwSIwoEdHlwZRgDIAEoDjIVLnNhZmVmaWxlLnYxLkZpbGVUeXBlEg4KBnJlYXNvbhgEIAEoCRISCgp1bnJlYWRhYmxlGAUgASgIIn8KEUxpc3RGaWxlc1Jlc3BvbnNlEiQKBWZpbGVzGAEgAygLMhUuc2FmZWZpbGUudjEuRmlsZUluZm8SFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEisKCGxlZnRfb3V0GAMgAygLMhkuc2FmZWZpbGUudjEuTGVmdE91dEVudHJ5ImAKD1JlYWRGaWxlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIQCghyZXZpc2lvbhgDIAEoAxIOCgZvZmZzZXQYBCABKAMSDQoFbGltaXQYBSABKAMipAEKEFJlYWRGaWxlUmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhouc2FmZWZpbGUudjEuQ29udGVudEhlYWRlckgAEioKBWNodW5rGAIgASgLMhkuc2FmZWZpbGUudjEuQ29udGVudENodW5rSAASLgoHdHJhaWxlchgDIAEoCzIbLnNhZmVmaWxlLnYxLkNvbnRlbnRUcmFpbGVySABCBgoEcGFydCJ+ChBSZWFkRmlsZXNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRINCgVwYXRocxgCIAMoCRIRCgR0cmVlGAMgASgJSACIAQESGAoQd2l0aG91dF9jb250ZW50cxgEIAEoCBIVCg1jaGFuZ2VkX3NpbmNlGAUgASgJQgcKBV90cmVlInAKClN0YXRlRW50cnkSDAoEcGF0aBgBIAEoCRIjCgRmaWxlGAIgASgLMhUuc2FmZWZpbGUudjEuRmlsZUluZm8SDAoEZGF0YRgDIAEoDBIOCgZjcmMzMmMYBCABKAcSEQoJY29udGludWVkGAUgASgIIjMKDFN0YXRlVHJhaWxlchIUCgxyZXN1bWVfdG9rZW4YASABKAkSDQoFZGVsdGEYAiABKAgiaQoRUmVhZEZpbGVzUmVzcG9uc2USKAoHZW50cmllcxgBIAMoCzIXLnNhZmVmaWxlLnYxLlN0YXRlRW50cnkSKgoHdHJhaWxlchgCIAEoCzIZLnNhZmVmaWxlLnYxLlN0YXRlVHJhaWxlciLKAQoQV3JpdGVGaWxlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRItCgdvcHRpb25zGAMgASgLMhwuc2FmZWZpbGUudjEuTXV0YXRpb25PcHRpb25zEgwKBGRhdGEYBCABKAwSEQoEbW9kZRgFIAEoDUgAiAEBEg4KBnNoYTI1NhgGIAEoDBIvCgt1cGRhdGVfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBCBwoFX21vZGUiQAoRV3JpdGVGaWxlUmVzcG9uc2USKwoGcmVzdWx0GAEgASgLMhsuc2FmZWZpbGUudjEuTXV0YXRpb25SZXN1bHQioAEKEVdyaXRlRmlsZXNSZXF1ZXN0EiwKBXdyaXRlGAEgASgLMh0uc2FmZWZpbGUudjEuV3JpdGVGaWxlUmVxdWVzdBItCgZ3cml0ZXMYAiADKAsyHS5zYWZlZmlsZS52MS5Xcml0ZUZpbGVSZXF1ZXN0EhcKD2dyb3VwZWRfYW5zd2VycxgDIAEoCBIVCg1zaG9ydF9hbnN3ZXJzGAQgASgIIrgBChJXcml0ZUZpbGVzUmVzcG9uc2USEgoKcmVxdWVzdF9pZBgBIAEoCRItCgZyZXN1bHQYAiABKAsyGy5zYWZlZmlsZS52MS5NdXRhdGlvblJlc3VsdEgAEiMKBWVycm9yGAMgASgLMhIuZ29vZ2xlLnJwYy5TdGF0dXNIABIwCgdhbnN3ZXJzGAQgAygLMh8uc2FmZWZpbGUudjEuV3JpdGVGaWxlc1Jlc3BvbnNlQggKBmFuc3dlciKfAgoMVXBsb2FkSGVhZGVyEg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEi0KB29wdGlvbnMYAyABKAsyHC5zYWZlZmlsZS52MS5NdXRhdGlvbk9wdGlvbnMSEQoEbW9kZRgEIAEoDUgAiAEBEhcKCnNpemVfYnl0ZXMYBSABKANIAYgBARIOCgZzaGEyNTYYBiABKAwSEQoJdXBsb2FkX2lkGAcgASgJEi8KC3VwZGF0ZV90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIUCgxleHBsaWNpdF9lbmQYCSABKAgSFAoMcmVwbGF5X2J5dGVzGAogASgDQgcKBV9tb2RlQg0KC19zaXplX2J5dGVzInQKEVVwbG9hZEZpbGVSZXF1ZXN0EisKBmhlYWRlchgBIAEoCzIZLnNhZmVmaWxlLnYxLlVwbG9hZEhlYWRlckgAEioKBWNodW5rGAIgASgLMhkuc2FmZWZpbGUudjEuQ29udGVudENodW5rSABCBgoEcGFydCJBChJVcGxvYWRGaWxlUmVzcG9uc2USKwoGcmVzdWx0GAEgASgLMhsuc2FmZWZpbGUudjEuTXV0YXRpb25SZXN1bHQimgEKEUFwcGVuZEZpbGVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEi0KB29wdGlvbnMYAyABKAsyHC5zYWZlZmlsZS52MS5NdXRhdGlvbk9wdGlvbnMSDAoEZGF0YRgEIAEoDBIRCgRtb2RlGAUgASgNSACIAQESDgoGc2hhMjU2GAYgASgMQgcKBV9tb2RlIlEKEkFwcGVuZEZpbGVSZXNwb25zZRIrCgZyZXN1bHQYASABKAsyGy5zYWZlZmlsZS52MS5NdXRhdGlvblJlc3VsdBIOCgZvZmZzZXQYAiABKAMiOAoIRmlsZUVkaXQSDgoGb2Zmc2V0GAEgASgDEg4KBmxlbmd0aBgCIAEoAxIMCgRkYXRhGAMgASgMIpUBChBQYXRjaEZpbGVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEi0KB29wdGlvbnMYAyABKAsyHC5zYWZlZmlsZS52MS5NdXRhdGlvbk9wdGlvbnMSJAoFZWRpdHMYBCADKAsyFS5zYWZlZmlsZS52MS5GaWxlRWRpdBIOCgZzaGEyNTYYBSABKAwiQAoRUGF0Y2hGaWxlUmVzcG9uc2USKwoGcmVzdWx0GAEgASgLMhsuc2FmZWZpbGUudjEuTXV0YXRpb25SZXN1bHQicwoRRGVsZXRlRmlsZVJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSLQoHb3B0aW9ucxgDIAEoCzIcLnNhZmVmaWxlLnYxLk11dGF0aW9uT3B0aW9ucxIRCglyZWN1cnNpdmUYBCABKAgiQQoSRGVsZXRlRmlsZVJlc3BvbnNlEisKBnJlc3VsdBgBIAEoCzIbLnNhZmVmaWxlLnYxLk11dGF0aW9uUmVzdWx0Ir4BCg9Nb3ZlRmlsZVJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSLQoHb3B0aW9ucxgDIAEoCzIcLnNhZmVmaWxlLnYxLk11dGF0aW9uT3B0aW9ucxITCgt0YXJnZXRfcGF0aBgEIAEoCRIRCglvdmVyd3JpdGUYBSABKAgSNgoTdGFyZ2V0X3ByZWNvbmRpdGlvbhgGIAEoCzIZLnNhZmVmaWxlLnYxLlByZWNvbmRpdGlvbiJvChBNb3ZlRmlsZVJlc3BvbnNlEisKBnJlc3VsdBgBIAEoCzIbLnNhZmVmaWxlLnYxLk11dGF0aW9uUmVzdWx0Ei4KD3NvdXJjZV9yZXZpc2lvbhgCIAEoCzIVLnNhZmVmaWxlLnYxLlJldmlzaW9uItABCg9Db3B5RmlsZVJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSLQoHb3B0aW9ucxgDIAEoCzIcLnNhZmVmaWxlLnYxLk11dGF0aW9uT3B0aW9ucxITCgt0YXJnZXRfcGF0aBgEIAEoCRIRCglvdmVyd3JpdGUYBSABKAgSNgoTdGFyZ2V0X3ByZWNvbmRpdGlvbhgGIAEoCzIZLnNhZmVmaWxlLnYxLlByZWNvbmRpdGlvbhIQCghyZXZpc2lvbhgHIAEoAyI/ChBDb3B5RmlsZVJlc3BvbnNlEisKBnJlc3VsdBgBIAEoCzIbLnNhZmVmaWxlLnYxLk11dGF0aW9uUmVzdWx0IpcBChRNYWtlRGlyZWN0b3J5UmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRItCgdvcHRpb25zGAMgASgLMhwuc2FmZWZpbGUudjEuTXV0YXRpb25PcHRpb25zEhEKBG1vZGUYBCABKA1IAIgBARIWCg5hbGxvd19leGlzdGluZxgFIAEoCEIHCgVfbW9kZSJEChVNYWtlRGlyZWN0b3J5UmVzcG9uc2USKwoGcmVzdWx0GAEgASgLMhsuc2FmZWZpbGUudjEuTXV0YXRpb25SZXN1bHQisgEKD01ha2VMaW5rUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRItCgdvcHRpb25zGAMgASgLMhwuc2FmZWZpbGUudjEuTXV0YXRpb25PcHRpb25zEg4KBnRhcmdldBgEIAEoDBIRCglvdmVyd3JpdGUYBSABKAgSLwoLdXBkYXRlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIj8KEE1ha2VMaW5rUmVzcG9uc2USKwoGcmVzdWx0GAEgASgLMhsuc2FmZWZpbGUudjEuTXV0YXRpb25SZXN1bHQihwEKEEFkb3B0RmlsZVJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEhEKCWRpcmVjdG9yeRgCIAEoCRItCgdvcHRpb25zGAMgASgLMhwuc2FmZWZpbGUudjEuTXV0YXRpb25PcHRpb25zEgwKBG5hbWUYBCABKAwSEwoLdGFyZ2V0X25hbWUYBSABKAkiQAoRQWRvcHRGaWxlUmVzcG9uc2USKwoGcmVzdWx0GAEgASgLMhsuc2FmZWZpbGUudjEuTXV0YXRpb25SZXN1bHQivwIKFFNldEF0dHJpYnV0ZXNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEi0KB29wdGlvbnMYAyABKAsyHC5zYWZlZmlsZS52MS5NdXRhdGlvbk9wdGlvbnMSEQoEbW9kZRgEIAEoDUgAiAEBEi8KC3VwZGF0ZV90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBJECgpzZXRfeGF0dHJzGAYgAygLMjAuc2FmZWZpbGUudjEuU2V0QXR0cmlidXRlc1JlcXVlc3QuU2V0WGF0dHJzRW50cnkSFQoNcmVtb3ZlX3hhdHRycxgHIAMoCRowCg5TZXRYYXR0cnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAw6AjgBQgcKBV9tb2RlIkQKFVNldEF0dHJpYnV0ZXNSZXNwb25zZRIrCgZyZXN1bHQYASABKAsyGy5zYWZlZmlsZS52MS5NdXRhdGlvblJlc3VsdCJ9ChBUcmFuc2FjdGlvbldyaXRlEgwKBGRhdGEYASABKAwSEQoEbW9kZRgCIAEoDUgAiAEBEg4KBnNoYTI1NhgDIAEoDBIvCgt1cGRhdGVfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBCBwoFX21vZGUiIQoRVHJhbnNhY3Rpb25BcHBlbmQSDAoEZGF0YRgBIAEoDCJIChBUcmFuc2FjdGlvblBhdGNoEiQKBWVkaXRzGAEgAygLMhUuc2FmZWZpbGUudjEuRmlsZUVkaXQSDgoGc2hhMjU2GAIgASgMIhMKEVRyYW5zYWN0aW9uRGVsZXRlInEKD1RyYW5zYWN0aW9uTW92ZRITCgt0YXJnZXRfcGF0aBgBIAEoCRIRCglvdmVyd3JpdGUYAiABKAgSNgoTdGFyZ2V0X3ByZWNvbmRpdGlvbhgDIAEoCzIZLnNhZmVmaWxlLnYxLlByZWNvbmRpdGlvbiKDAQoPVHJhbnNhY3Rpb25Db3B5EhMKC3RhcmdldF9wYXRoGAEgASgJEhEKCW92ZXJ3cml0ZRgCIAEoCBI2ChN0YXJnZXRfcHJlY29uZGl0aW9uGAMgASgLMhkuc2FmZWZpbGUudjEuUHJlY29uZGl0aW9uEhAKCHJldmlzaW9uGAQgASgDIicKE1RyYW5zYWN0aW9uUm9sbGJhY2sSEAoIcmV2aXNpb24YASABKAMi9AEKFVRyYW5zYWN0aW9uQXR0cmlidXRlcxIRCgRtb2RlGAEgASgNSACIAQESLwoLdXBkYXRlX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEkUKCnNldF94YXR0cnMYAyADKAsyMS5zYWZlZmlsZS52MS5UcmFuc2FjdGlvbkF0dHJpYnV0ZXMuU2V0WGF0dHJzRW50cnkSFQoNcmVtb3ZlX3hhdHRycxgEIAMoCRowCg5TZXRYYXR0cnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAw6AjgBQgcKBV9tb2RlIu8DChRUcmFuc2FjdGlvbk9wZXJhdGlvbhIMCgRwYXRoGAEgASgJEi8KDHByZWNvbmRpdGlvbhgCIAEoCzIZLnNhZmVmaWxlLnYxLlByZWNvbmRpdGlvbhIuCgV3cml0ZRgDIAEoCzIdLnNhZmVmaWxlLnYxLlRyYW5zYWN0aW9uV3JpdGVIABIwCgZhcHBlbmQYBCABKAsyHi5zYWZlZmlsZS52MS5UcmFuc2FjdGlvbkFwcGVuZEgAEi4KBXBhdGNoGAUgASgLMh0uc2FmZWZpbGUudjEuVHJhbnNhY3Rpb25QYXRjaEgAEjAKBmRlbGV0ZRgGIAEoCzIeLnNhZmVmaWxlLnYxLlRyYW5zYWN0aW9uRGVsZXRlSAASLAoEbW92ZRgHIAEoCzIcLnNhZmVmaWxlLnYxLlRyYW5zYWN0aW9uTW92ZUgAEiwKBGNvcHkYCCABKAsyHC5zYWZlZmlsZS52MS5UcmFuc2FjdGlvbkNvcHlIABI0Cghyb2xsYmFjaxgJIAEoCzIgLnNhZmVmaWxlLnYxLlRyYW5zYWN0aW9uUm9sbGJhY2tIABI4CgphdHRyaWJ1dGVzGAogASgLMiIuc2FmZWZpbGUudjEuVHJhbnNhY3Rpb25BdHRyaWJ1dGVzSABCCAoGYWN0aW9uIpEBChlFeGVjdXRlVHJhbnNhY3Rpb25SZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRItCgdvcHRpb25zGAMgASgLMhwuc2FmZWZpbGUudjEuTXV0YXRpb25PcHRpb25zEjUKCm9wZXJhdGlvbnMYBCADKAsyIS5zYWZlZmlsZS52MS5UcmFuc2FjdGlvbk9wZXJhdGlvbiJ4Cg9UcmFuc2FjdGlvbkl0ZW0SIwoEZmlsZRgBIAEoCzIVLnNhZmVmaWxlLnYxLkZpbGVJbmZvEicKCHJldmlzaW9uGAIgASgLMhUuc2FmZWZpbGUudjEuUmV2aXNpb24SFwoPYmFja3VwX3JldmlzaW9uGAMgASgDIogBChpFeGVjdXRlVHJhbnNhY3Rpb25SZXNwb25zZRIrCgZyZXN1bHQYASABKAsyGy5zYWZlZmlsZS52MS5NdXRhdGlvblJlc3VsdBIrCgVpdGVtcxgCIAMoCzIcLnNhZmVmaWxlLnYxLlRyYW5zYWN0aW9uSXRlbRIQCghhYnJpZGdlZBgDIAEoCCJzChFXYXRjaEZpbGVzUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIRCglyZWN1cnNpdmUYAyABKAgSFAoMcmVzdW1lX3Rva2VuGAQgASgJEhcKD2ZvbGxvd19yZWxlYXNlcxgFIAEoCCK3AQoKRmlsZUNoYW5nZRInCghyZXZpc2lvbhgBIAEoCzIVLnNhZmVmaWxlLnYxLlJldmlzaW9uEi4KCmV2ZW50X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhsKDmVuZHNfb3BlcmF0aW9uGAMgASgISACIAQESFAoHZGVsZXRlZBgEIAEoCEgBiAEBQhEKD19lbmRzX29wZXJhdGlvbkIKCghfZGVsZXRlZCIKCghXYXRjaEdhcCIQCg5XYXRjaEhlYXJ0YmVhdCLQAQoSV2F0Y2hGaWxlc1Jlc3BvbnNlEhQKDHJlc3VtZV90b2tlbhgBIAEoCRIpCgZjaGFuZ2UYAiABKAsyFy5zYWZlZmlsZS52MS5GaWxlQ2hhbmdlSAASJAoDZ2FwGAMgASgLMhUuc2FmZWZpbGUudjEuV2F0Y2hHYXBIABIwCgloZWFydGJlYXQYBCABKAsyGy5zYWZlZmlsZS52MS5XYXRjaEhlYXJ0YmVhdEgAEhgKEGZvbGxvd3NfcmVsZWFzZXMYBSABKAhCBwoFZXZlbnQiLgoJUGF0aFF1ZXJ5EiEKBXBvaW50GAEgASgLMhIuc2FmZWZpbGUudjEuUG9pbnQifQoOUGF0aFJlc29sdXRpb24SEQoJbGlua19wYXRoGAEgASgJEhMKC2xpbmtfdGFyZ2V0GAIgASgMEhcKD2N1cnJlbnRfcmVsZWFzZRgDIAEoAxIUCgxyZWxlYXNlX3BhdGgYBCABKAkSFAoMbGlua193YXJuaW5nGAUgASgJMqcLCg5GaWxlT3BzU2VydmljZRJHCghTdGF0RmlsZRIcLnNhZmVmaWxlLnYxLlN0YXRGaWxlUmVxdWVzdBodLnNhZmVmaWxlLnYxLlN0YXRGaWxlUmVzcG9uc2USSgoJTGlzdEZpbGVzEh0uc2FmZWZpbGUudjEuTGlzdEZpbGVzUmVxdWVzdBoeLnNhZmVmaWxlLnYxLkxpc3RGaWxlc1Jlc3BvbnNlEkkKCFJlYWRGaWxlEhwuc2FmZWZpbGUudjEuUmVhZEZpbGVSZXF1ZXN0Gh0uc2FmZWZpbGUudjEuUmVhZEZpbGVSZXNwb25zZTABEkwKCVJlYWRGaWxlcxIdLnNhZmVmaWxlLnYxLlJlYWRGaWxlc1JlcXVlc3QaHi5zYWZlZmlsZS52MS5SZWFkRmlsZXNSZXNwb25zZTABEkoKCVdyaXRlRmlsZRIdLnNhZmVmaWxlLnYxLldyaXRlRmlsZVJlcXVlc3QaHi5zYWZlZmlsZS52MS5Xcml0ZUZpbGVSZXNwb25zZRJRCgpXcml0ZUZpbGVzEh4uc2FmZWZpbGUudjEuV3JpdGVGaWxlc1JlcXVlc3QaHy5zYWZlZmlsZS52MS5Xcml0ZUZpbGVzUmVzcG9uc2UoATABEk8KClVwbG9hZEZpbGUSHi5zYWZlZmlsZS52MS5VcGxvYWRGaWxlUmVxdWVzdBofLnNhZmVmaWxlLnYxLlVwbG9hZEZpbGVSZXNwb25zZSgBEk0KCkFwcGVuZEZpbGUSHi5zYWZlZmlsZS52MS5BcHBlbmRGaWxlUmVxdWVzdBofLnNhZmVmaWxlLnYxLkFwcGVuZEZpbGVSZXNwb25zZRJKCglQYXRjaEZpbGUSHS5zYWZlZmlsZS52MS5QYXRjaEZpbGVSZXF1ZXN0Gh4uc2FmZWZpbGUudjEuUGF0Y2hGaWxlUmVzcG9uc2USTQoKRGVsZXRlRmlsZRIeLnNhZmVmaWxlLnYxLkRlbGV0ZUZpbGVSZXF1ZXN0Gh8uc2FmZWZpbGUudjEuRGVsZXRlRmlsZVJlc3BvbnNlEkcKCE1vdmVGaWxlEhwuc2FmZWZpbGUudjEuTW92ZUZpbGVSZXF1ZXN0Gh0uc2FmZWZpbGUudjEuTW92ZUZpbGVSZXNwb25zZRJHCghDb3B5RmlsZRIcLnNhZmVmaWxlLnYxLkNvcHlGaWxlUmVxdWVzdBodLnNhZmVmaWxlLnYxLkNvcHlGaWxlUmVzcG9uc2USVgoNTWFrZURpcmVjdG9yeRIhLnNhZmVmaWxlLnYxLk1ha2VEaXJlY3RvcnlSZXF1ZXN0GiIuc2FmZWZpbGUudjEuTWFrZURpcmVjdG9yeVJlc3BvbnNlEkcKCE1ha2VMaW5rEhwuc2FmZWZpbGUudjEuTWFrZUxpbmtSZXF1ZXN0Gh0uc2FmZWZpbGUudjEuTWFrZUxpbmtSZXNwb25zZRJKCglBZG9wdEZpbGUSHS5zYWZlZmlsZS52MS5BZG9wdEZpbGVSZXF1ZXN0Gh4uc2FmZWZpbGUudjEuQWRvcHRGaWxlUmVzcG9uc2USVgoNU2V0QXR0cmlidXRlcxIhLnNhZmVmaWxlLnYxLlNldEF0dHJpYnV0ZXNSZXF1ZXN0GiIuc2FmZWZpbGUudjEuU2V0QXR0cmlidXRlc1Jlc3BvbnNlEmUKEkV4ZWN1dGVUcmFuc2FjdGlvbhImLnNhZmVmaWxlLnYxLkV4ZWN1dGVUcmFuc2FjdGlvblJlcXVlc3QaJy5zYWZlZmlsZS52MS5FeGVjdXRlVHJhbnNhY3Rpb25SZXNwb25zZRJPCgpXYXRjaEZpbGVzEh4uc2FmZWZpbGUudjEuV2F0Y2hGaWxlc1JlcXVlc3QaHy5zYWZlZmlsZS52MS5XYXRjaEZpbGVzUmVzcG9uc2UwAUI/Wj1naXRodWIuY29tL3NhZmVmaWxlL3NhZmVmaWxlL2NsaWVudHMvZ28vc2FmZWZpbGV2MTtzYWZlZmlsZXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_google_rpc_status, file_safefile_v1_common]);
 
 /**
  * The entry to describe.
@@ -334,6 +334,162 @@ export const ReadFileResponseSchema: GenMessage<ReadFileResponse> = /*@__PURE__*
   messageDesc(file_safefile_v1_file_ops_service, 6);
 
 /**
+ * The paths to read as one state. Set either `paths` or `tree`.
+ *
+ * @generated from message safefile.v1.ReadFilesRequest
+ */
+export type ReadFilesRequest = Message<"safefile.v1.ReadFilesRequest"> & {
+  /**
+   * The volume. Empty means the replica's only volume.
+   *
+   * @generated from field: string volume = 1;
+   */
+  volume: string;
+
+  /**
+   * The paths, which need not exist. Each gets one entry, in this order.
+   *
+   * @generated from field: repeated string paths = 2;
+   */
+  paths: string[];
+
+  /**
+   * Reads all that lies below this directory, in the order of ListFiles. Empty means the root. A tree that does not
+   * exist has no entries, and a file is its only entry.
+   *
+   * @generated from field: optional string tree = 3;
+   */
+  tree?: string | undefined;
+
+  /**
+   * Describes the entries, and sends no contents.
+   *
+   * @generated from field: bool without_contents = 4;
+   */
+  withoutContents: boolean;
+
+  /**
+   * With `tree`: the `resume_token` of an earlier read of that tree. The server may then send a delta: only the entries
+   * that may have changed since, missing ones included. Empty reads the whole tree.
+   *
+   * @generated from field: string changed_since = 5;
+   */
+  changedSince: string;
+};
+
+/**
+ * Describes the message safefile.v1.ReadFilesRequest.
+ * Use `create(ReadFilesRequestSchema)` to create a new message.
+ */
+export const ReadFilesRequestSchema: GenMessage<ReadFilesRequest> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_file_ops_service, 7);
+
+/**
+ * One path of a state.
+ *
+ * @generated from message safefile.v1.StateEntry
+ */
+export type StateEntry = Message<"safefile.v1.StateEntry"> & {
+  /**
+   * The path, as in FileInfo.
+   *
+   * @generated from field: string path = 1;
+   */
+  path: string;
+
+  /**
+   * What the path holds. Unset when it is missing.
+   *
+   * @generated from field: safefile.v1.FileInfo file = 2;
+   */
+  file?: FileInfo | undefined;
+
+  /**
+   * The bytes of a regular file, at most 1 MiB of them. Empty for other types, and with `without_contents`.
+   *
+   * @generated from field: bytes data = 3;
+   */
+  data: Uint8Array;
+
+  /**
+   * CRC32C (Castagnoli) of `data`.
+   *
+   * @generated from field: fixed32 crc32c = 4;
+   */
+  crc32c: number;
+
+  /**
+   * True when `data` continues the content of the entry before. `path` and `file` are then unset.
+   *
+   * @generated from field: bool continued = 5;
+   */
+  continued: boolean;
+};
+
+/**
+ * Describes the message safefile.v1.StateEntry.
+ * Use `create(StateEntrySchema)` to create a new message.
+ */
+export const StateEntrySchema: GenMessage<StateEntry> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_file_ops_service, 8);
+
+/**
+ * The end of a state.
+ *
+ * @generated from message safefile.v1.StateTrailer
+ */
+export type StateTrailer = Message<"safefile.v1.StateTrailer"> & {
+  /**
+   * A watch with this token misses no change after the state. It may also report changes that the state has.
+   *
+   * @generated from field: string resume_token = 1;
+   */
+  resumeToken: string;
+
+  /**
+   * True when the entries are a delta: apply them to the state of `changed_since`. False when they are the whole state.
+   *
+   * @generated from field: bool delta = 2;
+   */
+  delta: boolean;
+};
+
+/**
+ * Describes the message safefile.v1.StateTrailer.
+ * Use `create(StateTrailerSchema)` to create a new message.
+ */
+export const StateTrailerSchema: GenMessage<StateTrailer> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_file_ops_service, 9);
+
+/**
+ * The next part of a state.
+ *
+ * @generated from message safefile.v1.ReadFilesResponse
+ */
+export type ReadFilesResponse = Message<"safefile.v1.ReadFilesResponse"> & {
+  /**
+   * The next entries.
+   *
+   * @generated from field: repeated safefile.v1.StateEntry entries = 1;
+   */
+  entries: StateEntry[];
+
+  /**
+   * Set in the last message. A stream that ends without it was cut off.
+   *
+   * @generated from field: safefile.v1.StateTrailer trailer = 2;
+   */
+  trailer?: StateTrailer | undefined;
+};
+
+/**
+ * Describes the message safefile.v1.ReadFilesResponse.
+ * Use `create(ReadFilesResponseSchema)` to create a new message.
+ */
+export const ReadFilesResponseSchema: GenMessage<ReadFilesResponse> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_file_ops_service, 10);
+
+/**
  * The file to write.
  *
  * @generated from message safefile.v1.WriteFileRequest
@@ -395,7 +551,7 @@ export type WriteFileRequest = Message<"safefile.v1.WriteFileRequest"> & {
  * Use `create(WriteFileRequestSchema)` to create a new message.
  */
 export const WriteFileRequestSchema: GenMessage<WriteFileRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 7);
+  messageDesc(file_safefile_v1_file_ops_service, 11);
 
 /**
  * The written file.
@@ -416,7 +572,7 @@ export type WriteFileResponse = Message<"safefile.v1.WriteFileResponse"> & {
  * Use `create(WriteFileResponseSchema)` to create a new message.
  */
 export const WriteFileResponseSchema: GenMessage<WriteFileResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 8);
+  messageDesc(file_safefile_v1_file_ops_service, 12);
 
 /**
  * One write of a stream, or several.
@@ -459,7 +615,7 @@ export type WriteFilesRequest = Message<"safefile.v1.WriteFilesRequest"> & {
  * Use `create(WriteFilesRequestSchema)` to create a new message.
  */
 export const WriteFilesRequestSchema: GenMessage<WriteFilesRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 9);
+  messageDesc(file_safefile_v1_file_ops_service, 13);
 
 /**
  * The answer to one write of a stream, or a group of answers.
@@ -510,7 +666,7 @@ export type WriteFilesResponse = Message<"safefile.v1.WriteFilesResponse"> & {
  * Use `create(WriteFilesResponseSchema)` to create a new message.
  */
 export const WriteFilesResponseSchema: GenMessage<WriteFilesResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 10);
+  messageDesc(file_safefile_v1_file_ops_service, 14);
 
 /**
  * The first message of an upload.
@@ -603,6 +759,17 @@ export type UploadHeader = Message<"safefile.v1.UploadHeader"> & {
    * @generated from field: bool explicit_end = 9;
    */
   explicitEnd: boolean;
+
+  /**
+   * With upload_id, for a source that can be read only once: how many bytes the client keeps to send them again. The
+   * server then flushes after each quarter of that, and keeps a broken upload for minutes only. To learn what it may
+   * forget, the client opens a second stream whose first chunk is empty and lies at 2^53 - 1. That does not disturb the
+   * first stream, and its error has `upload_durable_offset` in the metadata. Zero means that the client can send all
+   * bytes again. Negative is INVALID_ARGUMENT. A replica before 0.6 ignores it.
+   *
+   * @generated from field: int64 replay_bytes = 10;
+   */
+  replayBytes: bigint;
 };
 
 /**
@@ -610,7 +777,7 @@ export type UploadHeader = Message<"safefile.v1.UploadHeader"> & {
  * Use `create(UploadHeaderSchema)` to create a new message.
  */
 export const UploadHeaderSchema: GenMessage<UploadHeader> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 11);
+  messageDesc(file_safefile_v1_file_ops_service, 15);
 
 /**
  * A part of an upload.
@@ -648,7 +815,7 @@ export type UploadFileRequest = Message<"safefile.v1.UploadFileRequest"> & {
  * Use `create(UploadFileRequestSchema)` to create a new message.
  */
 export const UploadFileRequestSchema: GenMessage<UploadFileRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 12);
+  messageDesc(file_safefile_v1_file_ops_service, 16);
 
 /**
  * The uploaded file.
@@ -669,7 +836,7 @@ export type UploadFileResponse = Message<"safefile.v1.UploadFileResponse"> & {
  * Use `create(UploadFileResponseSchema)` to create a new message.
  */
 export const UploadFileResponseSchema: GenMessage<UploadFileResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 13);
+  messageDesc(file_safefile_v1_file_ops_service, 17);
 
 /**
  * The bytes to append.
@@ -725,7 +892,7 @@ export type AppendFileRequest = Message<"safefile.v1.AppendFileRequest"> & {
  * Use `create(AppendFileRequestSchema)` to create a new message.
  */
 export const AppendFileRequestSchema: GenMessage<AppendFileRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 14);
+  messageDesc(file_safefile_v1_file_ops_service, 18);
 
 /**
  * The file after the append.
@@ -753,7 +920,7 @@ export type AppendFileResponse = Message<"safefile.v1.AppendFileResponse"> & {
  * Use `create(AppendFileResponseSchema)` to create a new message.
  */
 export const AppendFileResponseSchema: GenMessage<AppendFileResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 15);
+  messageDesc(file_safefile_v1_file_ops_service, 19);
 
 /**
  * Replaces `length` bytes at `offset` by `data`. A `length` of zero inserts; empty `data` removes.
@@ -788,7 +955,7 @@ export type FileEdit = Message<"safefile.v1.FileEdit"> & {
  * Use `create(FileEditSchema)` to create a new message.
  */
 export const FileEditSchema: GenMessage<FileEdit> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 16);
+  messageDesc(file_safefile_v1_file_ops_service, 20);
 
 /**
  * The edits of a file.
@@ -838,7 +1005,7 @@ export type PatchFileRequest = Message<"safefile.v1.PatchFileRequest"> & {
  * Use `create(PatchFileRequestSchema)` to create a new message.
  */
 export const PatchFileRequestSchema: GenMessage<PatchFileRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 17);
+  messageDesc(file_safefile_v1_file_ops_service, 21);
 
 /**
  * The file after the edits.
@@ -859,7 +1026,7 @@ export type PatchFileResponse = Message<"safefile.v1.PatchFileResponse"> & {
  * Use `create(PatchFileResponseSchema)` to create a new message.
  */
 export const PatchFileResponseSchema: GenMessage<PatchFileResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 18);
+  messageDesc(file_safefile_v1_file_ops_service, 22);
 
 /**
  * The file or directory to delete.
@@ -903,7 +1070,7 @@ export type DeleteFileRequest = Message<"safefile.v1.DeleteFileRequest"> & {
  * Use `create(DeleteFileRequestSchema)` to create a new message.
  */
 export const DeleteFileRequestSchema: GenMessage<DeleteFileRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 19);
+  messageDesc(file_safefile_v1_file_ops_service, 23);
 
 /**
  * The deletion.
@@ -924,7 +1091,7 @@ export type DeleteFileResponse = Message<"safefile.v1.DeleteFileResponse"> & {
  * Use `create(DeleteFileResponseSchema)` to create a new message.
  */
 export const DeleteFileResponseSchema: GenMessage<DeleteFileResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 20);
+  messageDesc(file_safefile_v1_file_ops_service, 24);
 
 /**
  * The file or directory to move.
@@ -981,7 +1148,7 @@ export type MoveFileRequest = Message<"safefile.v1.MoveFileRequest"> & {
  * Use `create(MoveFileRequestSchema)` to create a new message.
  */
 export const MoveFileRequestSchema: GenMessage<MoveFileRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 21);
+  messageDesc(file_safefile_v1_file_ops_service, 25);
 
 /**
  * The move.
@@ -1009,7 +1176,7 @@ export type MoveFileResponse = Message<"safefile.v1.MoveFileResponse"> & {
  * Use `create(MoveFileResponseSchema)` to create a new message.
  */
 export const MoveFileResponseSchema: GenMessage<MoveFileResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 22);
+  messageDesc(file_safefile_v1_file_ops_service, 26);
 
 /**
  * The file to copy.
@@ -1073,7 +1240,7 @@ export type CopyFileRequest = Message<"safefile.v1.CopyFileRequest"> & {
  * Use `create(CopyFileRequestSchema)` to create a new message.
  */
 export const CopyFileRequestSchema: GenMessage<CopyFileRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 23);
+  messageDesc(file_safefile_v1_file_ops_service, 27);
 
 /**
  * The copy.
@@ -1094,7 +1261,7 @@ export type CopyFileResponse = Message<"safefile.v1.CopyFileResponse"> & {
  * Use `create(CopyFileResponseSchema)` to create a new message.
  */
 export const CopyFileResponseSchema: GenMessage<CopyFileResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 24);
+  messageDesc(file_safefile_v1_file_ops_service, 28);
 
 /**
  * The directory to create.
@@ -1144,7 +1311,7 @@ export type MakeDirectoryRequest = Message<"safefile.v1.MakeDirectoryRequest"> &
  * Use `create(MakeDirectoryRequestSchema)` to create a new message.
  */
 export const MakeDirectoryRequestSchema: GenMessage<MakeDirectoryRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 25);
+  messageDesc(file_safefile_v1_file_ops_service, 29);
 
 /**
  * The directory.
@@ -1165,7 +1332,7 @@ export type MakeDirectoryResponse = Message<"safefile.v1.MakeDirectoryResponse">
  * Use `create(MakeDirectoryResponseSchema)` to create a new message.
  */
 export const MakeDirectoryResponseSchema: GenMessage<MakeDirectoryResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 26);
+  messageDesc(file_safefile_v1_file_ops_service, 30);
 
 /**
  * The symbolic link to make.
@@ -1222,7 +1389,7 @@ export type MakeLinkRequest = Message<"safefile.v1.MakeLinkRequest"> & {
  * Use `create(MakeLinkRequestSchema)` to create a new message.
  */
 export const MakeLinkRequestSchema: GenMessage<MakeLinkRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 27);
+  messageDesc(file_safefile_v1_file_ops_service, 31);
 
 /**
  * The link.
@@ -1243,7 +1410,7 @@ export type MakeLinkResponse = Message<"safefile.v1.MakeLinkResponse"> & {
  * Use `create(MakeLinkResponseSchema)` to create a new message.
  */
 export const MakeLinkResponseSchema: GenMessage<MakeLinkResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 28);
+  messageDesc(file_safefile_v1_file_ops_service, 32);
 
 /**
  * The entry to rename, and its new name.
@@ -1293,7 +1460,7 @@ export type AdoptFileRequest = Message<"safefile.v1.AdoptFileRequest"> & {
  * Use `create(AdoptFileRequestSchema)` to create a new message.
  */
 export const AdoptFileRequestSchema: GenMessage<AdoptFileRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 29);
+  messageDesc(file_safefile_v1_file_ops_service, 33);
 
 /**
  * The entry under its new name.
@@ -1314,7 +1481,7 @@ export type AdoptFileResponse = Message<"safefile.v1.AdoptFileResponse"> & {
  * Use `create(AdoptFileResponseSchema)` to create a new message.
  */
 export const AdoptFileResponseSchema: GenMessage<AdoptFileResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 30);
+  messageDesc(file_safefile_v1_file_ops_service, 34);
 
 /**
  * The attributes to change. INVALID_ARGUMENT when there are none.
@@ -1378,7 +1545,7 @@ export type SetAttributesRequest = Message<"safefile.v1.SetAttributesRequest"> &
  * Use `create(SetAttributesRequestSchema)` to create a new message.
  */
 export const SetAttributesRequestSchema: GenMessage<SetAttributesRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 31);
+  messageDesc(file_safefile_v1_file_ops_service, 35);
 
 /**
  * The file with its new attributes.
@@ -1399,7 +1566,7 @@ export type SetAttributesResponse = Message<"safefile.v1.SetAttributesResponse">
  * Use `create(SetAttributesResponseSchema)` to create a new message.
  */
 export const SetAttributesResponseSchema: GenMessage<SetAttributesResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 32);
+  messageDesc(file_safefile_v1_file_ops_service, 36);
 
 /**
  * In a transaction: creates or replaces the file.
@@ -1441,7 +1608,7 @@ export type TransactionWrite = Message<"safefile.v1.TransactionWrite"> & {
  * Use `create(TransactionWriteSchema)` to create a new message.
  */
 export const TransactionWriteSchema: GenMessage<TransactionWrite> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 33);
+  messageDesc(file_safefile_v1_file_ops_service, 37);
 
 /**
  * In a transaction: adds bytes at the end.
@@ -1462,7 +1629,7 @@ export type TransactionAppend = Message<"safefile.v1.TransactionAppend"> & {
  * Use `create(TransactionAppendSchema)` to create a new message.
  */
 export const TransactionAppendSchema: GenMessage<TransactionAppend> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 34);
+  messageDesc(file_safefile_v1_file_ops_service, 38);
 
 /**
  * In a transaction: replaces parts.
@@ -1490,7 +1657,7 @@ export type TransactionPatch = Message<"safefile.v1.TransactionPatch"> & {
  * Use `create(TransactionPatchSchema)` to create a new message.
  */
 export const TransactionPatchSchema: GenMessage<TransactionPatch> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 35);
+  messageDesc(file_safefile_v1_file_ops_service, 39);
 
 /**
  * In a transaction: deletes the file.
@@ -1505,7 +1672,7 @@ export type TransactionDelete = Message<"safefile.v1.TransactionDelete"> & {
  * Use `create(TransactionDeleteSchema)` to create a new message.
  */
 export const TransactionDeleteSchema: GenMessage<TransactionDelete> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 36);
+  messageDesc(file_safefile_v1_file_ops_service, 40);
 
 /**
  * In a transaction: moves the file. The target counts as a path of the transaction.
@@ -1540,7 +1707,7 @@ export type TransactionMove = Message<"safefile.v1.TransactionMove"> & {
  * Use `create(TransactionMoveSchema)` to create a new message.
  */
 export const TransactionMoveSchema: GenMessage<TransactionMove> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 37);
+  messageDesc(file_safefile_v1_file_ops_service, 41);
 
 /**
  * In a transaction: copies the file. The target counts as a path of the transaction.
@@ -1582,7 +1749,7 @@ export type TransactionCopy = Message<"safefile.v1.TransactionCopy"> & {
  * Use `create(TransactionCopySchema)` to create a new message.
  */
 export const TransactionCopySchema: GenMessage<TransactionCopy> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 38);
+  messageDesc(file_safefile_v1_file_ops_service, 42);
 
 /**
  * In a transaction: sets the file back to an earlier revision.
@@ -1603,7 +1770,7 @@ export type TransactionRollback = Message<"safefile.v1.TransactionRollback"> & {
  * Use `create(TransactionRollbackSchema)` to create a new message.
  */
 export const TransactionRollbackSchema: GenMessage<TransactionRollback> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 39);
+  messageDesc(file_safefile_v1_file_ops_service, 43);
 
 /**
  * In a transaction: changes attributes.
@@ -1645,7 +1812,7 @@ export type TransactionAttributes = Message<"safefile.v1.TransactionAttributes">
  * Use `create(TransactionAttributesSchema)` to create a new message.
  */
 export const TransactionAttributesSchema: GenMessage<TransactionAttributes> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 40);
+  messageDesc(file_safefile_v1_file_ops_service, 44);
 
 /**
  * One change of a transaction.
@@ -1744,7 +1911,7 @@ export type TransactionOperation = Message<"safefile.v1.TransactionOperation"> &
  * Use `create(TransactionOperationSchema)` to create a new message.
  */
 export const TransactionOperationSchema: GenMessage<TransactionOperation> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 41);
+  messageDesc(file_safefile_v1_file_ops_service, 45);
 
 /**
  * The changes to commit together.
@@ -1780,7 +1947,7 @@ export type ExecuteTransactionRequest = Message<"safefile.v1.ExecuteTransactionR
  * Use `create(ExecuteTransactionRequestSchema)` to create a new message.
  */
 export const ExecuteTransactionRequestSchema: GenMessage<ExecuteTransactionRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 42);
+  messageDesc(file_safefile_v1_file_ops_service, 46);
 
 /**
  * The result of one operation of a transaction.
@@ -1815,7 +1982,7 @@ export type TransactionItem = Message<"safefile.v1.TransactionItem"> & {
  * Use `create(TransactionItemSchema)` to create a new message.
  */
 export const TransactionItemSchema: GenMessage<TransactionItem> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 43);
+  messageDesc(file_safefile_v1_file_ops_service, 47);
 
 /**
  * The committed transaction.
@@ -1852,7 +2019,7 @@ export type ExecuteTransactionResponse = Message<"safefile.v1.ExecuteTransaction
  * Use `create(ExecuteTransactionResponseSchema)` to create a new message.
  */
 export const ExecuteTransactionResponseSchema: GenMessage<ExecuteTransactionResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 44);
+  messageDesc(file_safefile_v1_file_ops_service, 48);
 
 /**
  * The file or tree to watch.
@@ -1902,7 +2069,7 @@ export type WatchFilesRequest = Message<"safefile.v1.WatchFilesRequest"> & {
  * Use `create(WatchFilesRequestSchema)` to create a new message.
  */
 export const WatchFilesRequestSchema: GenMessage<WatchFilesRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 45);
+  messageDesc(file_safefile_v1_file_ops_service, 49);
 
 /**
  * A committed change.
@@ -1923,6 +2090,20 @@ export type FileChange = Message<"safefile.v1.FileChange"> & {
    * @generated from field: google.protobuf.Timestamp event_time = 2;
    */
   eventTime?: Timestamp | undefined;
+
+  /**
+   * True for the last change of its operation among those that this watch reports. Unset from a replica before 0.6.
+   *
+   * @generated from field: optional bool ends_operation = 3;
+   */
+  endsOperation?: boolean | undefined;
+
+  /**
+   * True when the path holds nothing after this change: it was deleted or moved away. Unset from a replica before 0.6.
+   *
+   * @generated from field: optional bool deleted = 4;
+   */
+  deleted?: boolean | undefined;
 };
 
 /**
@@ -1930,7 +2111,7 @@ export type FileChange = Message<"safefile.v1.FileChange"> & {
  * Use `create(FileChangeSchema)` to create a new message.
  */
 export const FileChangeSchema: GenMessage<FileChange> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 46);
+  messageDesc(file_safefile_v1_file_ops_service, 50);
 
 /**
  * Changes may be missing here, because the watch was too far behind, or the index was rebuilt. List the files again,
@@ -1946,7 +2127,7 @@ export type WatchGap = Message<"safefile.v1.WatchGap"> & {
  * Use `create(WatchGapSchema)` to create a new message.
  */
 export const WatchGapSchema: GenMessage<WatchGap> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 47);
+  messageDesc(file_safefile_v1_file_ops_service, 51);
 
 /**
  * Sent when there was no change for a while. Its token is newer than that of the last event.
@@ -1961,7 +2142,7 @@ export type WatchHeartbeat = Message<"safefile.v1.WatchHeartbeat"> & {
  * Use `create(WatchHeartbeatSchema)` to create a new message.
  */
 export const WatchHeartbeatSchema: GenMessage<WatchHeartbeat> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 48);
+  messageDesc(file_safefile_v1_file_ops_service, 52);
 
 /**
  * One event.
@@ -2020,7 +2201,7 @@ export type WatchFilesResponse = Message<"safefile.v1.WatchFilesResponse"> & {
  * Use `create(WatchFilesResponseSchema)` to create a new message.
  */
 export const WatchFilesResponseSchema: GenMessage<WatchFilesResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 49);
+  messageDesc(file_safefile_v1_file_ops_service, 53);
 
 /**
  * Asks where the files of a path lie.
@@ -2041,7 +2222,7 @@ export type PathQuery = Message<"safefile.v1.PathQuery"> & {
  * Use `create(PathQuerySchema)` to create a new message.
  */
 export const PathQuerySchema: GenMessage<PathQuery> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 50);
+  messageDesc(file_safefile_v1_file_ops_service, 54);
 
 /**
  * Where the files of a path lie. A deployed path is a link `PATH` to `PATH.releases/N`, or a path below that link.
@@ -2092,7 +2273,7 @@ export type PathResolution = Message<"safefile.v1.PathResolution"> & {
  * Use `create(PathResolutionSchema)` to create a new message.
  */
 export const PathResolutionSchema: GenMessage<PathResolution> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_file_ops_service, 51);
+  messageDesc(file_safefile_v1_file_ops_service, 55);
 
 /**
  * Reads and safely changes files. A change becomes visible as a whole, and only when the new content and the one that
@@ -2136,6 +2317,18 @@ export const FileOpsService: GenService<{
     methodKind: "server_streaming";
     input: typeof ReadFileRequestSchema;
     output: typeof ReadFileResponseSchema;
+  },
+  /**
+   * Reads named paths, or a tree, as one state. That state has every change that was acknowledged before the call, and
+   * all of a transaction or deploy or none of it. Changes by other programs have no such isolation. The call waits for
+   * no client's lock. More than 10,000 entries or 64 MiB of contents is LIMIT_EXCEEDED (INVALID_ARGUMENT).
+   *
+   * @generated from rpc safefile.v1.FileOpsService.ReadFiles
+   */
+  readFiles: {
+    methodKind: "server_streaming";
+    input: typeof ReadFilesRequestSchema;
+    output: typeof ReadFilesResponseSchema;
   },
   /**
    * Creates or replaces a file with at most 1 MiB of data. Missing parent directories are created.
