@@ -78,7 +78,7 @@ check: check-lint check-layers check-types check-protos check-docs check-version
 check-lint: setup ## formatting and lint rules
 	@biome check --error-on-warnings
 
-check-layers: build ## imports follow scripts/layers/layers.ts and form no circle; no file is over 400 lines
+check-layers: build ## imports follow scripts/layers/layers.ts and form no circle; no file is over 400 lines of code
 	@node dist/scripts/layers/main.js
 
 check-types: build ## the compiler's opinion of everything

@@ -2,7 +2,13 @@ import { forbiddenImports, importedBy } from "./imports.js";
 
 const LINES_MAX = 400;
 
-/** Text by path below `services/`. */
+/** A comment that begins its line. */
+const COMMENT = /^[ \t]*(?:\/\/.*|\/\*[\s\S]*?\*\/)/gm;
+
+/** Comments and blank lines do not count, so that an explanation never forces a split. */
+const codeLinesIn = (source: string): number => source.replace(COMMENT, "").match(/\S.*/g)?.length ?? 0;
+
+/** Text by path below one folder. */
 type Sources = ReadonlyMap<string, string>;
 
 /** Circles of imports, each from a file back to it. Without the last import of each, no circle is left. */
@@ -20,19 +26,29 @@ function circlesIn(sources: Sources): string[][] {
   return circles;
 }
 
-/** One line for each forbidden import, each file that is too long, and each circle. */
-export function problemsIn(sources: Sources): string[] {
+/** One line for each file below `folder` that is too long, and for each circle. */
+export function shapeProblemsIn(folder: string, sources: Sources): string[] {
   const problems: string[] = [];
   for (const [file, source] of sources) {
-    for (const why of forbiddenImports(file, source))
-      problems.push(`services/${file}: ${why}. Move the code, or change scripts/layers/layers.ts.`);
-    const lines = source.trimEnd().split("\n").length;
+    const lines = codeLinesIn(source);
     if (lines > LINES_MAX)
-      problems.push(`services/${file}: it has ${lines} lines, and may have ${LINES_MAX}. Split it at its second noun.`);
+      problems.push(
+        `${folder}/${file}: it has ${lines} lines of code, and may have ${LINES_MAX}. Split it at its second noun.`,
+      );
   }
   for (const circle of circlesIn(sources))
     problems.push(
-      `services/${circle.join(" → ")}: these imports form a circle. Move what the files share into one below them.`,
+      `${folder}/${circle.join(" → ")}: these imports form a circle. Move what the files share into one below them.`,
     );
   return problems;
+}
+
+/** Like `shapeProblemsIn`, for `services/`, where the layers also forbid imports. */
+export function problemsIn(sources: Sources): string[] {
+  const forbidden = [...sources].flatMap(([file, source]) =>
+    forbiddenImports(file, source).map(
+      (why) => `services/${file}: ${why}. Move the code, or change scripts/layers/layers.ts.`,
+    ),
+  );
+  return [...forbidden, ...shapeProblemsIn("services", sources)];
 }

@@ -7,7 +7,7 @@ import type { Packs } from "../history/packs/packs.js";
 import { isUnreadable } from "../integrity/verify/scope.js";
 import { ScheduleFiles, treeOf } from "../jobs/schedule-files.js";
 import type { OperationId } from "../model/operation.js";
-import { FOUND } from "../storage/protocol/found.js";
+import { FOUND, fetchedManifestName } from "../storage/protocol/found.js";
 import { inHistory } from "../volume/store/history-root.js";
 import { succeeded } from "../volume/volume.js";
 import { isSound } from "./files.js";
@@ -15,8 +15,6 @@ import { continueMirror } from "./lineage.js";
 import { isUnusable, type MirrorReader } from "./reader.js";
 import { RepairFetcher } from "./repair-fetcher.js";
 import { fileOfPack, type MirrorFile, type MirrorState } from "./state.js";
-
-export const fetchedManifestName = (name: string): string => `${FOUND}/history.manifests.${name}`;
 
 export interface RepairSteps {
   /** Prints `text`, then runs `act`. A dry run only prints. */

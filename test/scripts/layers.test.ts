@@ -46,3 +46,8 @@ test("a file may have 400 lines, and no more", () => {
   assert.deepEqual(problemsOf({ a: "x;\n".repeat(400) }), []);
   assert.match(problemsOf({ a: "x;\n".repeat(401) }).join(), /volume\/a.ts: it has 401 lines/);
 });
+
+test("comments and blank lines do not count, but code beside a comment does", () => {
+  assert.deepEqual(problemsOf({ a: "/**\n * why\n */\n\n  // how\nx;\n".repeat(400) }), []);
+  assert.match(problemsOf({ a: '/* a */ x;\ny("**/*"); // b\n*z() {}\n'.repeat(134) }).join(), /it has 402 lines/);
+});

@@ -1,17 +1,10 @@
 import { type ChangeOptions, type MutationResult, RevisionKind, SafefileError } from "@safefile/client";
+import type { ChangeFlags } from "./change-flags.js";
 import { type CommandContext, count, filePath } from "./command-context.js";
 import type { Output } from "./output.js";
 import type { RevisionName } from "./revision-name.js";
 import { resultDocument } from "./shown.js";
 import { type BatchFlags, inBatches } from "./tree-jobs.js";
-
-export interface ChangeFlags {
-  readonly requestId?: string;
-  readonly ifRevision?: number;
-  readonly etag?: string;
-  readonly label?: Readonly<Record<string, string>>;
-  readonly lockId?: string;
-}
 
 type RmFlags = ChangeFlags & BatchFlags & { readonly recursive?: boolean };
 

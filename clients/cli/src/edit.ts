@@ -1,5 +1,6 @@
 import type { Edit } from "@safefile/client";
-import { type ChangeFlags, changedLine, changeOptions } from "./change.js";
+import { changedLine, changeOptions } from "./change.js";
+import type { ChangeFlags } from "./change-flags.js";
 import { type CommandContext, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { readContent, readDocument } from "./local-content.js";

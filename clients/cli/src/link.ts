@@ -1,5 +1,6 @@
 import { bytesOfSpelling } from "#services/model/paths/spelling.js";
-import { type ChangeFlags, changeOptions, revisionLine } from "./change.js";
+import { changeOptions, revisionLine } from "./change.js";
+import type { ChangeFlags } from "./change-flags.js";
 import { baseName, type CommandContext, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";

@@ -1,4 +1,5 @@
-import { type ChangeFlags, changedLine, changeOptions, revisionLine } from "./change.js";
+import { changedLine, changeOptions, revisionLine } from "./change.js";
+import type { ChangeFlags } from "./change-flags.js";
 import { baseName, type CommandContext, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { modeText, resultDocument, revisionDocument } from "./shown.js";

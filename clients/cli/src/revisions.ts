@@ -1,5 +1,6 @@
 import type { DiffRevisionsResponse } from "@safefile/client";
-import { type ChangeFlags, changeOptions } from "./change.js";
+import { changeOptions } from "./change.js";
+import type { ChangeFlags } from "./change-flags.js";
 import { type CommandContext, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownContent } from "./names.js";

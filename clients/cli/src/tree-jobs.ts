@@ -1,6 +1,6 @@
 import { SafefileError, type TreeJob, TreeJobAction, TreeJobState, type TreeWork } from "@safefile/client";
 import { entries } from "./capture/shown.js";
-import type { ChangeFlags } from "./change.js";
+import type { ChangeFlags } from "./change-flags.js";
 import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
@@ -8,14 +8,14 @@ import type { Output } from "./output.js";
 import { Progress } from "./progress.js";
 import { nameOf, ownersDocument, timeText } from "./shown.js";
 
-export interface BatchFlags {
+export interface BatchFlags extends Pick<ChangeFlags, "requestId" | "label" | "lockId"> {
   readonly inBatches?: boolean;
   readonly merge?: boolean;
   readonly watch?: boolean;
 }
 
 /** `mv`, `rm -r` and `cp -r` with `--in-batches` */
-export async function inBatches(context: CommandContext, work: TreeWork, flags: BatchFlags & ChangeFlags) {
+export async function inBatches(context: CommandContext, work: TreeWork, flags: BatchFlags) {
   const { client, output, signal } = context;
   const { requestId, lockId, label: labels, watch = true } = flags;
   const { jobId } = await client.treeJobs.start(work, { requestId, lockId, labels, signal });

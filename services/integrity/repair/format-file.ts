@@ -1,6 +1,6 @@
 /** Reconstructs a missing or damaged `.safefile/format` from the other files of the volume. */
 import { ulid } from "ulid";
-import type { MirrorState } from "../../mirror/state.js";
+import type { Manifest } from "../../history/manifest/manifest.js";
 import { isIncarnationId } from "../../model/operation.js";
 import { featuresOf } from "../../old-formats/features.js";
 import {
@@ -27,6 +27,12 @@ import type { ManifestSurvey } from "./manifest-survey.js";
 import { packFiles } from "./pack-files.js";
 import { RepairRefusedError, type Report } from "./report.js";
 
+/** What the newest state in the mirror says about the volume. */
+interface MirroredVolume {
+  readonly format: Format;
+  readonly manifest: Manifest;
+}
+
 const VOLUME_ID = /"volumeId":"([0-7][0-9A-HJKMNP-TV-Z]{25})"/;
 
 /** Returns the format that the volume has afterwards. Throws RepairRefusedError for a volume of a newer version. */
@@ -34,7 +40,7 @@ export async function repairFormat(
   volume: Volume,
   manifests: ManifestSurvey,
   report: Report,
-  mirrored?: MirrorState,
+  mirrored?: MirroredVolume,
 ): Promise<Format> {
   const text = (await readAll(volume, "format"))?.toString();
   const known = await formatsKnown(volume);
@@ -72,7 +78,7 @@ export async function repairFormat(
  * Recovers the volume id from the newest pack header. The id may have changed since that pack was written, so the
  * mirror's id is preferred if the mirror lists the pack.
  */
-async function idLeft(volume: Volume, mirrored: MirrorState | undefined): Promise<string | undefined> {
+async function idLeft(volume: Volume, mirrored: MirroredVolume | undefined): Promise<string | undefined> {
   const pack = (await packFiles(volume)).find(({ volumeId }) => volumeId);
   const isMirrored = !pack || mirrored?.manifest.packs.some(({ name }) => name === pack.name);
   return isMirrored ? mirrored?.format.volumeId : pack.volumeId;

@@ -8,6 +8,9 @@ import { succeeded, type Volume } from "../../volume/volume.js";
  */
 export const FOUND = "found";
 
+/** Where a repair puts a manifest that it has fetched from the mirror. */
+export const fetchedManifestName = (name: string): string => `${FOUND}/history.manifests.${name}`;
+
 /**
  * Reported as an incident when stored state is missing or older than expected, so that the service has kept files that
  * it would normally remove.

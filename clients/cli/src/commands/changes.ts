@@ -1,6 +1,7 @@
 import { type Command, Option } from "commander";
 import { adopt } from "../adopt.js";
 import * as change from "../change.js";
+import type { ChangeFlags } from "../change-flags.js";
 import * as edit from "../edit.js";
 import { editFile } from "../editing.js";
 import { CliError, EXIT } from "../failure.js";
@@ -103,9 +104,7 @@ export function addChanges(program: Command, { connected, around }: Invocation):
   labelled(program.command("edit <path>"))
     .description("change or create a file in your editor; never overwrites a change that was made meanwhile")
     .addHelpText("after", EDIT_HELP)
-    .action(
-      connected((context, path: string, flags: change.ChangeFlags) => editFile(context, path, flags, around.env)),
-    );
+    .action(connected((context, path: string, flags: ChangeFlags) => editFile(context, path, flags, around.env)));
   batched(changing(program.command("rm <paths...>")))
     .description("delete files, all or none; their contents stay as revisions")
     .option("-r, --recursive", "delete a directory with everything below it")

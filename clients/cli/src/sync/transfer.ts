@@ -5,7 +5,7 @@
 import { SafefileError, SyncError, type TreeStep } from "@safefile/client";
 import type { SyncContext } from "@safefile/client/internal/sync/context";
 import { transfer as send } from "@safefile/client/internal/sync/transfer";
-import type { ChangeFlags } from "../change.js";
+import type { ChangeFlags } from "../change-flags.js";
 import type { CommandContext } from "../command-context.js";
 import { CliError, EXIT, type Failure, failureOf } from "../failure.js";
 import { leftOutLine } from "../left-out.js";
