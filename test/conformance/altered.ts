@@ -17,13 +17,18 @@ export const DETAILS_KEY = "grpc-status-details-bin";
 const registry = createRegistry(ErrorInfoSchema.file);
 
 /** Returns the messages that are sent in place of this one. */
-export function alteredMessages(schema: DescMessage, bytes: Buffer, { set, drop, repeat }: Fault): readonly Buffer[] {
-  if (set === undefined && drop === undefined && repeat === undefined) return [bytes];
+export function alteredMessages(schema: DescMessage, bytes: Buffer, fault: Fault): readonly Buffer[] {
+  const { set, drop, repeat, gaps } = fault;
+  if (set === undefined && drop === undefined && repeat === undefined && !gaps) return [bytes];
   const json = toJson(schema, fromBinary(schema, bytes), { alwaysEmitImplicit: true, registry }) as Record<
     string,
     JsonValue
   >;
   if (drop !== undefined && drop in json) return [];
+  if (gaps && "change" in json) {
+    delete json.change;
+    json.gap = {};
+  }
   const copies = repeat !== undefined && repeat in json ? 2 : 1;
   for (const [name, value] of Object.entries(set ?? {})) assign(json, name.split("."), value as JsonValue);
   const altered = Buffer.from(toBinary(schema, fromJson(schema, json, { registry })));

@@ -58,6 +58,14 @@ const stepSchema = z.union([
   z.strictObject({ break: z.enum(["a", "b"]) }),
   /** Lets no byte pass to or from this replica. Its connections stay open, and it accepts new ones. */
   z.strictObject({ freeze: z.enum(["a", "b"]) }),
+  /** Lets no byte pass on the present connections. New ones work, as when a balancer has dropped a dead replica. */
+  z.strictObject({ stall: z.enum(["a", "b"]) }),
+  /** Lets bytes pass again after `freeze`. */
+  z.strictObject({ thaw: z.enum(["a", "b"]) }),
+  /** Checks how many connections both proxies have accepted. */
+  z.strictObject({ connectionsAtLeast: z.number() }),
+  /** Waits until no call of this RPC is open at the proxies. */
+  z.strictObject({ ended: z.string() }),
   /** Makes this replica unreachable. */
   z.strictObject({ leave: z.enum(["a", "b"]) }),
   /** Waits until the proxies have seen this many calls of this RPC. */

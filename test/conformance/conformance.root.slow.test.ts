@@ -1,4 +1,7 @@
 import { testConformance } from "./conformance.js";
 import { withClientsOf } from "./languages.js";
 
-withClientsOf("slow", testConformance);
+/** The release tier has the full crowd. */
+const CROWD_TASKS = 140;
+
+withClientsOf("slow", (clients) => testConformance(clients, CROWD_TASKS));

@@ -7,6 +7,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { EnvironmentProxy } from "../support/environment-proxy.js";
 import { readCases } from "./case.js";
 import { CommandFailure } from "./command-failure.js";
+import { runCrowd } from "./crowd.js";
 import { Driver } from "./driver.js";
 import { ALL_REQUIRED, type Language } from "./languages.js";
 import { runCase } from "./run.js";
@@ -28,7 +29,7 @@ upload: broke off, went on, 4194304 bytes, digest equal
 restore: 3 of 3 files, SUCCEEDED
 `;
 
-export function testConformance(clients: readonly Language[]): void {
+export function testConformance(clients: readonly Language[], crowdTasks?: number): void {
   const cleanup = new Cleanup();
   const cases = readCases();
   const table = new Table(cases);
@@ -84,6 +85,9 @@ export function testConformance(clients: readonly Language[]): void {
           });
         }
       });
+
+      test("a crowd shares one client while a replica restarts, and leaves nothing behind", (t) =>
+        runCrowd(Cleanup.of(t), command, cwd, crowdTasks));
 
       if (example !== undefined) {
         test("the example program prints the same as in all languages", async () => {

@@ -27,6 +27,8 @@ export const faultSchema = z.strictObject({
   times: z.number().default(Number.MAX_SAFE_INTEGER),
   /** Waits before anything is passed on. */
   delayMs: z.number().optional(),
+  /** Waits before each message of the answer. */
+  answerDelayMs: z.number().optional(),
   /** Answers with this error; the server never sees the call. */
   refuse: statusSchema.optional(),
   /** Lets the server make the change, and answers with this error instead. */
@@ -47,6 +49,8 @@ export const faultSchema = z.strictObject({
   set: z.record(z.string(), z.unknown()).optional(),
   /** Leaves out messages of the answer that have this field. */
   drop: z.string().optional(),
+  /** Sends a gap in place of each change of a watch. */
+  gaps: z.boolean().optional(),
   /** Sends messages that have this field twice. */
   repeat: z.string().optional(),
   /** Changes an error of the server: the texts of its ErrorInfo, where an empty text removes the key. */

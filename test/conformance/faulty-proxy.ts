@@ -43,7 +43,7 @@ export class FaultyProxy {
   readonly seen: Seen[] = [];
   readonly #server: grpc.Server;
   readonly #upstream: grpc.Client;
-  readonly #relay: Relay;
+  readonly relay: Relay;
   #faults: Array<{ fault: Fault; skip: number; left: number }> = [];
   #port = 0;
 
@@ -61,7 +61,7 @@ export class FaultyProxy {
       ...options,
       ...(tls && { "grpc.ssl_target_name_override": tls.serverName }),
     });
-    this.#relay = new Relay(() => this.#port);
+    this.relay = new Relay(() => this.#port);
     // On the wire a unary call is a stream with one message, so all RPCs pass as streams of bytes.
     for (const method of SERVICES.flatMap((service) => service.methods)) {
       const path = `/${method.parent.typeName}/${method.name}`;
@@ -89,11 +89,11 @@ export class FaultyProxy {
         (error, port) => (error ? reject(error) : resolve(port)),
       ),
     );
-    await this.#relay.start();
+    await this.relay.start();
   }
 
   get address(): string {
-    return `127.0.0.1:${this.#relay.port}`;
+    return `127.0.0.1:${this.relay.port}`;
   }
 
   misbehave(fault: Fault): void {
@@ -106,20 +106,16 @@ export class FaultyProxy {
   }
 
   breakConnections(): void {
-    this.#relay.breakAll();
-  }
-
-  freeze(): void {
-    this.#relay.freeze();
+    this.relay.breakAll();
   }
 
   /** Makes the replica unreachable through this proxy. */
   leave(): Promise<void> {
-    return this.#relay.stop();
+    return this.relay.stop();
   }
 
   async stop(): Promise<void> {
-    await this.#relay.stop();
+    await this.relay.stop();
     this.#server.forceShutdown();
     this.#upstream.close();
   }
@@ -232,6 +228,7 @@ export class FaultyProxy {
     try {
       for await (const message of up as AsyncIterable<Buffer>) {
         this.#count(message, breaks);
+        if (fault?.answerDelayMs !== undefined) await sleep(fault.answerDelayMs);
         if (isLost || left-- <= 0) continue;
         for (const altered of fault === undefined ? [message] : alteredMessages(method.output, message, fault))
           if (!call.write(altered) && !call.cancelled) await either(call, "drain", "cancelled");

@@ -98,6 +98,7 @@ export function normal(verb: string, value: Readonly<Record<string, unknown>>): 
   if (WHOLE[verb]) return same(WHOLE[verb], value) as Record<string, unknown>;
   return Object.fromEntries(
     Object.entries(value).map(([name, one]) => {
+      if (name === "found" && Array.isArray(one)) return [name, one.map((entry) => normal(verb, entry))];
       const schema = name === "events" ? EVENTS[verb] : SCHEMAS[name];
       if (schema === undefined || one === undefined || one === null) return [name, one];
       return [name, Array.isArray(one) ? one.map((each) => same(schema, each)) : same(schema, one)];

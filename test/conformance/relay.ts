@@ -2,19 +2,23 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 
 /** Passes bytes on to a server, and can break every connection like an unplugged cable. */
 export class Relay {
-  readonly #sockets = new Set<Socket>();
+  /** How many connections there have been. */
+  accepted = 0;
+  /** Each open socket, with the one to which it passes its bytes. */
+  readonly #sockets = new Map<Socket, Socket>();
   readonly #server: Server;
   #port = 0;
   #isFrozen = false;
 
   constructor(private readonly target: () => number) {
     this.#server = createServer((client) => {
+      this.accepted += 1;
       const upstream = connect(this.target(), "127.0.0.1");
       for (const [socket, other] of [
         [client, upstream],
         [upstream, client],
       ] as const) {
-        this.#sockets.add(socket);
+        this.#sockets.set(socket, other);
         socket.setNoDelay();
         socket.on("error", () => other.destroy());
         socket.on("close", () => {
@@ -43,16 +47,30 @@ export class Relay {
     return this.#port;
   }
 
-  /** Passes no more bytes, and closes nothing, until `breakAll`. */
+  get hasConnections(): boolean {
+    return this.#sockets.size > 0;
+  }
+
+  /** Passes no more bytes, and closes nothing, until `thaw` or `breakAll`. */
   freeze(): void {
     this.#isFrozen = true;
-    for (const socket of this.#sockets) socket.unpipe();
+    this.stall();
+  }
+
+  /** Freezes only the present connections. */
+  stall(): void {
+    for (const socket of this.#sockets.keys()) socket.unpipe();
+  }
+
+  thaw(): void {
+    this.#isFrozen = false;
+    for (const [socket, other] of this.#sockets) socket.unpipe().pipe(other);
   }
 
   /** Resets every connection. New ones are accepted. */
   breakAll(): void {
     this.#isFrozen = false;
-    for (const socket of this.#sockets) {
+    for (const socket of this.#sockets.keys()) {
       // Node cannot reset a socket that is shutting down. It never closes that one, and the process spins at its exit.
       if (socket.writableEnded) socket.destroy();
       else socket.resetAndDestroy();

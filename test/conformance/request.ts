@@ -18,7 +18,8 @@ export function requestIdOf(method: DescMethod, bytes: Buffer): string | undefin
 
 /** The offset of a read or of an upload chunk. Undefined for any other message. */
 export function offsetOf(method: DescMethod, bytes: Buffer): number | undefined {
-  if (method.name.startsWith("Read")) return Number((fromBinary(method.input, bytes) as { offset?: bigint }).offset);
+  if (method.name.startsWith("Read"))
+    return Number((fromBinary(method.input, bytes) as { offset?: bigint }).offset ?? 0);
   if (method.name !== "UploadFile" && method.name !== "ChangeTree") return undefined;
   const { part } = fromBinary(method.input, bytes) as { part?: { case?: string; value?: { offset?: bigint } } };
   return part?.case === "chunk" ? Number(part.value?.offset) : undefined;

@@ -32,7 +32,7 @@ const POLL_MS = 20;
 /** Another program of the replicas' user writes a file. */
 const WRITE = 'mkdir -p "$(dirname "$1")" && printf %s "$2" >"$1"';
 /** The arguments that hold a path, and those that hold a name that is valid for the whole volume. */
-const PATHS = ["path", "target", "targetPath", "basePath", "removePaths"];
+const PATHS = ["path", "paths", "target", "targetPath", "basePath", "removePaths"];
 const IDS = ["requestId", "uploadId", "handle", "name", "snapshot", "asOfSnapshot"];
 
 export class Failed extends Error {}
@@ -125,10 +125,18 @@ class Run {
     if ("fault" in step) return this.#proxies[step.at].misbehave(step.fault as Fault);
     if ("behave" in step) return this.#proxies[step.behave].behave();
     if ("break" in step) return this.#proxies[step.break].breakConnections();
-    if ("freeze" in step) return this.#proxies[step.freeze].freeze();
+    if ("freeze" in step) return this.#proxies[step.freeze].relay.freeze();
+    if ("stall" in step) return this.#proxies[step.stall].relay.stall();
+    if ("thaw" in step) return this.#proxies[step.thaw].relay.thaw();
+    if ("connectionsAtLeast" in step) {
+      const count = this.#both.reduce((sum, { relay }) => sum + relay.accepted, 0);
+      if (count < step.connectionsAtLeast) throw new Failed(`${count} connections`);
+      return;
+    }
+    if ("ended" in step) return await this.#until(step.ended, (seen) => seen.every(({ endMs }) => endMs !== undefined));
     if ("leave" in step) return await this.#proxies[step.leave].leave();
     if ("wire" in step) return this.#wire(step.wire);
-    if ("until" in step) return await this.#until(step.until);
+    if ("until" in step) return await this.#until(step.until.on, (seen) => seen.length >= step.until.calls);
     const name = path.join(this.service.volume, this.directory, ("outside" in step ? step.outside : step.file).path);
     if ("outside" in step) {
       const [program, ...words] = [...asUser(), "sh", "-c", WRITE, "sh", name, step.outside.text];
@@ -224,9 +232,9 @@ class Run {
     check(traceId === undefined || traces.every((trace) => trace === traceId), `traces ${traces}`);
   }
 
-  async #until({ on, calls }: { on: string; calls: number }): Promise<void> {
+  async #until(on: string, isReached: (seen: readonly Seen[]) => boolean): Promise<void> {
     const endMs = performance.now() + WAIT_MS_MAX;
-    while (this.#seen(on).length < calls) {
+    while (!isReached(this.#seen(on))) {
       if (performance.now() > endMs) throw new Failed(`${this.#seen(on).length} calls of ${on}`);
       await sleep(POLL_MS);
     }

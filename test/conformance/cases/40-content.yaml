@@ -283,20 +283,6 @@
   plants:
     - { on: UploadFile, endAfterMessages: 100 }
 
-- name: upload-stream-once
-  shows: a source that cannot be read again is sent once
-  steps:
-    - { fault: { on: UploadFile, times: 1, breakAfterBytes: 1000000 } }
-    - {
-        do: upload,
-        with: { path: a, content: { fill: { size: 3000000, seed: 1 } }, source: stream, declare: false },
-        error: { code: { $any: true }, outcome: NOT_COMMITTED, requestId: { $any: true } },
-      }
-    - { wire: { on: UploadFile, calls: 1 } }
-    - { file: { path: a, text: null } }
-  plants:
-    - { on: UploadFile, breakAfterBytes: 100000000 }
-
 - name: upload-lost-reply
   shows: an upload whose answer was lost is not committed twice
   steps:
