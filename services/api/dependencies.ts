@@ -97,6 +97,8 @@ export interface ApiDependencies {
   readonly rebuild: IndexRebuild;
   readonly verifier: Verifier;
   readonly mirror: Mirror | undefined;
+  /** Undefined without a history root. */
+  readonly rootLag: { readonly isBehind: boolean } | undefined;
   readonly incidents: Incidents;
   readonly reports: Reports;
   readonly audit: Audit;

@@ -26,7 +26,12 @@ export const replicaSettings = {
     120_000,
     "How long a replica waits for the cache of a network file system to show a file's newest version, before it takes the difference for a change by another program.",
   ),
-  drainMs: number(10_000, 0, 600_000, "How long a replica that shuts down lets the changes under way continue."),
+  drainMs: number(
+    10_000,
+    0,
+    600_000,
+    "How long a replica that shuts down lets the changes under way continue, and then brings the history root and the mirror up to date.",
+  ),
   drainMsMax: number(600_000, 0, 3_600_000, "The longest such time that a DrainReplica request may ask for."),
   drainGraceMs: number(
     5_000,

@@ -75,6 +75,7 @@ export class Mirror {
   private readonly dueMs = { round: 0, probe: 0 };
   private failures = 0;
   private isProblemLasting = false;
+  private isLeaving = false;
 
   constructor(
     parts: MirroredParts,
@@ -140,7 +141,7 @@ export class Mirror {
   async poll(): Promise<void> {
     const found = await this.notes.read();
     const isHeld = await isLivingRival(this.dependencies, found?.shipper);
-    if (this.term && isHeld && this.busy.callers === 0) this.resign();
+    if (this.term && isHeld && this.busy.callers === 0 && !this.isLeaving) this.resign();
     if (!this.term) {
       this.note = found ?? this.note;
       if (isHeld && !(await this.doesBetter())) return;
@@ -167,6 +168,14 @@ export class Mirror {
     } finally {
       this.busy.callers -= 1;
     }
+  }
+
+  /** The last round of a replica that drains. Unlike `wait`, it leaves another shipper in office: rounds may overlap. */
+  async shipLast(): Promise<void> {
+    this.isLeaving = true;
+    await this.follow();
+    this.takeOver();
+    await this.round();
   }
 
   /** Ships the present state, and removes all earlier ones at once. */
@@ -323,7 +332,7 @@ export class Mirror {
     } finally {
       if (!signal.aborted) this.report();
       // Run expiry after a failed round too, because the round may have failed for lack of space in the mirror.
-      if (!signal.aborted && isExpiryDue && !this.note.isRefused)
+      if (!signal.aborted && isExpiryDue && !this.note.isRefused && !this.isLeaving)
         this.expiring = this.dependencies.scheduler.start("expiry of the mirror", () => this.expire(signal));
     }
   }

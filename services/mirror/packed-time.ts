@@ -2,9 +2,7 @@
  * A volume can keep its packs on a second file system, the history root. The journals still lie beside the live files,
  * and would be lost with them. Such a volume therefore compacts its journals into packs frequently.
  */
-import { BarrierHeldError } from "../history/coordination/barrier.js";
 import { ExpendableFiles } from "../volume/expendable.js";
-import { isFull } from "../volume/reserve/reserve-use.js";
 import { inHistory } from "../volume/store/history-root.js";
 import { ignoreRefusal, type Volume } from "../volume/volume.js";
 import type { MirroredParts } from "./dependencies.js";
@@ -18,18 +16,12 @@ export async function readPackedMs(volume: Volume): Promise<number | undefined> 
 }
 
 /** Compacts all changes that any replica has acknowledged so far, and stores the time in the file PACKED_TIME. */
-export async function packUpToNow(parts: MirroredParts, signal: AbortSignal): Promise<void> {
+export async function packUpToNow(parts: MirroredParts, signal?: AbortSignal): Promise<void> {
   const { volume, history, incarnation } = parts;
-  if (!incarnation.hasEntered) return;
   const timeMs = Date.now();
-  try {
-    if (!(await new Shipments(parts).present())) await history.settle(signal);
-    await history.manifests.durable();
-    const files = new ExpendableFiles(volume, inHistory(volume, "."));
-    await files.replace(PACKED_TIME, `${timeMs}\n`, `fenced/${incarnation.id}.${PACKED_TIME}`);
-  } catch (error) {
-    // Ignore a timeout waiting for another replica, a full volume and refused writes. The regular compaction reports
-    // these problems if they persist.
-    if (!(error instanceof BarrierHeldError) && !isFull(error)) ignoreRefusal(error);
-  }
+  if (!(await new Shipments(parts).present())) await history.settle(signal);
+  await history.manifests.durable();
+  const files = new ExpendableFiles(volume, inHistory(volume, "."));
+  // An earlier time stays true, so a full disk may keep it.
+  await files.replace(PACKED_TIME, `${timeMs}\n`, `fenced/${incarnation.id}.${PACKED_TIME}`).catch(ignoreRefusal);
 }

@@ -3,7 +3,7 @@ export const EXIT_FAILED = 1;
 export const EXIT_LEFT = 70;
 /**
  * EX_TEMPFAIL: the shutdown was cut short by a second signal or a timeout. Another replica resolves the unfinished
- * operations.
+ * operations, and brings the history root and the mirror up to date.
  */
 export const EXIT_CUT_OFF = 75;
 /** EX_CONFIG: the operator has to change something; another start would fail in the same way. */

@@ -34,6 +34,8 @@ export class Availability {
    */
   private indexTakesWrites = true;
   private isVolumeFull = false;
+  /** A full history root refuses large contents. Small changes still go to the journal. */
+  private isRootFull = false;
   private storeFailure: unknown;
   private beats = 0;
   private wasCutOff = false;
@@ -48,7 +50,7 @@ export class Availability {
 
   /** Recomputes the status that health checks return. */
   report(): void {
-    const { server, placement, engine } = this.components;
+    const { server, placement, engine, rootLag } = this.components;
     const hasVolume = this.state.volumeAnswers && meaningOf(codeOf(this.storeFailure) ?? "") !== "disconnected";
     const storeReads = this.state.hasRecovered && hasVolume && this.storeFailure === undefined;
     // Stop serving only if this replica is cut off from a Redis that others reach. If Redis is down for all, they all
@@ -57,7 +59,8 @@ export class Availability {
     const hasRedis = placement.isConnected && this.indexTakesWrites;
     const isWritable = engine.incarnation.hasEntered && !this.isVolumeFull;
     const takesChanges = serving && storeReads && hasRedis && isWritable && !this.state.refusal();
-    server.health.set({ serving, takesChanges, storeReads });
+    const historyKeepsUp = !rootLag || !(rootLag.isBehind || this.isRootFull);
+    server.health.set({ serving, takesChanges, storeReads, historyKeepsUp });
   }
 
   /**
@@ -76,8 +79,14 @@ export class Availability {
   /** Checks free space, and that the manifest is readable: every read of the history begins with it. */
   async checkStore(): Promise<void> {
     const { archive, reserve } = this.components.engine;
-    const [read, free] = await Promise.allSettled([archive.manifests.current(), reserve.leastFreeBytes()]);
-    this.isVolumeFull = free.status === "fulfilled" && free.value < this.config.inlineBytesMax;
+    const [read, tree, root] = await Promise.allSettled([
+      archive.manifests.current(),
+      reserve.treeFreeBytes(),
+      reserve.freeBytes(),
+    ]);
+    const isFull = (free: typeof tree) => free.status === "fulfilled" && free.value < this.config.inlineBytesMax;
+    this.isVolumeFull = isFull(tree);
+    this.isRootFull = isFull(root);
     this.storeFailure = read.status === "rejected" ? read.reason : undefined;
   }
 

@@ -5,7 +5,7 @@ import { claimOf } from "../history/manifest/tree-claim.js";
 import { Deadlocks } from "../locks/deadlocks/deadlocks.js";
 import { memory } from "../memory/budget.js";
 import { governorOf } from "../memory/governor.js";
-import { packUpToNow } from "../mirror/packed-time.js";
+import type { HistoryRootLag } from "../mirror/history-root-lag.js";
 import { isOperationId } from "../model/operation.js";
 import { isOnDuty } from "../scheduler/duty.js";
 import { BEHIND, type PeriodicWork } from "../scheduler/timetable.js";
@@ -40,7 +40,7 @@ export class BackgroundWork {
    */
   get periodicWork() {
     const { components, log } = this;
-    const { engine, restores, capturing, treeJobs, imports, verifier, mirror, audit } = components;
+    const { engine, restores, capturing, treeJobs, imports, verifier, mirror, rootLag, audit } = components;
     const { history } = engine;
     const deadlocks = new Deadlocks(engine.leases, this.config);
     const leftIncidents = new LeftIncidents(components, this.config);
@@ -84,11 +84,8 @@ export class BackgroundWork {
       "cleaning of uploads": () => this.cleanUploads(),
       "cleaning of locks": () => this.cleanLocks(),
       verification: (signal) => verifier.runIfDue(signal),
-      "packing for the history root":
-        engine.volume.roots &&
-        (async (signal) => {
-          if (await isOnDuty({ ...engine, limits: this.config })) await packUpToNow(engine, signal);
-        }),
+      "packing for the history root": rootLag && ((signal) => this.packForRoot(rootLag, signal)),
+      "the check of the history root": rootLag && (() => rootLag.check()),
       "the check of the mirror": mirror && (() => mirror.poll()),
       "the repair of packs from the mirror": mirror && ((signal) => mirror.selfRepair.repairSuspects(signal)),
     } satisfies Partial<PeriodicWork>;
@@ -103,6 +100,17 @@ export class BackgroundWork {
     await audit.trail?.seal();
     const { segments, isEarly } = (await audit.trail?.retain(engine.time.nowMs)) ?? {};
     if (isEarly) this.log.warn({ segments }, "auditBytesMax removed audit entries that are younger than auditKeepMs");
+  }
+
+  private async packForRoot(rootLag: HistoryRootLag, signal: AbortSignal): Promise<unknown> {
+    const { engine } = this.components;
+    if (!engine.incarnation.hasEntered || !(await isOnDuty({ ...engine, limits: this.config })))
+      return rootLag.resign();
+    return await rootLag.pack(signal).catch((error: unknown) => {
+      // Do not throw: that would open an incident which says that changes are refused.
+      if (!signal.aborted) this.log.warn({ error: String(error) }, "packing for the history root failed");
+      return BEHIND;
+    });
   }
 
   private async completeAudit(): Promise<void> {

@@ -86,7 +86,7 @@ export class Monitoring {
       fileSystem: new Probe(() => fileSystemOf(volume)),
       backup: ofHistory(() => engine.history.usage()),
       backupBytes: ofHistory(() => engine.history.sizes()),
-      incidents: new Probe(async () => (await incidents.ledger.all()).map(({ incident }) => incident)),
+      incidents: new Probe(async () => (await incidents.all()).map(({ incident }) => incident)),
       locks: new Probe(async () => {
         const rows = await listLeases(leases.quorum);
         const held = rows.filter(({ state }) => state === "holding").length;

@@ -10,7 +10,7 @@ import {
   type SafeOperationError,
   VolumeUnavailableError,
 } from "../errors/index.js";
-import { retry, until, within } from "../model/async/waiting.js";
+import { retry, within } from "../model/async/waiting.js";
 import { OldReplicaError, OldReplicas } from "../old-formats/old-replicas.js";
 import { isFromFormat1 } from "../old-formats/upgrade-to-2.js";
 import type { PeriodicName } from "../scheduler/table.js";
@@ -22,12 +22,11 @@ import { orFromReserve } from "../volume/reserve/reserve-use.js";
 import { stallDetector } from "../volume/stall-detector.js";
 import { Availability } from "./availability.js";
 import { BackgroundWork } from "./background-work.js";
-import { handOver } from "./hand-over.js";
+import { Drain } from "./drain.js";
 import { READS } from "./reads.js";
 import type { ReplicaState } from "./state.js";
 import { assemble, type Components } from "./wiring/assembly.js";
 
-const DRAIN_STEP_MS = 10;
 /** If recovery fails on a full volume, the pause before the retry is this many times the attempt's duration. */
 const PAUSE_FACTOR = 10;
 
@@ -42,7 +41,8 @@ const PAUSE_FACTOR = 10;
  *   serving      Calls are answered. Only while the volume is `silent`, they are refused. So are changes while the
  *                recovery of a full or read-only volume is `unfinished`, and reads of what it has not restored.
  *   draining     Callers have got GOAWAY, if other replicas run. New changes are refused; calls under way go on.
- *   stopping     Changes that have not reached the journal stop. The others finish.
+ *   stopping     Changes that have not reached the journal stop. The others finish, and all reach the history root and
+ *                the mirror.
  *   closed       The leases are released. The incarnation is closed, unless another replica has to clean up after it.
  *
  * A signal and DrainReplica begin to drain. `stop()` does the same, then waits for `closed` and ends reads and
@@ -72,8 +72,9 @@ export class Replica implements ReplicaState {
   /** True if this replica is stopping because one of version 0.1.0, which cannot share the volume, has started. */
   private isGivingWay = false;
   private drained: Promise<Drained> | undefined;
-  /** When the time for draining is over, by the monotonic clock. */
-  private drainedByMs = 0;
+  private shutdown!: Drain;
+  /** The newest note of a barrier for which another replica has woken this one. */
+  private noting: Promise<void> | undefined;
   components!: Components;
   private availability!: Availability;
   private background!: BackgroundWork;
@@ -105,6 +106,7 @@ export class Replica implements ReplicaState {
     replica.components = await assemble(config, log, replica);
     replica.availability = new Availability(replica.components, replica, config, log);
     replica.background = new BackgroundWork(replica.components, config, log);
+    replica.shutdown = new Drain(replica.components, config, log);
     replica.timetable = replica.makeTimetable();
     return replica;
   }
@@ -232,11 +234,11 @@ export class Replica implements ReplicaState {
     this.takesChanges = true;
     // A replica that sets a barrier (a synchronization point in the manifest) wakes the others, and waits until each
     // has acknowledged it. Acknowledge at once. If that fails, a periodic task retries and reports the error.
-    engine.leases.woken.subscribe(
-      () => this.draining.signal.aborted || engine.history.barrier.note().catch(() => undefined),
-    );
+    engine.leases.woken.subscribe(() => {
+      if (!this.closing.signal.aborted) this.noting = engine.history.barrier.note().catch(() => undefined);
+    });
     await this.timetable.begin("serving");
-    if (mirror) this.ending.push(mirror.closeAt(this.draining.signal));
+    if (mirror) this.ending.push(mirror.closeAt(this.closing.signal));
   }
 
   /** Retries the replay while the replica serves only reads, then calls `takePart`. */
@@ -325,51 +327,18 @@ export class Replica implements ReplicaState {
     return this.drained;
   }
 
-  /**
-   * Takes no new changes, and gives those under way `drainMs` to finish. Then those that have not reached the journal
-   * stop, and the others get `drainGraceMs` more. So it always ends.
-   */
   private async finishOrAbort(drainMs: number): Promise<Drained> {
-    const { server, restores, watches, notices } = this.components;
-    const { uploads } = this.components.engine;
+    const { draining, stopping } = this;
     await this.availability.sendCallersAway();
-    const underWay = this.changes;
-    this.drainedByMs = performance.now() + drainMs;
-    this.draining.abort();
-    uploads.leave();
-    server.calls.endStreams(new DrainingError());
-    restores.close();
-    this.components.capturing.jobs.close();
-    this.components.treeJobs.close();
-    watches.close();
-    await this.untilIdle(drainMs);
-    this.stopping.abort(new DrainingError());
-    server.calls.abortChanges();
-    await this.untilIdle(this.config.drainGraceMs / 2);
-    const aborted = Math.min(underWay, notices.aborted + this.changes);
     const endBackground = async (): Promise<void> => {
       this.closing.abort();
-      await Promise.all([this.timetable.ended(), ...this.ending]);
+      await Promise.all([this.timetable.ended(), this.noting, ...this.ending]);
     };
-    const handing = handOver(this.components, this.config, endBackground, this.log);
-    await within(this.config.drainGraceMs / 2, handing).catch((error: unknown) =>
-      this.log.warn({ error: String(error) }, "another replica has to resolve what is left of this one"),
-    );
-    return { finished: underWay - aborted, aborted };
+    const hasServed = this.takesChanges && !this.isGivingWay;
+    return await this.shutdown.run(drainMs, { draining, stopping, hasServed, endBackground });
   }
 
-  /** How many changes are under way. */
-  private get changes(): number {
-    const { pipeline, large } = this.components.engine;
-    return pipeline.size + large.size;
-  }
-
-  private async untilIdle(ms: number): Promise<void> {
-    const { uploads } = this.components.engine;
-    await until({ msMax: ms, pauseMs: DRAIN_STEP_MS }, () => this.changes + uploads.size === 0);
-  }
-
-  /** Drains, then closes everything, within a bounded time. Returns false when something did not end. */
+  /** Drains, then closes everything, within a bounded time. Returns false when some work is left. */
   async stop(): Promise<boolean> {
     const { server, volume } = this.components;
     const { leases, index } = this.components.engine;
@@ -378,7 +347,7 @@ export class Replica implements ReplicaState {
     // Invalidate the index, so that the old replica rebuilds it.
     if (this.isGivingWay) await index.invalidate().catch(() => undefined);
     // Reads were still accepted during the drain. Stop that now, and give running reads the rest of the drain time.
-    await server.close(Math.max(0, this.drainedByMs - performance.now()));
+    await server.close(this.shutdown.leftMs);
     const { trail } = this.components.audit;
     if (trail)
       await within(this.config.drainGraceMs / 2, trail.close()).catch((error: unknown) =>
@@ -393,6 +362,6 @@ export class Replica implements ReplicaState {
       this.config.drainGraceMs,
       volume.close().then(() => true),
     ).catch(() => false);
-    return closed && this.changes === 0;
+    return closed && this.shutdown.isComplete;
   }
 }

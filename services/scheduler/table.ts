@@ -143,7 +143,7 @@ export const PERIODIC = {
     from: "serving",
     until: "close",
   },
-  "the note of a barrier": { does: "confirms that this replica's earlier changes have ended", ...beat },
+  "the note of a barrier": { does: "confirms that this replica's earlier changes have ended", ...beat, until: "close" },
   "the end of an abandoned snapshot": { does: "ends a consistent cut whose coordinator is gone", ...beat },
   compaction: {
     does: "seals the journal, then starts *packing and retention* on duty",
@@ -197,6 +197,11 @@ export const PERIODIC = {
     every: ["compactMs", 30_000],
     from: "serving",
     isDuty: true,
+  },
+  "the check of the history root": {
+    does: "reports changes that have stayed unpacked for 45 s",
+    every: ["compactMs", 5_000],
+    from: "serving",
   },
   "the check of the mirror": { does: "starts *shipping* twice in `mirrorMs`", ...beat, isDuty: true },
   "the repair of packs from the mirror": { does: "fetches those in which a read has met damage", ...beat },

@@ -8,6 +8,7 @@ const POLL_MS = 200;
 const NO_CHANGES =
   " reads, but takes no changes: Redis is away, or it or the volume is full. `safefile report` shows which.";
 const STORE_UNREAD = ", but cannot read its store. `safefile incidents --unresolved` says why.";
+const ROOT_BEHIND = ", but its history root is full or lacks the newest changes. `safefile report` shows its space.";
 
 /** `health` */
 export async function health(context: CommandContext, { wait = false }: { readonly wait?: boolean }): Promise<void> {
@@ -22,7 +23,7 @@ export async function health(context: CommandContext, { wait = false }: { readon
   }
   if (problem !== undefined) throw problem;
   const unpublished = await unpublishedAt(context, timeoutMs);
-  const ask = async (fact: "takesChanges" | "storeReads") => {
+  const ask = async (fact: "takesChanges" | "storeReads" | "historyKeepsUp") => {
     const answer = await checkHealth(context.client, fact, { signal, deadlineMs: timeoutMs }).catch(refusalIn);
     return answer instanceof SafefileError ? undefined : answer;
   };
@@ -31,10 +32,12 @@ export async function health(context: CommandContext, { wait = false }: { readon
     status: "serving",
     takesChanges: await ask("takesChanges"),
     storeReads: await ask("storeReads"),
+    ...((await ask("historyKeepsUp")) === false && { historyRootBehind: true }),
   };
   // With several addresses, only the replica that the client chose was asked, so the message says "One of".
   const who = address.includes(", ") ? `One of ${address}` : address;
-  const limit = facts.storeReads === false ? STORE_UNREAD : facts.takesChanges === false ? NO_CHANGES : "";
+  const behind = facts.historyRootBehind ? ROOT_BEHIND : "";
+  const limit = facts.storeReads === false ? STORE_UNREAD : facts.takesChanges === false ? NO_CHANGES : behind;
   if (!unpublished) return await output.result(facts, `${who} is serving${limit}`);
   // `unpublished` is about changes that are committed but cannot be applied to the live files. Report them, but keep
   // the exit code 0. The replica still serves all other paths, so a health probe must not take it out of service.

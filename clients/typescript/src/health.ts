@@ -25,12 +25,13 @@ const NAMES = {
   takesChanges: "safefile.changes",
   storeReads: "safefile.store",
   published: "safefile.publication",
+  historyKeepsUp: "safefile.history",
 };
 
-/** Queries one field of `Health`. */
+/** Queries one field of `Health`, or whether the history root has space and the latest changes. */
 export async function checkHealth(
   client: { call: Call },
-  fact: keyof Health,
+  fact: keyof Health | "historyKeepsUp",
   options: CallOptions = {},
 ): Promise<boolean | undefined> {
   try {

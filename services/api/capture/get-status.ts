@@ -12,6 +12,7 @@ import { SafetyVerdict } from "./verdict.js";
 
 const STATES = { new: EntryState.UNPROTECTED, changed: EntryState.CHANGED, deleted: EntryState.DELETED };
 const TYPES = { file: FileType.FILE, directory: FileType.DIRECTORY, symlink: FileType.SYMLINK };
+const ROOT_BEHIND = "the history root is behind, so the newest changes would be lost with the disk of the files";
 
 /**
  * Handles GetStatus, which compares a live tree with its history. The RPC requires read access to the whole tree, and
@@ -37,9 +38,9 @@ export const getStatus = (on: ApiDependencies): Handler<"getStatus"> =>
         const { summary, isGone: gone, room, outlook } = event;
         const judged = verdict.of(summary, gone, await on.history.snapshots());
         const restorable = {
-          safe: judged.safe && outlook.directoriesUnrestorable === 0,
+          safe: judged.safe && outlook.directoriesUnrestorable === 0 && !on.rootLag?.isBehind,
           directoriesUnrestorable: BigInt(outlook.directoriesUnrestorable),
-          restoreWarnings: [...outlook.warnings],
+          restoreWarnings: [...(on.rootLag?.isBehind ? [ROOT_BEHIND] : []), ...outlook.warnings],
         };
         const value = {
           ...toCounts(summary),

@@ -11,6 +11,7 @@ const NAMES = {
   takesChanges: ["safefile.changes"],
   storeReads: ["safefile.store"],
   published: ["safefile.publication"],
+  historyKeepsUp: ["safefile.history"],
 };
 
 export type HealthFacts = Record<keyof typeof NAMES, boolean>;
@@ -24,7 +25,7 @@ export class Health {
   private readonly watches = new Set<Watch>();
 
   constructor() {
-    this.set({ serving: false, takesChanges: false, storeReads: false, published: true });
+    this.set({ serving: false, takesChanges: false, storeReads: false, published: true, historyKeepsUp: true });
   }
 
   /** Updates the health conditions. Unchanged values are skipped, so that watchers get no duplicate messages. */

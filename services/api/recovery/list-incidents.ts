@@ -25,7 +25,7 @@ export const listIncidents =
     // callers that may read that whole tree.
     const maySee = (incident: Incident): boolean =>
       incident.alarm ? rights.mayReadAll(incident.path) : isOfOnePath(incident) && rights.mayRead(incident.path);
-    const all = (await incidents.ledger.all()).filter(
+    const all = (await incidents.all()).filter(
       (entry) =>
         (isAdministrator || maySee(entry.incident)) &&
         (!request.unresolvedOnly || entry.incident.resolveTimeMs === undefined) &&

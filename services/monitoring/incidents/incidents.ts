@@ -2,7 +2,7 @@ import { ulid } from "ulid";
 import { Emitter } from "../../model/async/emitter.js";
 import { withoutReserve } from "../../volume/reserve/reserve-use.js";
 import type { Incident, IncidentKind, Noticed } from "./incident.js";
-import type { Ledger } from "./ledger.js";
+import { type Ledger, type LedgerEntry, order } from "./ledger.js";
 
 export interface IncidentLimits {
   /** How many incidents of one kind are recorded per minute. Further ones are only counted. */
@@ -126,6 +126,18 @@ export class Incidents {
     this.enqueueWork(incident.message, () =>
       condition.recorded ? this.ledger.resolve(incident.id, resolveTimeMs) : this.add({ ...incident, resolveTimeMs }),
     );
+  }
+
+  /** All incidents, newest first, with the open conditions of this replica that the volume has not taken. */
+  async all(): Promise<readonly LedgerEntry[]> {
+    const unrecorded = [...this.conditions.values()].filter(({ recorded }) => !recorded);
+    const stored = await this.ledger.all();
+    const own = unrecorded
+      .filter(({ incident }) => !stored.some((each) => each.incident.id === incident.id))
+      .map(({ incident }) => ({ incident, recordedMs: incident.createTimeMs, resolvedMs: undefined }));
+    return own.length === 0
+      ? stored
+      : [...own, ...stored].sort((left, right) => order(right).localeCompare(order(left)));
   }
 
   isOpen(key: string): boolean {

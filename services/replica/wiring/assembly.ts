@@ -12,6 +12,7 @@ import { Peers } from "../../index/redis/peers.js";
 import { Placement } from "../../index/redis/placement.js";
 import { LockRecords } from "../../locks/client-locks/records.js";
 import { Leases } from "../../locks/leases/leases.js";
+import { HistoryRootLag } from "../../mirror/history-root-lag.js";
 import { assertNotLost } from "../../mirror/lost-volume.js";
 import { openMirrorStore } from "../../mirror/stores/open-store.js";
 import { within } from "../../model/async/waiting.js";
@@ -236,7 +237,8 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   failures.recordIn(incidents);
   const report = failures.reportAs("MIRROR");
   const mirror = store && buildMirror(engine, config, { store, volumeId, report, incidents, log });
-  const served = { engine, notices, monitoring, mirror };
+  const rootLag = engine.volume.roots && new HistoryRootLag(engine, failures.reportAs("VOLUME"));
+  const served = { engine, notices, monitoring, mirror, rootLag };
   const serving = serve(served, config, log, state, access);
   const ends = { disconnect: () => serving.server.disconnect(), leave: (reason: string) => state.leave(reason) };
   const guard = new StoreGuard({ ...served, ...ends }, config, log);

@@ -20,6 +20,7 @@ import type { Config } from "../../config/config.js";
 import { Verifier } from "../../integrity/verify/verifier.js";
 import type { Broken } from "../../locks/client-locks/broken.js";
 import { LockFeed } from "../../locks/client-locks/feed.js";
+import type { HistoryRootLag } from "../../mirror/history-root-lag.js";
 import type { Mirror } from "../../mirror/mirror.js";
 import { type Audit, buildAudit } from "../../monitoring/audit/audit.js";
 import { MoveEndFinder } from "../../read/query/move-ends.js";
@@ -52,6 +53,7 @@ export interface Served {
   readonly notices: Notices;
   readonly monitoring: Monitoring;
   readonly mirror: Mirror | undefined;
+  readonly rootLag: HistoryRootLag | undefined;
 }
 
 function auditOf(engine: Engine, notices: Notices, config: Config, log: Logger, { callers, policies }: Access): Audit {
@@ -73,7 +75,7 @@ function auditOf(engine: Engine, notices: Notices, config: Config, log: Logger, 
 
 /** Joins the engine to the handlers of the services. */
 export function serve(
-  { engine, notices, monitoring: { reports }, mirror }: Served,
+  { engine, notices, monitoring: { reports }, mirror, rootLag }: Served,
   config: Config,
   log: Logger,
   state: ReplicaState,
@@ -142,6 +144,7 @@ export function serve(
     onBroken,
     verifier,
     mirror,
+    rootLag,
     incidents,
     reports,
     audit,

@@ -82,9 +82,10 @@ export class Reserve {
     return (await this.parts.find(({ hasPacks }) => hasPacks)?.space.capacity())?.freeBytes ?? Number.POSITIVE_INFINITY;
   }
 
-  /** The free space of the tree or of the history root, whichever is smaller. */
-  async leastFreeBytes(): Promise<number> {
-    return Math.min(...(await this.capacities()).map(({ freeBytes }) => freeBytes));
+  /** The free space for live files and journals, outside the reserve. */
+  async treeFreeBytes(): Promise<number> {
+    const part = this.parts.find(({ hasPacks }) => !hasPacks || !this.volume.roots);
+    return (await part?.space.capacity())?.freeBytes ?? Number.POSITIVE_INFINITY;
   }
 
   private capacities(): Promise<Capacity[]> {

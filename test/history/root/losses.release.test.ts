@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { test } from "node:test";
+import { eventually } from "../../monitoring/telemetry/eventually.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { tempVolume } from "../../support/volume.js";
 import { server, siteOf } from "./site.js";
@@ -48,7 +49,9 @@ test("I22: after the loss of the tree, its history root or both, the start names
 
   await t.test("the tree: the last change is named, and its content is kept", async () => {
     await served.client.write("late", Buffer.alloc(900_000, 1));
-    await served.replica.stop();
+    // The audit trail must have the change, and no pack: a drain would pack it.
+    await eventually(async () => assert.match(await served.run("audit"), /late/));
+    await served.replica.kill();
     assert.match((await server("rebuild", volume, "--history", historyRoot, "--in-place")).said, /no older/);
     wipe(volume);
     const { code, said } = await follow(start());
