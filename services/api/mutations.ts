@@ -26,6 +26,7 @@ import { checkEdits } from "../write/pipeline/resolved-source.js";
 import type { Submit } from "../write/pipeline/submit.js";
 import type { Uploads } from "../write/uploads/uploads.js";
 import type { CallContext } from "./grpc/call.js";
+import { beforeDeadline } from "./grpc/deadline.js";
 import type { Options } from "./grpc/fields.js";
 import { toFileInfo, toResult } from "./grpc/messages.js";
 
@@ -104,14 +105,15 @@ export class Mutations {
   async inTrees<T>(
     trees: readonly FilePath[],
     { validateOnly, lockWaitMs, priority, underLock, fencingLocks, requestId }: Options,
-    { caller, traceId, signal }: CallContext,
+    { caller, traceId, signal, deadlineMs }: CallContext,
     work: (standing: Lease | undefined) => Promise<T>,
   ): Promise<T> {
     this.enter();
     if (validateOnly) return await work(undefined);
+    const waitMs = beforeDeadline(lockWaitMs, deadlineMs);
     const leasing = this.locks
       .using({ underLock, fencingLocks, identity: caller.identity }, trees[0] ?? "")
-      .then((lock) => leaseTrees(this.leases, trees, { waitMs: lockWaitMs, priority, traceId, signal, lock }));
+      .then((lock) => leaseTrees(this.leases, trees, { waitMs, priority, traceId, signal, lock }));
     using claim = await leasing.catch((cause: unknown) => {
       const error = endedUnder(underLock, cause, trees[0]);
       // The client's lock has ended, but this may be the retry of a request that committed earlier (I5). So continue
@@ -194,12 +196,13 @@ export class Mutations {
   private attempt(
     change: Change,
     options: Options,
-    { caller, rights, audit, signal, traceId, spanId, facts, markRepeatable }: CallContext,
+    { caller, rights, audit, signal, traceId, spanId, facts, markRepeatable, deadlineMs }: CallContext,
   ): Promise<Finished> {
     rights.confirm();
     if (options.requestId) markRepeatable?.();
+    const lockWaitMs = beforeDeadline(options.lockWaitMs, deadlineMs);
     return (audit?.wrap(this.submit) ?? this.submit)(
-      { ...options, ...change, identity: caller.identity, linkRights: rights, signal, traceId, spanId },
+      { ...options, ...change, lockWaitMs, identity: caller.identity, linkRights: rights, signal, traceId, spanId },
       ({ id, requestId }) => {
         // Add the ids to the metadata of any later error. A caller can then safely retry a call with an unknown
         // outcome, even if the server generated the request id.

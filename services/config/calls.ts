@@ -45,7 +45,7 @@ export const callSettings = {
     1_000,
     1,
     100_000,
-    "How many unfinished uploads with an `upload_id` the volume may hold, active ones included. More are refused, so that abandoned uploads do not pile up. A reserve of an eighth serves identities that hold less than half.",
+    "How many unfinished uploads with an `upload_id` the volume may hold, active ones included. More are refused, so that abandoned uploads do not pile up. A reserve of an eighth serves identities that hold less than half. Uploads from a source that can be read only once do not count; each replica keeps half as many broken ones, for two minutes.",
   ),
   uploadKeepMs: number(
     24 * 3_600_000,
@@ -78,7 +78,12 @@ export const callSettings = {
     16 * MiB,
     "How many bytes a client may send on one call before the server has processed them (the HTTP/2 flow-control window). Each open call may take this much memory. With less than two chunks, client and server wait for each other by turns.",
   ),
-  streamsMax: number(256, 1, 10_000, "Concurrent calls on one connection."),
+  streamsMax: number(
+    32_768,
+    1,
+    100_000,
+    "Concurrent calls on one connection. Further calls wait unseen in the client, so the default is above the replica's quotas. Watches and waits for locks may take three quarters; more of them are refused.",
+  ),
   operationsMax: number(
     1024,
     1,

@@ -120,19 +120,22 @@ export class ChecksumMismatchError extends ValidationError {
 
 /** A resumed upload begins beyond the last byte that the server holds, which would leave a gap. */
 export class UploadOffsetError extends ValidationError {
-  constructor(details: { path: string; offset: number; uploadOffset: number }) {
-    const { path, offset, uploadOffset } = details;
+  constructor(details: { path: string; offset: number; uploadOffset: number; durableOffset: number }) {
+    const { path, offset, uploadOffset, durableOffset } = details;
     super(
       "ARGUMENT_INVALID",
       "INVALID_ARGUMENT",
       `chunk.offset is ${offset}, but the server holds ${uploadOffset} bytes of the upload of ${path}. Nothing was changed; continue from byte ${uploadOffset}.`,
       {
-        metadata: { path, offset, upload_offset: uploadOffset },
+        metadata: { path, offset, upload_offset: uploadOffset, upload_durable_offset: durableOffset },
         fields: [{ field: "chunk.offset", description: `must be at most ${uploadOffset}, the bytes held` }],
       },
     );
   }
 }
+
+/** The answer to a stream that only asks how far an upload has come. It travels as an error, but is no failure. */
+export class UploadProbedError extends UploadOffsetError {}
 
 /** The stream ended before all bytes of the declared size had arrived. */
 export class UploadIncompleteError extends ValidationError {

@@ -108,7 +108,7 @@ const BROKEN: readonly [file: string, says: RegExp][] = [
   ["leaseKeepMs: 10.000\n", /^leaseKeepMs: .*: write 10000, if that is what it means \("10\.000" in/],
   ["leaseKeepMs: 10,000\n", /: write 10000, if/],
   ["leaseMs: 5\n", /^leaseMs: must be at least 100 milliseconds \("5" in safefile\.yaml, line 1\)$/],
-  ["streamsMax: 20000\n", /^streamsMax: must be at most 10000 \("20000"/],
+  ["streamsMax: 200000\n", /^streamsMax: must be at most 100000 \("200000"/],
   ["streamsMax: 1.5\n", /^streamsMax: must be a whole number \("1\.5"/],
   [
     "logLevel: Info\n",

@@ -11,6 +11,7 @@ import {
   RequestIdReusedError,
   UploadIncompleteError,
   UploadOffsetError,
+  UploadProbedError,
 } from "../../errors/index.js";
 import { allOf } from "../../model/async/each.js";
 import { sameBytes } from "../../model/content.js";
@@ -24,6 +25,7 @@ import { acrossMove } from "../../redis/moves.js";
 import { checkCondition } from "../../write/pipeline/preconditions.js";
 import { requestSha256 } from "../../write/pipeline/request-digest.js";
 import type { KeptUpload } from "../../write/uploads/kept-upload.js";
+import type { KeptBytes } from "../../write/uploads/uploads.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
 import {
@@ -41,6 +43,7 @@ import {
 import { toResult } from "../grpc/messages.js";
 import { nextMessage } from "../grpc/next-message.js";
 import type { Handler } from "../grpc/services.js";
+import { isProbe } from "../grpc/upload-probe.js";
 import type { Mutations } from "../mutations.js";
 import { UploadCheck } from "./upload-check.js";
 import { requireEnd, toExplicitEnd } from "./upload-end.js";
@@ -75,11 +78,15 @@ export class UploadFile {
     const options = fromOptions(header.options, this.mutations.limits);
     const wanted = { header, path, options, context, check: this.checkOf(path, options, context) };
     await wanted.check?.header(header);
-    const bufferedBytes = Math.min(this.limits.receiveWindowBytes, Number(header.sizeBytes ?? Infinity));
-    using _drawn = await awaitMemory(context.rights.permit(context.caller), "uploads", bufferedBytes, context.signal);
     const chunks = header.explicitEnd ? toExplicitEnd(messages) : messages;
     const result = await (header.uploadId ? this.kept(chunks, wanted) : this.once(chunks, wanted));
     return { result };
+  }
+
+  /** Waits until the replica has memory for the buffers of the upload. */
+  private reserve({ header, context }: UploadRequest, signal = context.signal): Promise<Disposable> {
+    const bufferedBytes = Math.min(this.limits.receiveWindowBytes, Number(header.sizeBytes ?? Infinity));
+    return awaitMemory(context.rights.permit(context.caller), "uploads", bufferedBytes, signal);
   }
 
   private checkHeader(header: UploadHeader): FilePath {
@@ -89,6 +96,7 @@ export class UploadFile {
     checkSha256(header.sha256, undefined, header.path, "header.sha256");
     if (header.sizeBytes !== undefined) checkPosition(header.sizeBytes, "header.size_bytes");
     checkRequestId(header.uploadId, "header.upload_id");
+    checkPosition(header.replayBytes, "header.replay_bytes");
     if (this.limits.uploadEndRequired) requireEnd(header);
     return canonicalPath(header.path, "header.path");
   }
@@ -104,6 +112,7 @@ export class UploadFile {
   /** An upload without an id. Its bytes are dropped when the stream breaks. */
   private async once(messages: Messages, wanted: UploadRequest): Promise<MutationResult> {
     const { header, path, options, context } = wanted;
+    using _drawn = await this.reserve(wanted);
     await using upload = this.mutations.uploads.begin();
     for (;;) {
       const message = await this.next(messages, context.signal);
@@ -129,17 +138,22 @@ export class UploadFile {
     // A replica that drains ends these uploads at once, so that clients can resume them at another replica.
     const signal = AbortSignal.any([context.signal, uploads.leaving]);
     const uploadId = ownedId(context.caller.identity, header.uploadId);
-    const identity = { volume: this.mutations.volumeName, path, uploadId };
+    const identity = { volume: this.mutations.volumeName, path, uploadId, replayBytes: Number(header.replayBytes) };
+    // A probe must not wait for memory: the uploads that have it may be waiting for the answers to their probes.
+    const begun = identity.replayBytes > 0 ? await uploads.keptBytes(identity) : undefined;
+    using drawn = begun?.sizeBytes ? undefined : await this.reserve(wanted, signal);
     const message = await this.next(messages, signal);
     const first = message && this.checkChunk(message, undefined, path);
+    if (begun?.sizeBytes && first && isProbe(first)) throw refusalOf(wanted, first, begun);
     // Check the offset before calling `resume`, because `resume` takes the upload away from any other stream. A client
     // may open a stream only to learn from this error how many bytes are stored. Such a query must not interrupt a
     // stream that is still sending.
-    const refusal = refusalOf(wanted, first, await uploads.heldBytes(identity));
+    const refusal = refusalOf(wanted, first, await uploads.keptBytes(identity));
     if (refusal) return await this.earlier(wanted, refusal);
+    using _drawn = drawn ? undefined : await this.reserve(wanted, signal);
     return await uploads.resume(identity, context.rights.permit(context.caller), signal, async (upload) => {
       // Checked again: another stream may have changed the upload meanwhile.
-      const late = refusalOf(wanted, first, upload.sizeBytes);
+      const late = refusalOf(wanted, first, upload);
       if (late) throw late;
       try {
         await wanted.check?.held(() => upload.read());
@@ -201,7 +215,7 @@ export class UploadFile {
     }
     try {
       const result = await this.mutations.run(intent, options, context);
-      if (!options.validateOnly) upload.drop();
+      if (!options.validateOnly || header.replayBytes > 0n) upload.drop();
       return result;
     } catch (failure) {
       throw await upload.explain(failure);
@@ -280,16 +294,18 @@ const writeOf = ({ header, path }: UploadRequest, source: Source) => ({
 function refusalOf(
   { header, path }: UploadRequest,
   first: ContentChunk | undefined,
-  heldBytes: number,
+  { sizeBytes: heldBytes, durableBytes }: KeptBytes,
 ): Error | undefined {
   const { sizeBytes } = header;
+  const kept = { path, uploadOffset: heldBytes, durableOffset: durableBytes };
+  if (first && isProbe(first)) return new UploadProbedError({ ...kept, offset: Number(first.offset) });
   if (first)
     return first.offset > BigInt(heldBytes)
-      ? new UploadOffsetError({ path, offset: checkPosition(first.offset, "chunk.offset"), uploadOffset: heldBytes })
+      ? new UploadOffsetError({ ...kept, offset: checkPosition(first.offset, "chunk.offset") })
       : undefined;
   if (sizeBytes === undefined)
     // A stream with no chunks and no size means an empty file. That contradicts any bytes that are already stored.
-    return heldBytes > 0 ? new UploadOffsetError({ path, offset: 0, uploadOffset: heldBytes }) : undefined;
+    return heldBytes > 0 ? new UploadOffsetError({ ...kept, offset: 0 }) : undefined;
   return sizeBytes > BigInt(heldBytes)
     ? new UploadIncompleteError({
         path,

@@ -9,6 +9,7 @@ import {
   NotImplementedError,
   OutcomeUnknownError,
   type SafeOperationError,
+  UploadProbedError,
   VolumeUnavailableError,
   WatchRenewedError,
 } from "../../errors/index.js";
@@ -45,6 +46,8 @@ export interface CallContext {
   readonly admission?: Admission | undefined;
   /** Aborted when the caller has gone or lost its rights, or its deadline has passed. */
   readonly signal: AbortSignal;
+  /** When the caller stops waiting, in milliseconds since 1970. */
+  readonly deadlineMs?: number;
   /** The id of the call's trace, as 32 hex digits. */
   readonly traceId: string;
   /** The id of the call's span, as 16 hex digits; empty when tracing is off. */
@@ -328,11 +331,15 @@ export class Calls {
     // If the call has not begun a change, `toClientError` reports that nothing was committed, whatever went wrong.
     const failure = toSafeOperationError(isChange(call) ? error : toClientError(error));
     if (failure.reason === "INTERNAL") this.dependencies.error(error, call.method.name);
-    this.dependencies.failed(failure, span.traceId);
-    span.fail(failure);
+    const isAnswer = failure instanceof UploadProbedError;
+    if (!isAnswer) {
+      this.dependencies.failed(failure, span.traceId);
+      span.fail(failure);
+    }
     const status = toServiceError(shownError(failure, call.rights), facts.set("trace_id", span.traceId));
     if (call.callback) call.callback(status, null);
     else call.wire.emit("error", status);
+    if (isAnswer) return;
     // The audit entry lists the request's paths, so decode the request now. Skip that cost if the caller has failed so
     // often that the audit trail only counts its failures.
     if (call.audit && !call.audit.onlyCounts(failure)) noteFailed(call);
@@ -341,7 +348,7 @@ export class Calls {
 }
 
 const contextOf = (
-  { caller, rights, admission, audit, span, facts, ended }: OpenCall,
+  { caller, rights, admission, audit, span, facts, ended, wire }: OpenCall,
   markRepeatable: () => void,
 ): CallContext => ({
   markRepeatable,
@@ -352,6 +359,7 @@ const contextOf = (
   get traceId() {
     return span.traceId;
   },
+  deadlineMs: Number(wire.getDeadline?.() ?? Infinity),
   spanId: span.spanId,
   facts,
   get signal() {

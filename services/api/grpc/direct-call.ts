@@ -17,6 +17,7 @@ export class DirectCall implements Wire {
   request: object = {};
   readonly session: Session;
   private readonly deadline: NodeJS.Timeout | undefined;
+  private readonly deadlineMs: number;
   private onCancelled: (() => void) | undefined;
   private hasStatus = false;
 
@@ -30,12 +31,17 @@ export class DirectCall implements Wire {
     // Ignore stream errors. Each is followed by a "close" event, which cancels the call.
     stream.on("error", () => undefined);
     stream.on("close", () => this.cancel());
+    this.deadlineMs = Date.now() + (timeoutMs ?? Infinity);
     if (timeoutMs !== undefined)
       this.deadline = setTimeout(() => this.refuse(Code.DEADLINE_EXCEEDED, "Deadline exceeded"), timeoutMs);
   }
 
   get metadata(): Wire["metadata"] {
     return { get: (name) => (this.headers[name] === undefined ? [] : [String(this.headers[name])]) };
+  }
+
+  getDeadline(): number {
+    return this.deadlineMs;
   }
 
   private get isOver(): boolean {

@@ -23,8 +23,16 @@ import { widenWindows } from "./windows.js";
 const DISCONNECT_MS = 50;
 const KEEPALIVE_MS = 30_000;
 const KEEPALIVE_TIMEOUT_MS = 10_000;
-/** Memory of one HTTP/2 session, besides the received bytes that no call has read yet (`receiveWindowBytes`). */
-const SESSION_MEGABYTES_MAX = 64;
+/**
+ * Memory of one HTTP/2 session: its streams, and the answers that its client has not taken. Beyond it Node refuses all
+ * new calls, renewals included, so it lies above what the quotas admit. Each download adds a megabyte.
+ */
+const SESSION_MEGABYTES_MAX = 512;
+/**
+ * How many calls a client may cancel in a second, after it has cancelled all that it may have open. More end its
+ * connection. Node's default is 33, after 1,000.
+ */
+const RESETS_PER_SECOND_MAX = 2_000;
 
 const PLAIN = grpc.ServerCredentials.createInsecure();
 
@@ -58,12 +66,17 @@ export class Server {
       "grpc.max_concurrent_streams": limits.streamsMax,
       "grpc.keepalive_time_ms": KEEPALIVE_MS,
       "grpc.keepalive_timeout_ms": KEEPALIVE_TIMEOUT_MS,
-      "grpc-node.max_session_memory": SESSION_MEGABYTES_MAX,
+      "grpc-node.max_session_memory": SESSION_MEGABYTES_MAX + limits.readsMax,
       // Disable channelz. It would count every call and message, but this server does not expose those statistics.
       "grpc.enable_channelz": 0,
       // Limit the age of TLS connections, so that certificates are checked again. Clients reconnect automatically, and
       // calls in progress may finish.
       ...(tls ? { "grpc.max_connection_age_ms": limits.connectionAgeMsMax } : {}),
+    });
+    // grpc-js has no option for these, so they go into a private field of the pinned version.
+    Object.assign(Reflect.get(this.server, "commonServerOptions"), {
+      streamResetBurst: limits.streamsMax + RESETS_PER_SECOND_MAX,
+      streamResetRate: RESETS_PER_SECOND_MAX,
     });
     const routes: Route[] = [];
     for (const [key, service] of Object.entries<DescService>(SERVICE_BY_KEY)) {

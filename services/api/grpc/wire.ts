@@ -22,6 +22,8 @@ export interface Wire {
   readonly metadata: { get(name: string): readonly (string | Buffer)[] };
   /** The call's connection. Undefined for a grpc-js call, which keeps its session in a private field. */
   readonly session?: Session;
+  /** When the caller stops waiting, in milliseconds since 1970. Infinite if it has set no deadline. */
+  getDeadline?(): Date | number;
   /** Sends one message, or an array of messages. If it returns false, wait for "drain" before writing again. */
   write(messages: object): boolean;
   end(): unknown;

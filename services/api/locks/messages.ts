@@ -60,9 +60,9 @@ function checkOverlaps(targets: readonly Target[]): void {
 }
 
 /** Parses a lock's time to live. Unset or zero gives the server's default, and a value above the maximum is clamped. */
-export function fromTtl(ttl: Duration | undefined, { lockTtlMs, lockTtlMsMax }: Config): number {
+export function fromTtl(ttl: Duration | undefined, { lockTtlMs, lockTtlMsMax }: Config, field = "ttl"): number {
   if (!ttl) return lockTtlMs;
-  if (ttl.seconds < 0n || ttl.nanos < 0) refuse("ttl", "must not be negative");
+  if (ttl.seconds < 0n || ttl.nanos < 0) refuse(field, "must not be negative");
   const ttlMs = durationMs(ttl);
   return ttl.seconds === 0n && ttl.nanos === 0 ? lockTtlMs : Math.min(Math.max(1, Math.ceil(ttlMs)), lockTtlMsMax);
 }

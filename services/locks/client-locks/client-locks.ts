@@ -18,6 +18,7 @@ import type { LockRecords } from "./records.js";
 export interface ClientLockRequest {
   /** The paths and subtrees to lock. No two targets overlap. */
   readonly targets: readonly Target[];
+  /** How long the lock lasts until its first renewal. */
   readonly ttlMs: number;
   readonly waitMs: number;
   readonly priority: number;
@@ -93,6 +94,7 @@ export class ClientLocks {
 
   /** Waits for all targets. Throws like `Leases.acquire`, and LIMIT_EXCEEDED when there are too many locks. */
   async acquire(wanted: ClientLockRequest, permit: Permit): Promise<{ lock: HeldLock; waitedMs: number }> {
+    const sinceMs = performance.now();
     const earlier = await this.earlier(wanted);
     if (earlier) return { lock: earlier, waitedMs: 0 };
     using _waiting = this.waiting.add(wanted.identity);
@@ -100,6 +102,8 @@ export class ClientLocks {
     const hold = await this.leases.acquire({
       targets: wanted.targets,
       path: errorPathOf(wanted.targets),
+      // The wait may end just before the call's deadline, so the checks above count towards it.
+      ...(wanted.waitMs > 0 && { sinceMs }),
       waitMs: wanted.waitMs,
       signal: wanted.signal,
       owner: {

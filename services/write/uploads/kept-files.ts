@@ -8,7 +8,17 @@ import type { OperationId } from "../../model/operation.js";
 import { uploadName } from "../../storage/protocol/names.js";
 import { renameOnce } from "../../volume/network/repeats.js";
 import { type Handle, type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
-import { type KeptName, keptLeaf, outranks, parseKept, parseState, stateDraftLeaf, stateLeaf } from "./kept-name.js";
+import {
+  isOneShot,
+  type KeptName,
+  keptLeaf,
+  ONE_SHOT_GENERATION,
+  outranks,
+  parseKept,
+  parseState,
+  stateDraftLeaf,
+  stateLeaf,
+} from "./kept-name.js";
 
 /** The content of an upload's `.state` file, which says which bytes a later stream can trust. */
 const State = z.strictObject({
@@ -22,7 +32,12 @@ export interface TrustedUpload {
   readonly name: KeptName;
   /** How many bytes, from the start, are certain to be what the client sent. */
   readonly trustedBytes: number;
+  /** How many of these are flushed, so that another host finds them, too. */
+  readonly durableBytes: number;
 }
+
+/** How long the replica that saw a one-shot upload break keeps it. Its client resumes at once, or never. */
+const BROKEN_KEEP_MS = 120_000;
 
 /**
  * Manages the files of resumable uploads. Several streams may write the same upload at once, on different replicas.
@@ -39,6 +54,8 @@ export class KeptFiles {
    * covers only the uploads that this replica has received.
    */
   private readonly owners = new Map<string, string>();
+  /** The one-shot uploads that broke at this replica, oldest first, with the timers that remove them. */
+  private readonly broken = new Map<KeptName, NodeJS.Timeout>();
 
   constructor(
     private readonly volume: Volume,
@@ -49,14 +66,37 @@ export class KeptFiles {
 
   /**
    * Returns the file name for a new stream of the upload `key`, with a higher generation than all its existing files.
-   * Throws if the upload is new and would exceed `uploadsKeptMax`, or the caller's share of it.
+   * Throws if the upload is new and would exceed `uploadsKeptMax`, or the caller's share of it. One-shot uploads do not
+   * count: the memory for calls bounds those under way, and `expire` the broken ones.
    */
-  async next(key: string, operation: OperationId, permit: Permit): Promise<KeptName> {
+  async next(key: string, operation: OperationId, permit: Permit, asOneShot = false): Promise<KeptName> {
     const all = await this.all();
     const own = all.filter((name) => name.key === key);
-    if (own.length === 0) this.shares.admit(permit, { total: all.length, own: this.partOf(permit.identity, all) });
-    this.owners.set(key, permit.identity);
-    return { key, generation: Math.max(0, ...own.map(({ generation }) => generation)) + 1, operation };
+    const last = Math.max(asOneShot ? ONE_SHOT_GENERATION : 0, ...own.map(({ generation }) => generation));
+    if (!asOneShot) {
+      const counted = all.filter((name) => !isOneShot(name));
+      if (own.length === 0)
+        this.shares.admit(permit, { total: counted.length, own: this.partOf(permit.identity, counted) });
+      this.owners.set(key, permit.identity);
+    }
+    return { key, generation: last + 1, operation };
+  }
+
+  /** Removes a broken one-shot upload soon. Beyond half of `uploadsKeptMax`, the oldest goes at once. */
+  async expire(name: KeptName): Promise<void> {
+    // If the removal fails, `removeOlder` tries again.
+    this.broken.set(name, setTimeout(() => this.remove(name).catch(() => undefined), BROKEN_KEEP_MS).unref());
+    await this.removeBroken(this.shares.share);
+  }
+
+  /** Removes the one-shot uploads that broke at this replica, except for the newest `keptCount`. */
+  async removeBroken(keptCount: number): Promise<void> {
+    for (const name of this.broken.keys()) if (this.broken.size > keptCount) await this.remove(name);
+  }
+
+  /** Shows that a stream is still open. It touches the state, because the data file may be published already. */
+  touch(name: KeptName): Promise<void> {
+    return this.volume.touch(this.control(stateLeaf(name)));
   }
 
   /**
@@ -92,16 +132,18 @@ export class KeptFiles {
     await succeeded(this.volume.unlink(draft), ["ENOENT"]);
     await this.volume.createWith(draft, JSON.stringify({ bootId: this.volume.bootId, syncedBytes }), syncedBytes > 0);
     await renameOnce(this.volume, draft, this.control(stateLeaf(name)));
+    // The client of a one-shot upload forgets these bytes, so their names must survive a power cut, too.
+    if (isOneShot(name) && syncedBytes > 0) await this.volume.syncDirectory(this.volume.control("uploads"));
   }
 
   /** The file with the most trusted bytes; of several equal ones, the latest. */
   async best(key: string): Promise<TrustedUpload | undefined> {
     let best: TrustedUpload | undefined;
     for (const name of await this.of(key)) {
-      const trustedBytes = await this.trustedBytes(name);
-      if (trustedBytes === 0) continue;
-      const more = trustedBytes - (best?.trustedBytes ?? 0);
-      if (!best || more > 0 || (more === 0 && outranks(name, best.name))) best = { name, trustedBytes };
+      const found = await this.trusted(name);
+      if (!found?.trustedBytes) continue;
+      const more = found.trustedBytes - (best?.trustedBytes ?? 0);
+      if (!best || more > 0 || (more === 0 && outranks(name, best.name))) best = found;
     }
     return best;
   }
@@ -111,13 +153,14 @@ export class KeptFiles {
    * the page cache survives the death of a process. Otherwise only the flushed bytes. Without a readable `.state` file
    * none, because the data file may be an unfinished copy.
    */
-  private async trustedBytes(name: KeptName): Promise<number> {
+  private async trusted(name: KeptName): Promise<TrustedUpload | undefined> {
     const stats = await this.volume.stat(this.control(keptLeaf(name)));
     const text = stats && (await this.volume.readSmall(this.control(stateLeaf(name))));
     const state = text === undefined ? undefined : parse(text);
-    if (!stats || !state) return 0;
-    if (this.volume.kind === "local" && state.bootId === this.volume.bootId) return stats.sizeBytes;
-    return Math.min(stats.sizeBytes, state.syncedBytes);
+    if (!stats || !state) return undefined;
+    const durableBytes = Math.min(stats.sizeBytes, state.syncedBytes);
+    const isCached = this.volume.kind === "local" && state.bootId === this.volume.bootId;
+    return { name, trustedBytes: isCached ? stats.sizeBytes : durableBytes, durableBytes };
   }
 
   /** Makes `name` the only file of its upload by removing all lower files. Returns false if a higher file exists. */
@@ -133,17 +176,20 @@ export class KeptFiles {
    * of data that cannot be resumed.
    */
   async remove(name: KeptName): Promise<void> {
+    clearTimeout(this.broken.get(name));
+    this.broken.delete(name);
     for (const leaf of [keptLeaf(name), stateLeaf(name), stateDraftLeaf(name)])
       await succeeded(this.volume.unlink(this.control(leaf)), ["ENOENT"]);
   }
 
-  /** Removes uploads that were last written before `beforeMs`. Returns how many. */
-  async removeOlder(beforeMs: number): Promise<number> {
+  /** Removes uploads that were last used before `keptMs`, or `oneShotMs` if they are one-shot. Returns how many. */
+  async removeOlder(keptMs: number, oneShotMs: number): Promise<number> {
     let removed = 0;
     for (const leaf of await this.leaves()) {
       const name = parseKept(leaf) ?? parseState(leaf);
-      if (!name || (await this.changedMs(leaf)) >= beforeMs) continue;
+      if (!name || ((await this.changedMs(leaf)) ?? Infinity) >= (isOneShot(name) ? oneShotMs : keptMs)) continue;
       if (parseKept(leaf)) {
+        if (isOneShot(name) && ((await this.changedMs(stateLeaf(name))) ?? 0) >= oneShotMs) continue;
         await this.remove(name);
         removed += 1;
         // Remove an old `.state` file only if its data file is gone. A slow upload may be active although its state is
@@ -153,9 +199,9 @@ export class KeptFiles {
     return removed;
   }
 
-  private async changedMs(leaf: string): Promise<number> {
+  private async changedMs(leaf: string): Promise<number | undefined> {
     const stats = await this.volume.stat(this.control(leaf));
-    return stats ? Number(stats.mtimeNs / 1_000_000n) : Number.POSITIVE_INFINITY;
+    return stats ? Number(stats.mtimeNs / 1_000_000n) : undefined;
   }
 
   private async of(key: string): Promise<KeptName[]> {

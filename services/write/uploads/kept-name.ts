@@ -17,6 +17,13 @@ export interface KeptName {
   readonly operation: OperationId;
 }
 
+/**
+ * The generations of a *one-shot* upload, whose source can be read only once, begin above this number. The mark is in
+ * the generation because replicas before 0.6 could not resume an upload with another form of name or state.
+ */
+export const ONE_SHOT_GENERATION = 500_000_000;
+export const isOneShot = ({ generation }: KeptName): boolean => generation > ONE_SHOT_GENERATION;
+
 const KEPT = /^r-([0-9a-f]{40})\.([1-9][0-9]{0,8})\.([0-9A-Z]+\.[0-9]+)$/;
 const STATE = /\.state(\.new)?$/;
 

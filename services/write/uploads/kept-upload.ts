@@ -14,12 +14,16 @@ export interface KeptUploadFacts {
   readonly key: string;
   readonly operation: OperationId;
   readonly permit: Permit;
+  /** Whether the client can read its source only once. Such an upload is kept for minutes only. */
+  readonly isOneShot?: boolean;
   /** `path` and `uploadId` are used only in error messages. */
   readonly path: string;
   readonly uploadId: string;
 }
 
 const COPY_BYTES = 1024 * 1024;
+/** How often an open one-shot upload is marked as in use, since its source may pause for longer than it is kept. */
+const TOUCH_MS = 30_000;
 const OPEN_ATTEMPTS_MAX = 10;
 
 /**
@@ -50,6 +54,7 @@ export class KeptUpload implements AsyncDisposable {
   private due: number | undefined;
   private worthKeeping = true;
   private canSync = true;
+  private touching: NodeJS.Timeout | undefined;
 
   constructor(
     private readonly files: KeptFiles,
@@ -60,6 +65,10 @@ export class KeptUpload implements AsyncDisposable {
   /** The number of bytes received so far, including those taken over from an earlier stream. */
   get sizeBytes(): number {
     return this.received;
+  }
+
+  get durableBytes(): number {
+    return this.syncedBytes;
   }
 
   get isInFile(): boolean {
@@ -99,9 +108,11 @@ export class KeptUpload implements AsyncDisposable {
    * leaves a file to resume from.
    */
   private async claim(fill: (handle: Handle) => Promise<void>): Promise<void> {
-    const name = await this.files.next(this.facts.key, this.facts.operation, this.facts.permit);
+    const { key, operation, permit, isOneShot } = this.facts;
+    const name = await this.files.next(key, operation, permit, isOneShot);
     const handle = await this.files.create(name);
     this.file = { name, handle };
+    if (isOneShot) this.touching = setInterval(() => this.files.touch(name).catch(() => undefined), TOUCH_MS).unref();
     try {
       await fill(handle);
       await this.remember(name, this.syncedBytes);
@@ -231,7 +242,12 @@ export class KeptUpload implements AsyncDisposable {
 
   /** The error for a chunk, or an end of the stream, that leaves a gap. */
   gap(offset: number): UploadOffsetError {
-    return new UploadOffsetError({ path: this.facts.path, offset, uploadOffset: this.received });
+    return new UploadOffsetError({
+      path: this.facts.path,
+      offset,
+      uploadOffset: this.received,
+      durableOffset: this.syncedBytes,
+    });
   }
 
   private takenOver(): UploadTakenOverError {
@@ -242,6 +258,7 @@ export class KeptUpload implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     if (!this.file) return;
     const { name, handle } = this.file;
+    clearInterval(this.touching);
     await this.syncing?.catch(() => undefined); // a flush on a closed descriptor could reach another file
     // Ignore errors, which do not affect this request. At worst a later stream resends some bytes, or a file stays
     // until the periodic cleanup.
@@ -250,7 +267,8 @@ export class KeptUpload implements AsyncDisposable {
   }
 
   private async putDown(name: KeptName): Promise<void> {
-    if (!this.worthKeeping || !(await this.files.exists(name))) await this.files.remove(name);
-    else if (this.canSync && this.received > this.syncedBytes) await this.sync();
+    if (!this.worthKeeping || !(await this.files.exists(name))) return await this.files.remove(name);
+    if (this.facts.isOneShot) await this.files.expire(name);
+    if (this.canSync && this.received > this.syncedBytes) await this.sync();
   }
 }

@@ -1,7 +1,8 @@
 import type { Permit } from "../../access/shares.js";
-import { DrainingError } from "../../errors/index.js";
+import { DrainingError, SafeOperationError } from "../../errors/index.js";
 import { givenId } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/paths/path.js";
+import { volumeError } from "../../storage/protocol/client-error.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import { uploadName } from "../../storage/protocol/names.js";
 import { UnnamedEntry } from "../../volume/unnamed-entry.js";
@@ -21,7 +22,23 @@ export interface UploadIdentity {
   readonly volume: string;
   readonly path: string;
   readonly uploadId: string;
+  /** For a one-shot upload, whose source can be read only once: how many bytes its client can send again. */
+  readonly replayBytes?: number;
 }
+
+/** How many bytes of an upload a stream could resume from: at this replica, and at any after a crash. */
+export interface KeptBytes {
+  readonly sizeBytes: number;
+  readonly durableBytes: number;
+}
+
+/** The age at which any replica removes a one-shot upload. It allows for the attribute caches of network volumes. */
+const ONE_SHOT_KEEP_MS = 300_000;
+/** However small a client's window is, there is no more than one flush for this many bytes. */
+const SYNC_BYTES_MIN = 64 * 1024;
+/** After these, no client resumes a one-shot upload. */
+const FINAL_REASONS: ReadonlySet<string> = new Set(["PRECONDITION_FAILED", "LOCK_TIMEOUT", "VOLUME_FULL"]);
+const FINAL_STATUSES: ReadonlySet<string> = new Set(["FAILED_PRECONDITION", "ALREADY_EXISTS", "PERMISSION_DENIED"]);
 
 /** Manages the directory `uploads/`, which holds incoming contents before their write operations begin. */
 export class Uploads {
@@ -50,9 +67,10 @@ export class Uploads {
     return UnnamedEntry.locate(this.volume, directory, name, () => uploadName(this.incarnation.nextOperation()));
   }
 
-  /** How many bytes a stream could resume from. Does not take the upload over, so a stream under way can go on. */
-  async heldBytes({ volume, path, uploadId }: UploadIdentity): Promise<number> {
-    return (await this.files.best(keptKey(volume, path, uploadId)))?.trustedBytes ?? 0;
+  /** Does not take the upload over, so a stream under way can go on. */
+  async keptBytes({ volume, path, uploadId }: UploadIdentity): Promise<KeptBytes> {
+    const best = await this.files.best(keptKey(volume, path, uploadId));
+    return { sizeBytes: best?.trustedBytes ?? 0, durableBytes: best?.durableBytes ?? 0 };
   }
 
   /**
@@ -66,14 +84,23 @@ export class Uploads {
     work: (upload: KeptUpload) => Promise<T>,
     uploadBytesMax = this.limits.uploadBytesMax,
   ): Promise<T> {
-    const { volume, path, uploadId } = identity;
+    const { volume, path, uploadId, replayBytes = 0 } = identity;
     const key = keptKey(volume, path, uploadId);
     const facts = { key, permit, operation: this.incarnation.nextOperation(), path, uploadId: givenId(uploadId) };
+    const isOneShot = replayBytes > 0;
+    const stepBytes = isOneShot ? Math.max(SYNC_BYTES_MIN, replayBytes / 4) : Infinity;
+    const uploadSyncBytes = Math.min(this.limits.uploadSyncBytes, stepBytes);
+    const limits = { ...this.limits, uploadBytesMax, uploadSyncBytes };
     this.underWay += 1;
     try {
-      await using upload = new KeptUpload(this.files, facts, { ...this.limits, uploadBytesMax });
+      await using upload = new KeptUpload(this.files, { ...facts, isOneShot }, limits);
       await upload.takeOver(signal);
-      return await work(upload);
+      return await work(upload).catch(async (error: unknown) => {
+        const { reason = "", status = "" } = (error instanceof SafeOperationError ? error : volumeError(error)) ?? {};
+        if (isOneShot && (FINAL_REASONS.has(reason) || FINAL_STATUSES.has(status))) upload.drop();
+        if (reason === "VOLUME_FULL") await this.files.removeBroken(0).catch(() => undefined);
+        throw error;
+      });
     } finally {
       this.underWay -= 1;
     }
@@ -93,8 +120,9 @@ export class Uploads {
     this.leaver.abort(new DrainingError());
   }
 
-  /** Removes uploads older than `uploadKeepMs`. Streams under way are safe, since they keep writing. */
+  /** Removes uploads that were not resumed in time. Streams under way are safe, since they keep writing. */
   clean(nowMs: number): Promise<number> {
-    return this.files.removeOlder(nowMs - this.limits.uploadKeepMs);
+    const { uploadKeepMs } = this.limits;
+    return this.files.removeOlder(nowMs - uploadKeepMs, nowMs - Math.min(uploadKeepMs, ONE_SHOT_KEEP_MS));
   }
 }

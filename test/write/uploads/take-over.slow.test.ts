@@ -107,7 +107,7 @@ test("I7: a process that dies at any step of taking over an upload leaves the st
     // State files without their upload may be left. The cleaner removes them later.
     const left = (await names()).filter((name) => !/\.state(\.new)?$/.test(name));
     assert.deepEqual(left, [], `after ${calls} calls bytes are left`);
-    await files.removeOlder(Date.now() + 60_000);
+    await files.removeOlder(Date.now() + 60_000, 0);
     assert.deepEqual(await names(), [], `after ${calls} calls something is left`);
   }
   assert.ok(calls > 8, `only ${calls} calls were there to die at`);

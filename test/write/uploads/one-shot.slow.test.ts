@@ -1,0 +1,75 @@
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { readFile, utimes } from "node:fs/promises";
+import path from "node:path";
+import { test } from "node:test";
+import { Cleanup } from "../../support/cleanup.js";
+import { startWorld } from "../../support/world.js";
+import { type Header, keptFiles, received, UploadStream, until } from "../../system/upload-stream.js";
+
+const MIB = 2 ** 20;
+const BYTES = randomBytes(2 * MIB);
+
+test("uploads from a source that can be read only once", { timeout: 60_000 }, async (t) => {
+  const cleanup = Cleanup.of(t);
+  // The memory for calls is enough for two uploads.
+  const { replica, volume } = await startWorld(cleanup, {
+    SAFEFILE_MEMORY_BYTES_MAX: `${256 * MIB}`,
+    SAFEFILE_RECEIVE_WINDOW_BYTES: `${16 * MIB}`,
+    SAFEFILE_UPLOADS_KEPT_MAX: "2",
+    SAFEFILE_UPLOAD_CLEAN_MS: "50",
+  });
+  const stream = (uploadId: string, more: Header = {}) =>
+    new UploadStream(cleanup, replica.address, {
+      path: uploadId,
+      uploadId,
+      replayBytes: BigInt(4 * MIB),
+      sizeBytes: BigInt(BYTES.length),
+      ...more,
+    } as Header);
+  const durableBytes = async (uploadId: string) => {
+    const probe = stream(uploadId);
+    probe.sendChunk({ offset: BigInt(Number.MAX_SAFE_INTEGER) });
+    const { info, message } = await probe.end();
+    return Number(info?.metadata.upload_durable_offset ?? assert.fail(message));
+  };
+  const filesAre = (count: number) => until(async () => (await keptFiles(volume)).length === count || undefined);
+
+  await t.test("a probe tells what is flushed, also at the limits, and disturbs no stream", async () => {
+    assert.equal(await durableBytes("a"), 0);
+    const [a, b] = [stream("a"), stream("b")];
+    for (const each of [a, b]) await each.send(BYTES.subarray(0, 1.5 * MIB));
+    await until(async () => (await keptFiles(volume)).filter((kept) => kept.sizeBytes > MIB)[1]);
+    for (const id of "ab") assert.equal(await until(async () => (await durableBytes(id)) || undefined), MIB);
+    await a.send(BYTES.subarray(1.5 * MIB), 1.5 * MIB);
+    assert.equal((await a.end()).code, "OK");
+    await b.cut();
+    assert.equal((await (await stream("b").send(BYTES.subarray(MIB), MIB)).end()).code, "OK");
+    for (const id of "ab") assert(BYTES.equals(await readFile(path.join(volume, id))));
+  });
+
+  await t.test("a refused one leaves nothing", async () => {
+    const refused = await stream("a", { options: { precondition: { ifRevision: 7n } } }).send(BYTES);
+    assert.equal((await refused.end()).info?.reason, "PRECONDITION_FAILED");
+    await filesAre(0);
+    assert.deepEqual((await stream("a", { replayBytes: -1n }).end()).fields, ["header.replay_bytes"]);
+  });
+
+  await t.test("abandoned ones do not pile up, shut out no other upload, and go after minutes", async () => {
+    for (let at = 1; at <= 6; at++) {
+      const left = stream(`left-${at}`, at > 4 ? { replayBytes: 0n } : {});
+      await left.send(BYTES.subarray(0, at * 100_000));
+      await received(volume, at * 100_000);
+      await left.cut();
+    }
+    await filesAre(3);
+    const [oneShot] = (await keptFiles(volume)).filter(({ sizeBytes }) => sizeBytes === 400_000);
+    const old = new Date(Date.now() - 600_000);
+    await until(async () => {
+      const kept = await keptFiles(volume);
+      await Promise.allSettled(kept.flatMap(({ file, state }) => [utimes(file, old, old), utimes(state, old, old)]));
+      return kept.every(({ file }) => file !== oneShot!.file) || undefined;
+    });
+    assert.equal((await keptFiles(volume)).length, 2);
+  });
+});
