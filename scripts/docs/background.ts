@@ -1,5 +1,6 @@
 /** Generates docs/internals/background.md from the tables of the scheduler and of the memory budget. */
 import { QUOTAS, type Quota } from "../../services/access/quotas.js";
+import { rpcsWhere } from "../../services/access/rpc-table.js";
 import { BACKGROUND, CACHES, CALLS, type CacheKind, PROCESS, type WorkKind } from "../../services/memory/consumers.js";
 import { TASKS, type TaskRow, WAITS } from "../../services/scheduler/table.js";
 import type { Page } from "./page.js";
@@ -102,17 +103,18 @@ const quotaRow = ({ what, limit, share, isOnVolume }: Quota): string[] => [
   share,
 ];
 
-function doingOf({ does, isSingle, isDuty, calls }: TaskRow): string {
-  const notes = [isDuty && "on the elected replica", isSingle && "one at a time", calls?.join(", ")].filter(Boolean);
+function doingOf(name: string, { does, isSingle, isDuty }: TaskRow): string {
+  const calls = rpcsWhere(({ task }) => task === name);
+  const notes = [isDuty && "on the elected replica", isSingle && "one at a time", calls.join(", ")].filter(Boolean);
   return notes.length > 0 ? `${does} (${notes.join("; ")})` : does;
 }
 
 export function backgroundPage(): Page {
   const rows = Object.entries(TASKS);
-  const ofHistory = rows.flatMap(([name, row]) => (row.priority ? [[name, row.priority, doingOf(row)]] : []));
-  const long = rows.flatMap(([name, row]) => (row.priority || row.every ? [] : [[name, doingOf(row)]]));
+  const ofHistory = rows.flatMap(([name, row]) => (row.priority ? [[name, row.priority, doingOf(name, row)]] : []));
+  const long = rows.flatMap(([name, row]) => (row.priority || row.every ? [] : [[name, doingOf(name, row)]]));
   const periodic = rows.flatMap(([name, row]) =>
-    row.every ? [[name, row.every.map(timeOf).join(", at most "), doingOf(row)]] : [],
+    row.every ? [[name, row.every.map(timeOf).join(", at most "), doingOf(name, row)]] : [],
   );
   const waits = Object.values(WAITS).map((wait) => [wait.for, wait.who, wait.limit]);
   const parts = [

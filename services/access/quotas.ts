@@ -16,8 +16,6 @@ export interface Quota {
    *   admitted slightly beyond the limit, so that it is not starved.
    */
   readonly share: "strict" | "lent";
-  /** Each call of these RPCs automatically holds one slot, from its authorization to its end. */
-  readonly rpcs?: readonly string[];
   /** Set if usage is counted for the whole volume, and not per replica. */
   readonly isOnVolume?: true;
   /**
@@ -40,7 +38,6 @@ export const QUOTAS = {
     limit: "callsMax",
     setting: "operationsMax",
     share: "strict",
-    rpcs: ["RenewLock", "ReleaseLock"],
   },
   // A call that streams its requests cannot be authorized until one of its messages names a path. Until then, the call
   // holds a slot of this quota.
@@ -60,26 +57,24 @@ export const QUOTAS = {
     what: "reads under way",
     limit: "readsMax",
     share: "strict",
-    rpcs: ["ReadFile", "ReadRevision", "ReadPast", "DiffRevisions", "ExportTree"],
   },
   // Exports have a low limit, because each keeps all its paths in memory.
-  exports: { what: "exports under way", limit: 8, share: "strict", rpcs: ["ExportTree"] },
-  imports: { what: "archives being received", limit: 8, share: "strict", rpcs: ["ImportTree"] },
+  exports: { what: "exports under way", limit: 8, share: "strict" },
+  imports: { what: "archives being received", limit: 8, share: "strict" },
   // Scans have a low limit, because each reads a whole tree.
-  scans: { what: "scans of trees under way", limit: 8, share: "strict", rpcs: ["DiffTree", "GetUsage"] },
+  scans: { what: "scans of trees under way", limit: 8, share: "strict" },
   comparisons: {
     what: "comparisons of trees under way",
     limit: "capturesMax",
     share: "lent",
-    rpcs: ["GetStatus", "CheckExcludes"],
   },
   // Each large diff takes a thread, and holds both contents in memory.
   diffs: { what: "large diffs under way", limit: 4, share: "strict" },
-  fileWatches: { what: "watches of files", limit: "watchersMax", share: "strict", rpcs: ["WatchFiles"] },
-  lockWatches: { what: "watches of locks", limit: "lockWatchesMax", share: "strict", rpcs: ["WatchLocks"] },
-  eventWatches: { what: "watches of events", limit: "eventWatchesMax", share: "lent", rpcs: ["WatchEvents"] },
-  auditChecks: { what: "verification of the audit trail", limit: 1, share: "strict", rpcs: ["VerifyAudit"] },
-  mirrorChecks: { what: "verification of the mirror", limit: 1, share: "strict", rpcs: ["VerifyMirror"] },
+  fileWatches: { what: "watches of files", limit: "watchersMax", share: "strict" },
+  lockWatches: { what: "watches of locks", limit: "lockWatchesMax", share: "strict" },
+  eventWatches: { what: "watches of events", limit: "eventWatchesMax", share: "lent" },
+  auditChecks: { what: "verification of the audit trail", limit: 1, share: "strict" },
+  mirrorChecks: { what: "verification of the mirror", limit: 1, share: "strict" },
   restores: { what: "restores under way", limit: "restoresMax", share: "strict" },
   captures: { what: "captures under way", limit: "capturesMax", share: "strict" },
   treeJobs: { what: "tree jobs under way", limit: "treeJobsMax", share: "strict" },

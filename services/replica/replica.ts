@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { rowNamed } from "../access/rpc-table.js";
 import type { Logger } from "pino";
 import type { Drained } from "../api/dependencies.js";
 import type { Config } from "../config/config.js";
@@ -23,7 +24,6 @@ import { stallDetector } from "../volume/stall-detector.js";
 import { Availability } from "./availability.js";
 import { BackgroundWork } from "./background-work.js";
 import { Drain } from "./drain.js";
-import { READS } from "./reads.js";
 import type { ReplicaState } from "./state.js";
 import { assemble, type Components } from "./wiring/assembly.js";
 
@@ -261,10 +261,10 @@ export class Replica implements ReplicaState {
 
   refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined {
     if (!this.recovered) return this.availability.startRefusal();
-    if (this.components.placement.isCutOff && method.startsWith("Watch")) return new CutOffError();
+    if (this.components.placement.isCutOff && rowNamed(method).traffic === "watch") return new CutOffError();
     const { unfinished } = this;
     if (!unfinished || unfinished.paths.length === 0) return undefined;
-    if (!READS.has(method)) return toClientError(unfinished) as SafeOperationError;
+    if (rowNamed(method).servedWhile === "healthy") return toClientError(unfinished) as SafeOperationError;
     return request?.path === undefined ? undefined : unfinished.refusalOf(request.path);
   }
 

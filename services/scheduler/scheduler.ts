@@ -6,10 +6,6 @@ import { context, Task } from "./task.js";
 /** The most tasks that `Scheduler.list` returns for a status report. */
 const LISTED_MAX = 50;
 
-const BY_CALL = new Map(
-  Object.entries(TASKS).flatMap(([name, { calls = [] }]) => calls.map((call) => [call, name as TaskName] as const)),
-);
-
 /**
  * The status of a task, for reports. It contains no path, since readers of a report may lack the right to see the path.
  */
@@ -48,9 +44,8 @@ export class Scheduler {
     return context.run(undefined, () => this.run(name, undefined, work));
   }
 
-  /** Runs the handler of an RPC. It runs as a task if table.ts lists `method` among the long calls. */
-  call<T>(method: string, work: () => Promise<T>): Promise<T> {
-    const name = BY_CALL.get(method);
+  /** Runs the handler of an RPC. A long call runs as the task `name`. */
+  call<T>(name: TaskName | undefined, work: () => Promise<T>): Promise<T> {
     return name ? this.start(name, work) : work();
   }
 

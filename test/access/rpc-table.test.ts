@@ -1,27 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  create,
-  type DescField,
-  type DescMessage,
-  type DescMethod,
-  type Message,
-  toJsonString,
-} from "@bufbuild/protobuf";
+import { create, type DescField, type DescMessage, toJsonString } from "@bufbuild/protobuf";
 import { type ReflectMessage, reflect } from "@bufbuild/protobuf/reflect";
 import { LockScope } from "#gen/lock_service_pb.js";
-import { type Need, RPC_TABLE, type RpcRow } from "../../services/access/rpc-table.js";
+import { type Need, RPC_TABLE } from "../../services/access/rpc-table.js";
+import { rowOf } from "../../services/api/grpc/rights.js";
 import { SERVICES } from "../../services/api/grpc/services.js";
 
-const rowOf = ({ parent, localName }: DescMethod): RpcRow<Message> | undefined =>
-  (RPC_TABLE as Readonly<Record<string, Readonly<Record<string, RpcRow<never>>>>>)[parent.typeName]?.[
-    localName
-  ] as RpcRow<Message>;
 const METHODS = SERVICES.flatMap((service) => service.methods);
 
 /** Fields that could lead past a policy. */
 const isPath = ({ name }: DescField): boolean => /^(path|.*_path|directory)$/.test(name);
-const isHandle = ({ name }: DescField): boolean => /^(.*_id|.*_token|cursor)$/.test(name);
+const isHandle = ({ name }: DescField): boolean => /^(.*_id|.*_token|cursor|changed_since)$/.test(name);
 
 /** Messages of `schema` in which one text field each is set, wherever in it that field lies. */
 function* withEach(schema: DescMessage, value: string): Generator<{ field: DescField; message: ReflectMessage }> {
@@ -43,10 +33,7 @@ function* withEach(schema: DescMessage, value: string): Generator<{ field: DescF
 }
 
 test("each RPC has a row, and each row an RPC", () => {
-  const rows = Object.entries(RPC_TABLE).flatMap(([service, methods]) =>
-    Object.keys(methods).map((name) => `${service}/${name}`),
-  );
-  assert.deepEqual(rows.sort(), METHODS.map(({ parent, localName }) => `${parent.typeName}/${localName}`).sort());
+  assert.deepEqual(Object.keys(RPC_TABLE).sort(), METHODS.map(({ name }) => name).sort());
 });
 
 for (const method of METHODS)
@@ -78,6 +65,8 @@ const needsOf = (rpc: string, init: Record<string, unknown>): string[] => {
 };
 
 test("what is needed depends on the request", () => {
+  assert.deepEqual(needsOf("ReadFiles", { paths: ["a", "b"] }), ["read path a (paths[0])", "read path b (paths[1])"]);
+  assert.deepEqual(needsOf("ReadFiles", { tree: "" }), ["read path  (tree)"]);
   assert.deepEqual(needsOf("DeleteFile", { path: "a", recursive: true }), ["delete tree a (path)"]);
   assert.deepEqual(needsOf("MoveFile", { path: "a", targetPath: "b" }), [
     "read path a (path)",

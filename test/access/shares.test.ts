@@ -14,6 +14,7 @@ import { NO_NAME } from "../../services/access/caller.js";
 import type { Credentials } from "../../services/access/callers.js";
 import { Policies } from "../../services/access/policy-set.js";
 import { QUOTAS, type Quota, type QuotaName } from "../../services/access/quotas.js";
+import { rpcsWhere } from "../../services/access/rpc-table.js";
 import { type Permit, Shares } from "../../services/access/shares.js";
 import { Calls } from "../../services/api/grpc/call.js";
 import { streamsRequests } from "../../services/api/grpc/method-kind.js";
@@ -81,6 +82,7 @@ const METHODS = SERVICES.flatMap(({ methods }) => methods);
 const FIRST: Readonly<Record<string, object>> = {
   ImportTree: { part: { case: "header", value: { path: "a" } } },
   UploadFile: { part: { case: "header", value: { path: "a" } } },
+  ReadFiles: { paths: ["a"] },
   WriteFiles: { write: { path: "a" } },
   ChangeTree: { part: { case: "operations", value: { operations: [{ path: "a" }] } } },
 };
@@ -122,8 +124,8 @@ function start(t: TestContext) {
   };
 }
 
-for (const [name, { rpcs = [], what, share }] of ALL_QUOTAS)
-  for (const rpc of rpcs)
+for (const [name, { what, share }] of ALL_QUOTAS)
+  for (const rpc of rpcsWhere(({ quotas }) => name !== "calls" && quotas.includes(name)))
     test(`${rpc} takes ${name} only with a right, and leaves some to others`, async (t) => {
       const method = METHODS.find((each) => each.name === rpc);
       assert(method);

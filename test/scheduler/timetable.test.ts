@@ -1,12 +1,8 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import path from "node:path";
 import { type TestContext, test } from "node:test";
-import { ROOT } from "../../scripts/test/files.js";
 import { schema } from "../../services/config/config.js";
 import { until } from "../../services/model/async/waiting.js";
 import { Scheduler } from "../../services/scheduler/scheduler.js";
-import { TASKS } from "../../services/scheduler/table.js";
 import { BEHIND, type PeriodicWork, Timetable } from "../../services/scheduler/timetable.js";
 
 function start(t: TestContext, periodicWork: Partial<PeriodicWork>, settings = {}) {
@@ -57,13 +53,4 @@ test("the start waits for the first refill of the reserve, and a run that is beh
   await timetable.begin("serving");
   await until({ pauseMs: 1 }, () => drain.signal.aborted);
   assert(done.filter((each) => each === "cleaned").length > 1);
-});
-
-test("each call of the table is an RPC", () => {
-  const rpcs = readFileSync(path.join(ROOT, "proto/implemented.txt"), "utf8").split(/[\s./]+/);
-  const calls = Object.values(TASKS).flatMap(({ calls = [] }) => calls);
-  assert.deepEqual(
-    calls.filter((call) => !rpcs.includes(call)),
-    [],
-  );
 });

@@ -21,13 +21,6 @@ export interface Auditing {
   readonly auditReads: boolean;
 }
 
-/** Matches the RPCs that change nothing. All other RPCs are always audited, so a new RPC is audited by default. */
-const READ = /^(Check|Stat|List|Read|Get|Diff|Export|Watch|Verify|RenewLock$)/;
-/**
- * RPCs that free space on a full volume, or mirror its data. They must work when the disk is full, so their audit
- * entries may use the space that is reserved for emergencies (I20).
- */
-const FREEING = /^(SetRetention|ApplyRetention|PurgeRevisions|WaitForMirror|PruneMirror)$/;
 /**
  * The most paths, and their total length, in the audit entry of a call that changed no file. The limits keep an
  * unauthorized caller from filling the audit trail.
@@ -134,8 +127,13 @@ export class AuditedCall {
     return this.concealed !== undefined;
   }
 
+  private get isRead(): boolean {
+    const { audit } = rowOf(this.method);
+    return audit === "read" || audit === "renewal";
+  }
+
   private get isRecorded(): boolean {
-    return this.auditing.auditReads || this.isAdministration || !READ.test(this.method.name);
+    return this.auditing.auditReads || this.isAdministration || !this.isRead;
   }
 
   /**
@@ -147,12 +145,12 @@ export class AuditedCall {
    */
   begin(): Promise<void> | undefined {
     this.isAdmitted = true;
-    const isAct = this.isAdministration && !READ.test(this.method.name);
+    const isAct = this.isAdministration && !this.isRead;
     this.hasBegun = isAct || (isWatch(this.method) && this.isRecorded);
     if (!this.hasBegun) return undefined;
     const { trail } = this.auditing;
     const mustBeRecorded = isAct && !worksWithoutVolume(this.method);
-    const isFreeing = FREEING.test(this.method.name);
+    const isFreeing = rowOf(this.method).audit === "freeing";
     if (mustBeRecorded && !isFreeing && trail.refusal) throw trail.refusal;
     trail.record({ ...this.shortEntry(), begun: true });
     if (!isAct) return undefined;
@@ -218,11 +216,11 @@ export class AuditedCall {
     const entry: CallEntry = { ...short, status, reason, operation: facts.get("operation_id") };
     entry.requestId ??= facts.get("request_id");
     if (failure instanceof AccessDeniedError) entry.rule = failure.rules.join(",") || undefined;
-    if (!READ.test(this.method.name) && !this.isAdministration && !this.hasCommitted) entry.outcome = outcome;
+    if (!this.isRead && !this.isAdministration && !this.hasCommitted) entry.outcome = outcome;
     const { trail } = this.auditing;
     // `trail.failures` merely counts a caller's failures once there are many. So use it only for calls that had no
     // effect. A read that failed after authorization may already have sent content, and needs an entry of its own.
-    const mayHaveRead = this.isAdmitted && READ.test(this.method.name) && !this.isAboutOwn;
+    const mayHaveRead = this.isAdmitted && this.isRead && !this.isAboutOwn;
     if (this.hasBegun || mayHaveRead || outcome !== "NOT_COMMITTED") trail.record(entry);
     else trail.failures.add(entry, this.peer.host);
   }
@@ -232,7 +230,7 @@ export class AuditedCall {
    * call can have disclosed file content.
    */
   private get isAboutOwn(): boolean {
-    return this.isConcealed || this.method.name === "RenewLock";
+    return this.isConcealed || rowOf(this.method).audit === "renewal";
   }
 
   private entry(): CallEntry {

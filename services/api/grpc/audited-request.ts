@@ -13,15 +13,7 @@ interface Said {
   readonly policies?: readonly Said[];
   readonly requestId?: string;
   readonly lockId?: string;
-  readonly incidentId?: string;
   readonly reason?: string;
-  readonly name?: unknown;
-  readonly revision?: unknown;
-  readonly pinned?: boolean;
-  readonly recursive?: boolean;
-  readonly keepLive?: boolean;
-  readonly makeRoom?: boolean;
-  readonly trustClock?: boolean;
   readonly dryRun?: boolean;
   readonly validateOnly?: boolean;
   readonly options?: Said;
@@ -45,24 +37,6 @@ export const shortened = (text: string | undefined, lengthMax = TEXT_LENGTH_MAX)
 export const pathsIn = ({ path, targetPath, policies = [], removePaths = [] }: Said): string[] =>
   [path, targetPath, ...policies.map((policy) => policy.path), ...removePaths].flatMap((each) => each || []);
 
-/**
- * For some RPCs, a function that describes the request's parameters as text, for the `note` of the audit entry. Without
- * the note, the entry would not show which revision, snapshot or option the call was about.
- */
-const NOTES: Readonly<Record<string, (request: Said) => string | undefined>> = {
-  PurgeRevisions: ({ revision, recursive, keepLive }) =>
-    [revision ? `revision ${revision}` : "all revisions", recursive && "recursive", keepLive && "live files stay"]
-      .filter(Boolean)
-      .join(", "),
-  StartRestore: ({ makeRoom }) => (makeRoom ? "make room" : undefined),
-  PinRevision: ({ pinned, revision }) => `${pinned ? "pin" : "unpin"} revision ${revision}`,
-  ApplyRetention: ({ trustClock }) => (trustClock ? "trust the clock" : undefined),
-  CreateSnapshot: ({ name }) => `snapshot ${name}`,
-  GetSnapshot: ({ name }) => `snapshot ${name}`,
-  DeleteSnapshot: ({ name }) => `snapshot ${name}`,
-  CloseIncident: ({ incidentId }) => `incident ${incidentId}`,
-};
-
 export function readAudited(method: DescMethod, request: Said): AuditedRequest & { readonly paths: string[] } {
   const needs = rowOf(method).needs(request);
   const named = needs.flatMap(({ action, path }) => (action === "administer" ? [] : path));
@@ -75,7 +49,7 @@ export function readAudited(method: DescMethod, request: Said): AuditedRequest &
     fields: {
       requestId: shortened(requestId),
       lockId: shortened(lockId),
-      note: shortened(request.reason || NOTES[method.name]?.(request)),
+      note: shortened(request.reason || rowOf(method).note?.(request)),
       dryRun: validateOnly || inner.dryRun || undefined,
     },
   };

@@ -1,6 +1,7 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { Caller } from "../../access/caller.js";
-import { type LimitOf, QUOTAS, type Quota, type QuotaName } from "../../access/quotas.js";
+import type { LimitOf } from "../../access/quotas.js";
+import { RPC_TABLE, type RpcName } from "../../access/rpc-table.js";
 import { Shares } from "../../access/shares.js";
 import type { Rights } from "./rights.js";
 
@@ -8,10 +9,8 @@ import type { Rights } from "./rights.js";
  * The names of those quotas in `QUOTAS` that apply to specific RPCs. A quota limits concurrent calls, and each call
  * takes one *slot* of it.
  */
-type RpcQuota = {
-  [Name in QuotaName]: (typeof QUOTAS)[Name] extends { rpcs: object } ? Name : never;
-}[QuotaName];
-export type CallQuotaLimits = LimitOf<RpcQuota | "calls" | "newStreams">;
+type RpcQuota = (typeof RPC_TABLE)[RpcName]["quotas"][number];
+export type CallQuotaLimits = LimitOf<RpcQuota | "newStreams">;
 
 /** The quota slots that one call holds until it ends. */
 export interface CallHoldings extends Disposable {
@@ -25,18 +24,17 @@ export interface CallHoldings extends Disposable {
 
 /** Charges each call to the quotas of its RPC. */
 export class CallQuotas {
-  private readonly calls: readonly Shares[];
   private readonly newStreams: Shares<"newStreams">;
   private readonly ofRpcs = new Map<string, readonly Shares[]>();
 
   constructor(limits: CallQuotaLimits) {
-    this.calls = [new Shares("calls", limits)];
     this.newStreams = new Shares("newStreams", limits);
-    for (const [name, { rpcs }] of Object.entries<Quota>(QUOTAS)) {
-      if (!rpcs) continue;
-      const shares = new Shares(name as RpcQuota, limits);
-      for (const rpc of rpcs) this.ofRpcs.set(rpc, [...(name === "lockCalls" ? [] : this.of(rpc)), shares]);
-    }
+    const shares: Partial<Record<RpcQuota, Shares>> = {};
+    for (const [rpc, { quotas }] of Object.entries(RPC_TABLE))
+      this.ofRpcs.set(
+        rpc,
+        quotas.map((name) => (shares[name] ??= new Shares(name, limits))),
+      );
   }
 
   /**
@@ -44,7 +42,7 @@ export class CallQuotas {
    * of calls is rejected before their requests are decoded. The slots are taken later, by `take` on the result.
    */
   enter(caller: Caller, method: DescMethod): CallHoldings {
-    const quotas = this.of(method.name);
+    const quotas = this.ofRpcs.get(method.name)!;
     for (const each of quotas) each.checkShare(caller.identity);
     const held: Disposable[] = [];
     const release = (): void => {
@@ -67,9 +65,5 @@ export class CallQuotas {
       },
     };
     return holdings;
-  }
-
-  private of(rpc: string): readonly Shares[] {
-    return this.ofRpcs.get(rpc) ?? this.calls;
   }
 }

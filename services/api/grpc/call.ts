@@ -30,7 +30,7 @@ import { Ended } from "./ended.js";
 import { hasManyChanges, isWatch, streamsAnswers, streamsRequests, worksWithoutVolume } from "./method-kind.js";
 import { endReasonOf, isChange, type OpenCall, turnOf } from "./open-call.js";
 import { readable, readableOne } from "./requests.js";
-import { ALL_RIGHTS, CallerRights, type Rights } from "./rights.js";
+import { ALL_RIGHTS, CallerRights, type Rights, rowOf } from "./rights.js";
 import { shownError, withoutUnread } from "./shown.js";
 import { toSafeOperationError, toServiceError } from "./status.js";
 import type { UnaryCallback, Wire } from "./wire.js";
@@ -219,7 +219,7 @@ export class Calls {
         if (streamsAnswers(method)) await this.answerWithStream(call, output as Several<object>);
         else this.answer(call, output);
       };
-      await cancellingLeaseWaits(ended, () => this.dependencies.scheduler.call(method.name, serve));
+      await cancellingLeaseWaits(ended, () => this.dependencies.scheduler.call(rowOf(method).task, serve));
     } catch (error) {
       this.fail(call, endReasonOf(call) ?? behindAbort(error));
     } finally {

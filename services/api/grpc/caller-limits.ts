@@ -7,6 +7,7 @@ import { CallerLimitError } from "../../errors/index.js";
 import { forEachInSlices } from "../../model/async/event-loop.js";
 import { CallerTally } from "../../model/tally.js";
 import { hasManyChanges } from "./method-kind.js";
+import { rowOf } from "./rights.js";
 
 export interface CallerLimitSettings {
   /** The limits per caller. For each of the three, 0 means no limit. */
@@ -27,23 +28,6 @@ export interface Allowance extends Disposable {
 
 const rateOf = (what: string, limit: number, setting: string): Rate | undefined =>
   limit > 0 ? new Rate({ what, limit, setting }) : undefined;
-
-/**
- * The RPCs that maintain locks. They are counted separately from all other calls, so that a caller at its rate limit
- * can still renew its locks.
- */
-const KEEPING_LOCKS: ReadonlySet<string> = new Set(["RenewLock", "ReleaseLock"]);
-const TRANSFERS: ReadonlySet<string> = new Set([
-  "ReadFile",
-  "ReadRevision",
-  "ReadPast",
-  "DiffTree",
-  "UploadFile",
-  "WriteFiles",
-  "ChangeTree",
-  "ExportTree",
-  "ImportTree",
-]);
 
 /** Enforces the per-caller limits on rates and open streams. Anonymous callers are keyed by IP address. */
 export class CallerLimits {
@@ -82,14 +66,15 @@ export class CallerLimits {
    * decoded request, or undefined for a request stream.
    */
   admit({ identity }: Caller, host: string, method: DescMethod, request: () => object | undefined): Allowance {
-    const key = `${KEEPING_LOCKS.has(method.name) ? "locks" : "calls"} ${identity || `address ${host}`}`;
+    const { traffic } = rowOf(method);
+    const key = `${traffic === "upkeep" ? "locks" : "calls"} ${identity || `address ${host}`}`;
     const isCounted = this.streamsMax > 0 && method.methodKind !== "unary";
     if (isCounted && this.streams.of(key) >= this.streamsMax)
       throw new CallerLimitError({ what: "open streams", limit: this.streamsMax, setting: "callerStreamsMax" });
     this.calls?.take(key, 1);
-    const isTransfer = TRANSFERS.has(method.name);
+    const isTransfer = traffic === "transfer" || traffic === "changes";
     const sizeBytes = this.bytes ? contentBytesOf(request()) : 0;
-    if (isTransfer || sizeBytes > 0 || method.name === "DiffRevisions") this.bytes?.take(key, sizeBytes);
+    if (isTransfer || sizeBytes > 0 || traffic === "diff") this.bytes?.take(key, sizeBytes);
     const held = isCounted ? this.streams.add(key) : undefined;
     const calls = hasManyChanges(method) ? this.calls : undefined;
     // To end a transfer halfway would waste what it has sent, so it is slowed down instead.
@@ -103,7 +88,7 @@ export class CallerLimits {
       else if (isEmptyChunk(message)) await this.calls?.pace(key, 1, signal);
     };
     return {
-      waitMs: KEEPING_LOCKS.has(method.name) ? 0 : (this.turns?.take(key) ?? 0),
+      waitMs: traffic === "upkeep" ? 0 : (this.turns?.take(key) ?? 0),
       pace: isTransfer && (this.calls || this.bytes) ? pace : undefined,
       charge: ({ diff }: { readonly diff?: string }) => {
         if (diff) this.bytes?.charge(key, Buffer.byteLength(diff));

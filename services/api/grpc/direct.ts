@@ -10,10 +10,9 @@ import type { AnyHandler, Calls } from "./call.js";
 import { encoderOf } from "./chunk-frame.js";
 import { Undecoded } from "./definition.js";
 import { DirectCall } from "./direct-call.js";
+import { rowOf } from "./rights.js";
 import type { UnaryCallback } from "./wire.js";
 
-/** The RPCs of the direct path. Their responses never exceed the message size limit, which this path does not check. */
-const DIRECT: ReadonlySet<string> = new Set(["WriteFile", "ReadFile", "StatFile"]);
 const TYPES: ReadonlySet<unknown> = new Set(["application/grpc", "application/grpc+proto"]);
 const UNITS_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 };
 /** The longest delay that Node's timers support. A timer with a longer delay fires at once. */
@@ -52,7 +51,7 @@ export function serveDirectly(
 ): void {
   const direct = new Map(
     routes
-      .filter(({ method }) => DIRECT.has(method.name))
+      .filter(({ method }) => rowOf(method).isDirect)
       .map(({ method, handler }) => [
         `/${method.parent.typeName}/${method.name}`,
         { method, handler, encode: encoderOf(method.output) },

@@ -2,11 +2,15 @@ import assert from "node:assert/strict";
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { Caller } from "../../access/caller.js";
 import type { Labels, Policies } from "../../access/policy-set.js";
-import { NEEDS_MAX, type Need, REQUEST_ENTRIES_MAX, RPC_TABLE, type RpcRow } from "../../access/rpc-table.js";
+import type { QuotaName } from "../../access/quotas.js";
+import { type Need, RPC_TABLE, type RpcRow } from "../../access/rpc-table.js";
+import { NEEDS_MAX, REQUEST_ENTRIES_MAX } from "../../access/rpcs/needs.js";
 import type { Permit } from "../../access/shares.js";
 import { AccessDeniedError, SafeOperationError } from "../../errors/index.js";
 import { forEachInSlices } from "../../model/async/event-loop.js";
 import { type FilePath, isWithin, parentOf } from "../../model/paths/path.js";
+import type { TaskName } from "../../scheduler/table.js";
+import type { Requests } from "./descriptors.js";
 import { canonicalDirectory, checkLabels, refuse } from "./fields.js";
 import { streamsRequests } from "./method-kind.js";
 
@@ -149,14 +153,12 @@ export class Rights {
 
 export const ALL_RIGHTS = new Rights();
 
-type Rows = Readonly<Record<string, Readonly<Record<string, RpcRow<never>>>>>;
+type Row<Request> = RpcRow<Request, QuotaName, TaskName>;
 
-export function rowOf({ parent, localName, name }: DescMethod): RpcRow<object> {
-  const row = (RPC_TABLE as Rows)[parent.typeName]?.[localName] as RpcRow<object> | undefined;
-  // A test makes sure that each RPC has its row.
-  if (!row) throw new Error(`${name} has no row in the table of rights`);
-  return row;
-}
+/** Fails to compile if an RPC has no row, or a row names an unknown quota, task or field of its request. */
+const ROWS: { readonly [Rpc in keyof Requests]: Row<Requests[Rpc]> } = RPC_TABLE;
+
+export const rowOf = ({ name }: DescMethod) => ROWS[name as keyof Requests] as Row<object>;
 
 /**
  * The rights of a caller under the access policies. Decisions are not cached here, because the policies may change
@@ -187,9 +189,13 @@ export class CallerRights extends Rights {
   }
 
   override admit(request: object): void {
-    const needs = rowOf(this.method).needs(request);
-    if (needs.length > NEEDS_MAX)
-      refuse(needs[0]?.field.split("[")[0] ?? "request", `must have at most ${REQUEST_ENTRIES_MAX} entries`);
+    const row = rowOf(this.method);
+    const needs = row.needs(request);
+    if (needs.length > (row.needsMax ?? NEEDS_MAX))
+      refuse(
+        needs[0]?.field.split("[")[0] ?? "request",
+        `must have at most ${row.needsMax ?? REQUEST_ENTRIES_MAX} entries`,
+      );
     else if (needs.length > 0) this.admitNeeds(needs, labelsOf(request));
     this.hasAdmitted ||= needs.length > 0 || !streamsRequests(this.method);
   }

@@ -10,6 +10,7 @@ import type { Reloaded } from "../../config/named-files.js";
 import type { AnyHandler, Calls } from "../grpc/call.js";
 import { ListenError } from "../grpc/listen-error.js";
 import { streamsAnswers } from "../grpc/method-kind.js";
+import { rowOf } from "../grpc/rights.js";
 import { clientCertificates, contextOf, followRenewals } from "../grpc/tls-credentials.js";
 import { type Asset, readAssets } from "./assets.js";
 import { hasKnownHost, isSameOrigin, SAFE_HEADERS } from "./browser-rules.js";
@@ -19,17 +20,6 @@ export interface Route {
   readonly method: DescMethod;
   readonly handler: AnyHandler | undefined;
 }
-
-/** The RPCs that the console uses. Its port offers no others. */
-const OFFERED: ReadonlySet<string> = new Set([
-  ...["StatFile", "ListFiles", "ReadFile", "WatchFiles", "CopyFile"],
-  ...["ListRevisions", "GetRevision", "DiffRevisions", "RollbackFile", "GetMirror"],
-  ...["StatPast", "ListPast", "ReadPast", "ListDeleted", "ListOperations", "DiffTree", "GetUsage", "ListSnapshots"],
-  ...["GetStatus", "StartCapture", "WatchCapture", "CancelCapture", "ListCaptureSchedules"],
-  ...["StartRestore", "GetRestore", "ListRestores", "WatchRestore", "CancelRestore"],
-  ...["ListLocks", "GetWaitGraph", "BreakLock", "ListIncidents", "CloseIncident"],
-  ...["ListAuditEvents", "GetReport", "GetVersion"],
-]);
 
 /**
  * The limits on the size of a request and on open connections. Requests are buffered before authentication, so both
@@ -68,7 +58,7 @@ export class ConsoleServer {
     private readonly onListening: (url: string) => void,
   ) {
     for (const route of routes)
-      if (OFFERED.has(route.method.name))
+      if (rowOf(route.method).isInConsole)
         this.routes.set(`/${route.method.parent.typeName}/${route.method.name}`, route);
     this.hostNames = (settings.consoleHosts ?? []).map((name) => name.toLowerCase());
   }

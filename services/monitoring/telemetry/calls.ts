@@ -1,4 +1,5 @@
 import { metrics } from "@opentelemetry/api";
+import { rowNamed } from "../../access/rpc-table.js";
 import { BOUNDARIES_SECONDS } from "./boundaries.js";
 import { figures } from "./figures.js";
 import { reasonOf, resultOf, statusOf } from "./reason.js";
@@ -21,16 +22,16 @@ meter
 
 /** Counts a call that has ended. `error` is undefined when it succeeded. */
 export function called(service: string, method: string, ms: number, error: unknown): void {
+  const { traffic, isUnreported } = rowNamed(method);
   // Skip watch streams. They run until one side cancels them, so their duration and status mean nothing.
-  if (method.startsWith("Watch")) return;
+  if (traffic === "watch") return;
   durations.record(ms / 1000, {
     "rpc.method": `${service}/${method}`,
     "rpc.response.status_code": error === undefined ? "OK" : statusOf(error),
     "rpc.system.name": "grpc",
     ...(error !== undefined && { "error.type": reasonOf(error) }),
   });
-  // The counts below feed the report that GetReport returns. Exclude that RPC, so that reading does not change them.
-  if (method === "GetReport") return;
+  if (isUnreported) return;
   figures.durationsOf(`call ${method}`).record(ms);
   results[error === undefined ? "succeeded" : resultOf(error)] += 1;
   if (error !== undefined) figures.add(`call ${method} ${resultOf(error)} ${reasonOf(error)}`);

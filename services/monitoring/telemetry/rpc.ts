@@ -9,6 +9,7 @@ import {
   SpanStatusCode,
   trace,
 } from "@opentelemetry/api";
+import { rowNamed } from "../../access/rpc-table.js";
 import { called } from "./calls.js";
 import { nowMs } from "./clock.js";
 import { reasonOf, statusOf } from "./reason.js";
@@ -55,7 +56,7 @@ export async function traced<T>(carrier: Carrier, rpc: Rpc, call: (span: RpcSpan
   const measured = new MeasuredCall(carrier, rpc, sampled && trace.getSpan(sampled));
   // Do not make the span of a watch RPC the active span. A watch may start a polling loop that all watchers share, and
   // the spans of that loop would then all appear in this one call's trace.
-  const hasChildren = sampled && !rpc.method.startsWith("Watch");
+  const hasChildren = sampled && rowNamed(rpc.method).traffic !== "watch";
   try {
     return await (hasChildren ? context.with(sampled, call, undefined, measured) : call(measured));
   } catch (error) {
