@@ -1,7 +1,7 @@
 import { eachOf } from "../model/async/each.js";
 import type { FilePath } from "../model/paths/path.js";
-import { isUntouched } from "../read/query/files.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
+import { isProven } from "../storage/journal/unchanged.js";
 import { ignoreNotPlain, type Stat, unless, type Volume } from "../volume/volume.js";
 import type { Node } from "./directory-merge.js";
 
@@ -51,7 +51,7 @@ export async function untouchedAmong(
     const stats = await statsOf(volume, paths).catch(() => undefined);
     for (const [node, head] of some) {
       const stat = stats?.get(head.path);
-      if (stat && isUntouched(head, stat)) untouched.set(node, stat);
+      if (stat && isProven(head, stat)) untouched.set(node, stat);
     }
   }
   return untouched;

@@ -12,6 +12,7 @@ import { type Content, sameBytes } from "../model/content.js";
 import { hasContent, typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
+import { isProven } from "../storage/journal/unchanged.js";
 import { digestOf } from "../storage/objects/store.js";
 import { type Head, ignoreDamage, outsideEtagOf } from "../storage/protocol/heads.js";
 import { type LiveProbe, VolumeFiller } from "../volume/fill/filler.js";
@@ -69,10 +70,9 @@ const NOTHING_THERE: LiveProbe = { stat: undefined, isChangeable: false, sha256:
  * Otherwise the digest `sha256` and the metadata must match. `prefetch` obtains a digest only for a file without
  * extended attributes and ACL, so the comparison can assume that the live file has none.
  */
-function isProven(entry: HeadEntry | undefined, { change: { content } }: Head, stat: Stat, sha256?: Uint8Array) {
+function equalsHead(entry: HeadEntry | undefined, { change: { content } }: Head, stat: Stat, sha256?: Uint8Array) {
   if (entry?.type !== "file" || stat.type !== "file" || stat.sizeBytes !== entry.sizeBytes) return false;
-  if (entry.ctimeNs !== 0n && stat.ctimeNs === entry.ctimeNs)
-    return stat.inode === entry.inode && stat.mtimeNs === entry.mtimeNs;
+  if (entry.ctimeNs !== 0n && stat.ctimeNs === entry.ctimeNs) return isProven(entry, stat);
   if (!sha256 || !content || !sameBytes(sha256, content.sha256)) return false;
   return sameMetadata(content, metadataOf(stat, NO_ATTRIBUTES));
 }
@@ -156,14 +156,14 @@ export class Bases {
     const probe = isMissing ? NOTHING_THERE : ahead?.probe;
     if (probe && !(hadContent && probe.stat))
       return { path, entry, head, stat: probe.stat, isHead: isStillEmpty(probe.stat) };
-    if (probe?.stat && head && isProven(entry, head, probe.stat, probe.sha256))
+    if (probe?.stat && head && equalsHead(entry, head, probe.stat, probe.sha256))
       return { path, entry, head, stat: probe.stat, isHead: true };
     const untilMs = performance.now() + limits.baseSettleMs;
     for (let attempts = 1; ; attempts++) {
       const found = await unless(["ENOENT"], volume.find(path));
       await using live = found?.live;
       const stat = found?.stat;
-      if (stat && head && isProven(entry, head, stat)) return { path, entry, head, stat, isHead: true };
+      if (stat && head && equalsHead(entry, head, stat)) return { path, entry, head, stat, isHead: true };
       const isHead = hadContent
         ? Boolean(live && head && (await heads.isLive(head, live, stat, stat && etag === outsideEtagOf(stat))))
         : isStillEmpty(stat);

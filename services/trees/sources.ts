@@ -12,6 +12,7 @@ import type { LargeChange, SentRange } from "../model/large-change.js";
 import type { Copied, Source } from "../model/operation-request.js";
 import type { FilePath } from "../model/paths/path.js";
 import { freeBuffer, spend } from "../model/spent-buffers.js";
+import { unknownKind } from "../model/unknown-kind.js";
 import { ContentCorruptError, ownerOf } from "../storage/objects/store.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 import { readLive } from "../write/pipeline/filling.js";
@@ -84,7 +85,8 @@ export class ContentSources {
       const read = () => (bytes ? [bytes] : readLive(this.dependencies.volume, origin.path, sizeBytes));
       return { sha256, sizeBytes, attributes: content, live: origin.path, bytes, read };
     }
-    switch (source?.from) {
+    if (!source) return NO_CONTENT;
+    switch (source.from) {
       case "sent": {
         const { sha256, sizeBytes } = source;
         const read = () => (sent ? [sent] : (this.change.read?.(source) ?? []));
@@ -98,8 +100,13 @@ export class ContentSources {
           ? this.stored(base, content, { path: source.path, revision })
           : { attributes: attributes ?? (await this.replacedBy(base)), read };
       }
+      case "held":
+      case "base":
+      case "link":
+      case "path":
+        return NO_CONTENT;
       default:
-        return { attributes: undefined, read: () => [] };
+        return unknownKind(source, "from");
     }
   }
 
@@ -209,3 +216,5 @@ export async function gathered(given: FileSource, bytesMax: number, held?: Async
   };
   return { ...given, read };
 }
+
+const NO_CONTENT: FileSource = { attributes: undefined, read: () => [] };

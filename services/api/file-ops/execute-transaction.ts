@@ -13,6 +13,7 @@ import type { Check, Intent } from "../../model/operation-request.js";
 import { isConditional } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { OperationRecord } from "../../model/record.js";
+import { unknownKind } from "../../model/unknown-kind.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import { withRecordedParents } from "../../restore/recorded-parents.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -198,8 +199,10 @@ export class ExecuteTransaction {
           path: target,
         };
       }
-      default:
+      case undefined:
         return { intents: [], checks: [{ path, precondition: condition }], path };
+      default:
+        return unknownKind(action, "case");
     }
   }
 

@@ -6,6 +6,7 @@ import type { Load, SentRange, SubtreeIntent, TreeIntent } from "../../model/lar
 import { problemOfTarget } from "../../model/link.js";
 import { type Check, isConditional, type Precondition } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
+import { unknownKind } from "../../model/unknown-kind.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkTarget } from "../file-ops/move-file.js";
 import { fromAttributes } from "../file-ops/set-attributes.js";
@@ -132,9 +133,11 @@ export class TreeOperations {
         else this.wholes.push(whole);
         return target.length + (targetPrecondition.etag?.length ?? 0);
       }
-      default:
+      case undefined:
         this.checks.push({ path, precondition });
         return 0;
+      default:
+        return unknownKind(action, "case");
     }
   }
 

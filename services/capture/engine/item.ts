@@ -1,6 +1,7 @@
 /** An `Item` holds the state of one path while a capture compares the live entry with the path's history. */
 import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
+import { isProven, typeOfHead } from "../../storage/journal/unchanged.js";
 import { obstacleAndRemedyOf, obstacleOf } from "../../storage/protocol/client-error.js";
 import type { Head } from "../../storage/protocol/heads.js";
 import type { UnpublishedError } from "../../storage/protocol/unpublished.js";
@@ -46,21 +47,7 @@ export interface Item {
   leftOut?: LeftOutEntry | undefined;
 }
 
-const TYPES = { file: "file", directory: "directory", link: "symlink" } as const;
-
-/** The entry type that a head records; undefined for a tombstone or no head. */
-export const typeOfHead = (head: HeadEntry | undefined): (typeof TYPES)[keyof typeof TYPES] | undefined =>
-  head && TYPES[head.type as keyof typeof TYPES];
-
-/** Whether `stat` proves an entry unchanged since its head. It relies on the ctime, which programs cannot set. */
-export const isProven = (head: HeadEntry | undefined, stat: Stat | undefined): boolean =>
-  head !== undefined &&
-  head.ctimeNs === stat?.ctimeNs &&
-  head.ctimeNs !== 0n &&
-  head.inode === stat.inode &&
-  head.mtimeNs === stat.mtimeNs &&
-  typeOfHead(head) === stat.type &&
-  (stat.type !== "file" || head.sizeBytes === stat.sizeBytes);
+export { isProven, typeOfHead };
 
 /**
  * Whether an entry that passes `isProven` may still need a revision, because the history lacks a file's hard links or a

@@ -13,6 +13,7 @@ import { liveHardLinkId } from "../../model/hard-link.js";
 import { hasContent } from "../../model/link.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
+import { isProven } from "../../storage/journal/unchanged.js";
 import { type Baton, batonDirectory } from "../../storage/protocol/baton.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { etagOf, type Head, type Heads, ignoreDamage, outsideEtagOf } from "../../storage/protocol/heads.js";
@@ -117,7 +118,7 @@ export class Files {
     if (typeof baton !== "object" || !baton.isCold) return undefined;
     const entry = await this.heads.packed.headOf(path).catch(ignoreDamage);
     const isHead = entry?.type === "file" && entry.operation === baton.last;
-    return isHead && isUntouched(entry, stat) ? untouchedFile(entry, stat) : undefined;
+    return isHead && isProven(entry, stat) ? untouchedFile(entry, stat) : undefined;
   }
 
   /**
@@ -249,18 +250,7 @@ export class Files {
   }
 }
 
-/**
- * Whether a live entry still has the stat that was stored with its revision `head` by a capture (a scan that records a
- * tree). If so, the entry is that revision, and need not be read. A ctime of 0 means that none was stored.
- */
-export const isUntouched = (head: HeadEntry, stat: Stat): boolean =>
-  head.ctimeNs !== 0n &&
-  head.ctimeNs === stat.ctimeNs &&
-  head.inode === stat.inode &&
-  head.mtimeNs === stat.mtimeNs &&
-  (head.type !== "file" || head.sizeBytes === stat.sizeBytes);
-
-/** Describes a file for which `isUntouched` holds. */
+/** Describes a file for which `isProven` holds. */
 export const untouchedFile = ({ path, operation, revision, sha256, isUnsteady }: HeadEntry, stat: Stat): FileInfo => ({
   path,
   type: "file",

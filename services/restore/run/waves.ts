@@ -1,3 +1,4 @@
+import { unknownKind } from "../../model/unknown-kind.js";
 import type { Step } from "../step.js";
 
 /** Files up to this size take little memory, so many of them are restored at once. */
@@ -13,9 +14,9 @@ const DEPTHS = 10_000;
 export const waveOf = (step: Step): number => 3 * DEPTHS * (step.round ?? 0) + waveInRound(step);
 
 function waveInRound({ path, change, sizeBytes, makesParent }: Step): number {
-  switch (change?.kind) {
-    case undefined:
-      return 0;
+  if (!change) return 0;
+  const { kind } = change;
+  switch (kind) {
     case "DELETE":
       return 2;
     case "REMOVE_DIRECTORY":
@@ -31,5 +32,7 @@ function waveInRound({ path, change, sizeBytes, makesParent }: Step): number {
       // place, which saves them file system calls. Small and large files get separate waves, as their concurrency
       // differs.
       return 2 * DEPTHS + (makesParent ? 0 : 2) + Number(sizeBytes > SMALL_BYTES_MAX);
+    default:
+      return unknownKind(kind);
   }
 }

@@ -7,6 +7,7 @@ import { Recorder } from "../../jobs/recorder.js";
 import { Runner, type Summary } from "../../jobs/runner.js";
 import type { TreeLease } from "../../locks/leases/tree-lease.js";
 import type { LargeChange } from "../../model/large-change.js";
+import { unknownKind } from "../../model/unknown-kind.js";
 import { type StoredWarnings, Warnings } from "../../model/warnings.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { assertPublished } from "../../write/pipeline/published.js";
@@ -69,6 +70,9 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
   protected async attempt() {
     const { recorder, job, dependencies } = this;
     this.stop.throwIfAborted();
+    // The batches remove their source unless they copy it, so they must not see an action of a newer version.
+    const { action } = job.request;
+    if (action !== "move" && action !== "copy" && action !== "delete") unknownKind(action);
     const changed = treesOfJob(job.request);
     const read = changed.splice(0, job.request.action === "copy" ? 1 : 0);
     using lease = await jobLease(dependencies, job, changed, this.stop, read);

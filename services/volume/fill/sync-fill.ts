@@ -8,6 +8,7 @@ import { hasSystemXattr, NO_XATTRS } from "../../model/attributes/xattrs.js";
 import { ChunkLister } from "../../model/chunk-list.js";
 import { baseNameOf } from "../../model/paths/path.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
+import { unknownKind } from "../../model/unknown-kind.js";
 import { CREATE, O_PATH, OPEN_PLAIN, openBeneathSync, setXattrSync, type XattrHolder } from "../native.js";
 import { NOT_GIVEN } from "../pool.js";
 import { CONTROL } from "../root.js";
@@ -57,7 +58,8 @@ export function carryOut(job: FillJob): unknown {
   using live = new SyncLiveTree(job.root, job.control);
   if (job.to === "stage") return new SyncFill(job.control).stageAll(job.steps, live);
   if (job.to === "probe") return answersTo(job.steps, (step) => live.probe(step));
-  return answersTo(job.steps, (step) => live.remove(step));
+  if (job.to === "remove") return answersTo(job.steps, (step) => live.remove(step));
+  return unknownKind(job, "to");
 }
 
 /** Runs `take` for each step. A failed step yields undefined, so that the main thread repeats it through `Volume`. */
@@ -156,7 +158,9 @@ class SyncFill {
     else if (step.is === "hard link") this.hardLink(at, name, step);
     else if (step.is === "directory") this.directory(at, name);
     else if (step.is === "rights") this.rights(at, name, step);
-    else unlessCode(["ENOENT"], () => call("unlinkat", at, name, 0));
+    else if (step.is === "nothing") unlessCode(["ENOENT"], () => call("unlinkat", at, name, 0));
+    else if (step.is === "copy") throw new TypeError("a copy can only be staged");
+    else unknownKind(step, "is");
   }
 
   private hold(path: string): number {

@@ -1,5 +1,6 @@
 /** A thread of `ThreadScanner`. Tinypool calls the default export for each job. */
 import { Tinypool } from "tinypool";
+import { unknownKind } from "../../model/unknown-kind.js";
 import type { ProbeRequest } from "./scanner.js";
 import { Arena, listDirectory, probeEntries, stats } from "./sync-scan.js";
 
@@ -22,6 +23,7 @@ const DIGEST_BYTES = 32;
 export default function run(job: ScanJob): unknown {
   if (job.to === "list") return listDirectory(job.root, job.directory);
   if (job.to === "stats") return stats(job.root, job.directory, job.names);
+  if (job.to !== "probe") return unknownKind(job, "to");
   const keptOf = ({ sizeBytes, bytesMax }: ProbeRequest): number => (sizeBytes <= bytesMax ? sizeBytes : 0);
   const arena = new Arena(job.wanted.reduce((sum, each) => sum + keptOf(each) + DIGEST_BYTES, 0));
   const probed = probeEntries(job.root, job.wanted, job.settledNs, arena);

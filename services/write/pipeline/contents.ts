@@ -3,6 +3,7 @@ import { ContentRejectedError, PathNotFoundError, RevisionCorruptError } from ".
 import type { Intent, Operation, Source } from "../../model/operation-request.js";
 import type { RequestName } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/paths/path.js";
+import { unknownKind } from "../../model/unknown-kind.js";
 import { ContentCorruptError, readHandle, type Store } from "../../storage/objects/store.js";
 import { uploadName } from "../../storage/protocol/names.js";
 import { codeOf, type Handle, unless, type Volume } from "../../volume/volume.js";
@@ -139,6 +140,10 @@ export class Contents {
         const { content, read } = await source.open();
         return yield* content ? this.store.read(content) : read();
       }
+      case "link":
+        return;
+      default:
+        return unknownKind(source, "from");
     }
   }
 

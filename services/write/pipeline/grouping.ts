@@ -5,9 +5,10 @@
 import type { LookUpResult } from "../../index/redis/index.js";
 import type { Leases } from "../../locks/leases/leases.js";
 import type { OperationId } from "../../model/operation.js";
-import { isCreateOnly, type Operation } from "../../model/operation-request.js";
+import type { Operation } from "../../model/operation-request.js";
 import { isSameRequest } from "../../model/owned-id.js";
 import { Group, GroupFollower, intentOf, payloadOf } from "./group.js";
+import { mayShareFile, needsOwnFile } from "./intent-fields.js";
 import type { OperationLease } from "./locked-operation.js";
 
 export interface GroupLimits {
@@ -92,10 +93,10 @@ export class Grouping {
     const [intent] = intents;
     if (!intent || intents.length + checks.length > 1 || isAlone || under || standing) return false;
     if (underLock || fencingLocks?.length) return false;
-    const { source, kind, precondition, mtimeNs, xattrs, owner } = intent;
+    const { source, kind, precondition } = intent;
     if (source?.from !== "bytes" && source?.from !== "append") return false;
-    const isPlain = (kind === "WRITE" || kind === "APPEND") && mtimeNs === undefined && !xattrs && !owner;
-    const isFree = precondition.etag === undefined && precondition.ifRevision === undefined && !isCreateOnly(intent);
+    const isPlain = (kind === "WRITE" || kind === "APPEND") && !needsOwnFile(intent);
+    const isFree = precondition.etag === undefined && precondition.ifRevision === undefined;
     return isPlain && isFree && source.bytes.length <= this.limits.inlineBytesMax && this.volume.allows("groups");
   }
 
@@ -131,9 +132,7 @@ const GROUP_BYTES_MAX = 480 * 1024;
  */
 function fits(operation: Operation, members: readonly Candidate[]): boolean {
   const first = (members[0] as Candidate).operation;
-  const one = intentOf(first);
-  const other = intentOf(operation);
-  const isAlike = one.kind === other.kind && one.mode === other.mode && one.replacesLink === other.replacesLink;
+  const isAlike = mayShareFile(intentOf(first), intentOf(operation));
   const isRepeated = members.some((member) => isSameRequest(member.operation, operation));
   return isAlike && first.priority === operation.priority && !isRepeated;
 }

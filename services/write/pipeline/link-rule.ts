@@ -7,6 +7,7 @@ import { LinkDeniedError } from "../../errors/index.js";
 import type { Intent, LinkRights, Source } from "../../model/operation-request.js";
 import { ancestorsOf, type FilePath, isReserved, problemOfPath } from "../../model/paths/path.js";
 import { spelled } from "../../model/paths/spelling.js";
+import { unknownKind } from "../../model/unknown-kind.js";
 import { ignoreNotPlain, unless, type Volume } from "../../volume/volume.js";
 
 type Destination = { readonly path: FilePath; readonly ups: number } | { readonly problem: string };
@@ -178,8 +179,15 @@ export async function expectedLink(volume: Volume, { source }: Intent): Promise<
       return await linkAt(volume, source.path);
     case "copy":
       return await source.link?.();
-    default:
+    case undefined:
+    case "bytes":
+    case "upload":
+    case "base":
+    case "append":
+    case "patch":
       return undefined;
+    default:
+      return unknownKind(source, "from");
   }
 }
 

@@ -1,5 +1,7 @@
 import { hash } from "node:crypto";
 import type { Check, Intent, Precondition, Source } from "../../model/operation-request.js";
+import { unknownKind } from "../../model/unknown-kind.js";
+import type { HashedField } from "./intent-fields.js";
 
 /**
  * Hashes the parameters of a request. A repeated request id with the same digest is a retry; with another digest it is
@@ -18,7 +20,10 @@ const conditions = ({ etag, ifRevision }: Precondition): unknown[] => [etag ?? n
  * The canonical JSON form of one path's change. The form must never change, because a retry may reach a newer version
  * of the service, and must get the same digest there.
  */
-function canonicalFormOf({ path, kind, source, mode, precondition, mtimeNs, xattrs, createOnly }: Intent): unknown {
+function canonicalFormOf(intent: Pick<Intent, HashedField>): unknown {
+  const { path, kind, source, mode, precondition, mtimeNs, xattrs, createOnly } = intent;
+  // This fails to compile while a field that is classified as hashed is missing here.
+  ({ path, kind, source, mode, precondition, mtimeNs, xattrs, createOnly }) satisfies Record<HashedField, unknown>;
   const plain = [path, kind, source ? contentOf(source) : null, mode ?? null, ...conditions(precondition)];
   if (mtimeNs === undefined && !xattrs && !createOnly) return plain;
   const set = Object.entries(xattrs?.set ?? {}).map(([name, value]) => [name, digest(value)]);
@@ -44,6 +49,8 @@ function contentOf(source: Source): unknown {
       return [source.path];
     case "copy":
       return [source.path, source.revision];
+    default:
+      return unknownKind(source, "from");
   }
 }
 

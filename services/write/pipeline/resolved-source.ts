@@ -2,6 +2,7 @@ import { ArgumentInvalidError } from "../../errors/index.js";
 import type { Content } from "../../model/content.js";
 import type { Copied, Edit, Source } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/paths/path.js";
+import { unknownKind } from "../../model/unknown-kind.js";
 import type { Store } from "../../storage/objects/store.js";
 import type { PathBase } from "./base.js";
 
@@ -65,6 +66,8 @@ export async function resolveSource(
       if (content) return repeat(content, revision, source.path);
       return { chunks: read(), known: undefined, attributes: attributes ?? before };
     }
+    default:
+      return unknownKind(source, "from");
   }
 }
 

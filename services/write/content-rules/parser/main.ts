@@ -2,6 +2,7 @@
 import { createContext, Script } from "node:vm";
 import { LRUCache } from "lru-cache";
 import type { Violation } from "../../../errors/index.js";
+import { unknownKind } from "../../../model/unknown-kind.js";
 import type { Syntax } from "../rule.js";
 import type { ParseJob, ParseResult } from "./job.js";
 import { detect } from "./media-type.js";
@@ -21,6 +22,7 @@ const context = createContext();
 async function answer(job: ParseJob): Promise<ParseResult> {
   if (job.kind === "compile") return Validator.examine(job.files);
   if (job.kind === "detect") return detect(job.view);
+  if (job.kind !== "parse") return unknownKind(job, "kind");
   const { bytes, syntax, schemaKey, files, timeMsMax } = job;
   if (schemaKey && files) validators.set(schemaKey, await Validator.compile(files));
   const validator = schemaKey ? validators.get(schemaKey) : undefined;
