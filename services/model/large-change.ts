@@ -2,6 +2,7 @@
  * The request types of a *large transaction*, which changes whole trees atomically. An *intent* is the requested change
  * of one path.
  */
+import type { RevisionId } from "./delta.js";
 import type { Check, Intent, Precondition, Source } from "./operation-request.js";
 import type { FilePath } from "./paths/path.js";
 import type { StageName } from "./receipt.js";
@@ -56,6 +57,8 @@ export interface TreeIntent extends Omit<Intent, "source"> {
    * and the history shows a deletion by the other program instead. Only `restore --make-room` sets it.
    */
   readonly discards?: boolean | undefined;
+  /** A hint for that backup: a revision that probably has the same bytes. */
+  readonly sameAs?: RevisionId | undefined;
   /** Overrides the operation's labels. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }

@@ -86,7 +86,7 @@ export const openAlarmsIn = (snapshots: readonly Snapshot[]): OpenAlarm[] =>
   });
 
 /** The command that goes back to the good state of an alarm. */
-export function restoreCommandOf({ path, name }: Snapshot): string {
+export function restoreCommandOf({ path, name }: { path: string; name: string }): string {
   const word = shellWord(path.startsWith("-") ? `./${path}` : path || ".");
   return `safefile restore ${word} --tree --snapshot ${name} --delete-extra --keep-times`;
 }

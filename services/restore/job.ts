@@ -36,6 +36,8 @@ export interface Remarks {
   extraPaths?: readonly string[] | undefined;
   pointNote?: string | undefined;
   room?: RestoreSpace | undefined;
+  /** At how many paths the plan drops a content that is not ruined. Undefined if it drops nothing. */
+  filesPossibleWork?: number | undefined;
 }
 
 export type RestoreProgress = typeof NO_COUNTS &

@@ -1,7 +1,9 @@
 /** The types that make up the plan of a restore, an undo or an import. All of them are stored as JSON. */
+
 import { errorOf, type StoredError, storedError } from "../jobs/stored-error.js";
 import type { Items } from "../model/async/sequences.js";
 import { UNSTEADY } from "../model/content.js";
+import type { RevisionId } from "../model/delta.js";
 import type { FileInfo } from "../model/file-info.js";
 import type { OperationId } from "../model/operation.js";
 import type { FilePath } from "../model/paths/path.js";
@@ -40,6 +42,8 @@ export interface Step extends RestoreItem {
   readonly roomBytes?: number;
   /** The live file is replaced or deleted without being saved as a revision (`--make-room`). */
   readonly discards?: boolean;
+  /** A revision that has the bytes of the live file, which another program has moved or copied here. */
+  readonly sameAs?: RevisionId;
   /** Undefined when the path stays as it is. */
   readonly change?: StepChange | undefined;
   /**
@@ -108,6 +112,7 @@ export const itemOf = ({
   liveBytes: _liveBytes,
   roomBytes: _roomBytes,
   discards: _discards,
+  sameAs: _sameAs,
   serves: _serves,
   makesParent: _makesParent,
   group: _group,
@@ -153,8 +158,12 @@ export interface Drop {
   readonly sizeBytes: number;
   /** The space that the content takes in the history, or would take if it were saved. */
   readonly savedBytes: number;
-  /** A score of the evidence that the content is damaged; 0 for none. */
+  /** Above 0 if the content is ruined. */
   readonly signs: number;
+  /** The index of its verdict in `VERDICTS`. Plans of version 0.5.0 lack it. */
+  readonly worth?: number;
+  /** It shares its blocks with the drop before it, so both go or neither. */
+  readonly joins?: boolean;
 }
 
 /**

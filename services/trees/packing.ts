@@ -3,7 +3,9 @@
  * path; for a move it includes the source. A path's head is its newest revision. An external change is a live state
  * that another program made, which is saved as a revision before it is replaced.
  */
+
 import { ChangedMeanwhileError } from "../errors/index.js";
+import { BlockVerifier } from "../history/deltas/block-verifier.js";
 import type { Manifest } from "../history/manifest/manifest.js";
 import { isPackDamage } from "../history/packs/failures.js";
 import { isDelta, type PackedBody } from "../history/packs/pack.js";
@@ -49,6 +51,9 @@ interface Kept {
  */
 const revisionOf = (base: TreeBase): number => (base.entry?.revision ?? 0) + Number(isExternal(base));
 
+/** The runs of a delta that equals its base. */
+const wholeOf = ({ sizeBytes }: Content) => [{ source: undefined, offset: 0, length: sizeBytes }];
+
 /** Puts the changes of a transaction into its packs. Calls of `add` must not overlap. */
 export class Packing {
   /**
@@ -63,6 +68,7 @@ export class Packing {
   newestMs = 0;
   private layouts: Layouts | undefined;
   private readonly headDeltas: HeadDeltas;
+  private readonly soundness: BlockVerifier;
 
   constructor(
     private readonly dependencies: TreeDependencies,
@@ -74,6 +80,7 @@ export class Packing {
     private readonly signal: AbortSignal,
   ) {
     this.headDeltas = new HeadDeltas(dependencies.archive, this.uncertain);
+    this.soundness = new BlockVerifier(dependencies.archive.packs, async () => signal.throwIfAborted());
   }
 
   /**
@@ -90,10 +97,7 @@ export class Packing {
       ? { operation: head.record.operation, path: head.change.path, revision: head.change.revision }
       : earlier;
     if (!deltaBase) return undefined;
-    const { archive } = this.dependencies;
-    const { manifest } = archive.manifests.known;
-    if (this.layouts?.manifest !== manifest) this.layouts = new Layouts(archive.packs, manifest);
-    const { layouts } = this;
+    const layouts = this.layoutsNow();
     const isSound = async (body: PackedBody | undefined): Promise<boolean> => {
       if (!body || body === "lost") return false;
       const layout = isDelta(body) ? await layouts.of(body) : undefined;
@@ -112,6 +116,26 @@ export class Packing {
     return deltaBase;
   }
 
+  private layoutsNow(): Layouts {
+    const { archive } = this.dependencies;
+    const { manifest } = archive.manifests.known;
+    if (this.layouts?.manifest !== manifest) this.layouts = new Layouts(archive.packs, manifest);
+    return this.layouts;
+  }
+
+  /** Whether a revision has these bytes. Its blocks are read, since the live file may be the last sound copy (I4). */
+  private async holds(id: RevisionId, { sha256 }: Content): Promise<boolean> {
+    const layouts = this.layoutsNow();
+    try {
+      const found = await layouts.find(id);
+      if (!found || found.body === "lost" || !sameBytes(found.content.sha256, sha256)) return false;
+      return await this.soundness.of(await layouts.of(found.body, found.content));
+    } catch (error) {
+      if (!isPackDamage(error)) throw error;
+      return false;
+    }
+  }
+
   async add({ unit, staged, external, movedExternal }: StagedUnit): Promise<void> {
     const deltaBase = staged?.deltaBase;
     const { moved, intent, targetDir } = unit;
@@ -120,7 +144,7 @@ export class Packing {
     const pack = await this.drafts.packFor(newBytes + keptBytes);
     pack.expect(external || movedExternal ? 2 : 1);
     const revision = revisionOf(unit.base) + 1;
-    const kept = external && (await this.keep(pack, unit.base, external));
+    const kept = external && (await this.keep(pack, unit.base, external, intent.sameAs));
     const movedKept = moved && movedExternal && (await this.keep(pack, moved.base, movedExternal));
     const depth = intent.movedFrom?.depth ?? 0;
     if (moved)
@@ -167,12 +191,11 @@ export class Packing {
     deltaBase: RevisionId | undefined,
     staged: StagedEntry,
   ) {
-    const whole = [{ source: undefined, offset: 0, length: content.sizeBytes }];
     const read = async function* () {
       yield* staged.read();
     };
     const added = deltaBase
-      ? await pack.addDelta(id, content, deltaBase, whole, [])
+      ? await pack.addDelta(id, content, deltaBase, wholeOf(content), [])
       : ((await this.headDeltas.add(pack, id, entry, content, read)) ??
         (await pack.addContent(content, read, false, staged.chunkList)));
     if (added instanceof Error) throw new ChangedMeanwhileError({ path: id.path });
@@ -182,10 +205,20 @@ export class Packing {
   /**
    * Saves what another program wrote at a path. If the file changes during the read, a private copy is stored instead.
    */
-  private async keep(pack: NewPack, base: TreeBase, { content, bytes }: CurrentFile): Promise<Kept> {
+  private async keep(
+    pack: NewPack,
+    base: TreeBase,
+    { content, bytes }: CurrentFile,
+    sameAs?: RevisionId,
+  ): Promise<Kept> {
     const { volume } = this.dependencies;
     const { path, entry } = base;
     const id = { operation: this.drafts.header.operation, path, revision: revisionOf(base) };
+    if (sameAs && (await this.holds(sameAs, content))) {
+      this.uncertain.push(sameAs);
+      const reference = await pack.addDelta(id, content, sameAs, wholeOf(content), []);
+      if (!(reference instanceof Error)) return { content, body: reference };
+    }
     const read = async function* () {
       yield* bytes ? [bytes] : readLive(volume, path, content.sizeBytes);
     };

@@ -70,7 +70,7 @@ export function alarmLines(output: CommandContext["output"], { alarm, path, inci
   if (!alarm) return [message];
   return [
     message.slice(0, message.lastIndexOf(" Its state before that is kept")),
-    `  to go back to ${timeText(alarm.snapshotTime)}: ${output.proposal`restore ${path} --tree --snapshot ${alarm.snapshot} --delete-extra --keep-times`}`,
+    `  to go back to ${timeText(alarm.snapshotTime)}: ${output.proposal`restore ${alarm.restorePath || path} --tree --snapshot ${alarm.snapshot} --delete-extra --keep-times`}`,
     `  that state is kept until ${output.proposal`close-incident ${incidentId}`}`,
   ];
 }

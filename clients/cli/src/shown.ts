@@ -178,7 +178,8 @@ export function progressDocument(progress: RestoreProgress) {
   };
 }
 
-const restoreSpaceDocument = ({ room, contentsDropped, bytesDropped }: RestoreProgress) => ({
+const restoreSpaceDocument = ({ room, contentsDropped, bytesDropped, filesPossibleWork }: RestoreProgress) => ({
+  ...(filesPossibleWork !== undefined && { filesPossibleWork: Number(filesPossibleWork) }),
   ...(room && {
     room: {
       neededBytes: Number(room.neededBytes),
@@ -251,6 +252,7 @@ export function incidentDocument(incident: Incident) {
           suffix,
           description,
         })),
+        restorePath: alarm.restorePath || incident.path,
         laterSnapshot: alarm.laterSnapshot,
       },
     }),

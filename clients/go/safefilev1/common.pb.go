@@ -1948,6 +1948,8 @@ type Alarm struct {
 	// If the damage took several captures: the snapshot from before the last one. It has later work than `snapshot`, and
 	// part of the damage. It is kept while the incident is open.
 	LaterSnapshot string `protobuf:"bytes,10,opt,name=later_snapshot,json=laterSnapshot,proto3" json:"later_snapshot,omitempty"`
+	// The tree that `command` restores: the smallest that holds the losses. Empty means the path of the incident.
+	RestorePath   string `protobuf:"bytes,11,opt,name=restore_path,json=restorePath,proto3" json:"restore_path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2048,6 +2050,13 @@ func (x *Alarm) GetEvidence() []*AlarmEvidence {
 func (x *Alarm) GetLaterSnapshot() string {
 	if x != nil {
 		return x.LaterSnapshot
+	}
+	return ""
+}
+
+func (x *Alarm) GetRestorePath() string {
+	if x != nil {
+		return x.RestorePath
 	}
 	return ""
 }
@@ -2412,7 +2421,7 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\brevision\x18\v \x01(\x03R\brevision\x12\x18\n" +
 	"\amessage\x18\f \x01(\tR\amessage\x12\x19\n" +
 	"\btrace_id\x18\r \x01(\tR\atraceId\x12(\n" +
-	"\x05alarm\x18\x0e \x01(\v2\x12.safefile.v1.AlarmR\x05alarm\"\xf4\x02\n" +
+	"\x05alarm\x18\x0e \x01(\v2\x12.safefile.v1.AlarmR\x05alarm\"\x97\x03\n" +
 	"\x05Alarm\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x03R\x05files\x12#\n" +
 	"\rfiles_deleted\x18\x02 \x01(\x03R\ffilesDeleted\x12'\n" +
@@ -2425,7 +2434,8 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\acommand\x18\b \x01(\tR\acommand\x126\n" +
 	"\bevidence\x18\t \x03(\v2\x1a.safefile.v1.AlarmEvidenceR\bevidence\x12%\n" +
 	"\x0elater_snapshot\x18\n" +
-	" \x01(\tR\rlaterSnapshot\"\xc1\x01\n" +
+	" \x01(\tR\rlaterSnapshot\x12!\n" +
+	"\frestore_path\x18\v \x01(\tR\vrestorePath\"\xc1\x01\n" +
 	"\rAlarmEvidence\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.safefile.v1.AlarmEvidenceKindR\x04kind\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x03R\x05files\x12\x12\n" +

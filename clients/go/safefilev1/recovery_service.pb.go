@@ -1961,9 +1961,12 @@ type RestoreProgress struct {
 	// Their sizes, added up.
 	BytesDropped int64 `protobuf:"varint,62,opt,name=bytes_dropped,json=bytesDropped,proto3" json:"bytes_dropped,omitempty"`
 	// Only in WatchRestore: those that were dropped since the progress before, at most 500.
-	Dropped       []*DroppedContent `protobuf:"bytes,63,rep,name=dropped,proto3" json:"dropped,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Dropped []*DroppedContent `protobuf:"bytes,63,rep,name=dropped,proto3" json:"dropped,omitempty"`
+	// At how many paths the plan drops a content that is not `damaged`, and so may be somebody's work. It is set before
+	// the first drop. Unset if the plan drops nothing, and from a replica before version 0.6.
+	FilesPossibleWork *int64 `protobuf:"varint,64,opt,name=files_possible_work,json=filesPossibleWork,proto3,oneof" json:"files_possible_work,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *RestoreProgress) Reset() {
@@ -2232,6 +2235,13 @@ func (x *RestoreProgress) GetDropped() []*DroppedContent {
 		return x.Dropped
 	}
 	return nil
+}
+
+func (x *RestoreProgress) GetFilesPossibleWork() int64 {
+	if x != nil && x.FilesPossibleWork != nil {
+		return *x.FilesPossibleWork
+	}
+	return 0
 }
 
 // An estimate of the space for a restore or an undo, made before its first change.
@@ -6435,8 +6445,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\arestore\x18\x02 \x01(\v2\x14.safefile.v1.RestoreR\arestore\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x19\n" +
-	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xee\n" +
-	"\n" +
+	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xbb\v\n" +
 	"\x0fRestoreProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.RestoreStateR\x05state\x12\x1f\n" +
 	"\vfiles_total\x18\x02 \x01(\x03R\n" +
@@ -6480,7 +6489,9 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x04room\x18< \x01(\v2\x18.safefile.v1.RestoreRoomR\x04room\x12)\n" +
 	"\x10contents_dropped\x18= \x01(\x03R\x0fcontentsDropped\x12#\n" +
 	"\rbytes_dropped\x18> \x01(\x03R\fbytesDropped\x125\n" +
-	"\adropped\x18? \x03(\v2\x1b.safefile.v1.DroppedContentR\adropped\"\x82\x01\n" +
+	"\adropped\x18? \x03(\v2\x1b.safefile.v1.DroppedContentR\adropped\x123\n" +
+	"\x13files_possible_work\x18@ \x01(\x03H\x00R\x11filesPossibleWork\x88\x01\x01B\x16\n" +
+	"\x14_files_possible_work\"\x82\x01\n" +
 	"\vRestoreRoom\x12!\n" +
 	"\fneeded_bytes\x18\x01 \x01(\x03R\vneededBytes\x12\x1d\n" +
 	"\n" +
@@ -7132,6 +7143,7 @@ func file_safefile_v1_recovery_service_proto_init() {
 		(*StartRestoreRequest_PlanId)(nil),
 		(*StartRestoreRequest_AsOfSnapshot)(nil),
 	}
+	file_safefile_v1_recovery_service_proto_msgTypes[17].OneofWrappers = []any{}
 	file_safefile_v1_recovery_service_proto_msgTypes[27].OneofWrappers = []any{
 		(*WatchRestoreResponse_Progress)(nil),
 		(*WatchRestoreResponse_Item)(nil),

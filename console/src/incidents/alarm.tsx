@@ -49,7 +49,11 @@ function OpenAlarm({ incident: { incidentId, path, createTime }, alarm }: { inci
   const { snapshot, snapshotTime, command, evidence, laterSnapshot } = alarm;
   const { mayAdminister } = useSession();
   const [isClosing, setIsClosing] = useState(false);
-  const cure = { path, point: { case: "asOfSnapshot", value: snapshot }, deleteExtra: true } as const;
+  const cure = {
+    path: alarm.restorePath || path,
+    point: { case: "asOfSnapshot", value: snapshot },
+    deleteExtra: true,
+  } as const;
   const back = useAction(() => preview(cure));
   const close = useAction(async () => {
     await recovery.closeIncident({ incidentId });

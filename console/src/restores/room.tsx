@@ -13,7 +13,7 @@ import { preview } from "./plan.js";
 export type Drops = Readonly<Record<"unsure" | "damaged", Group<DroppedContent & Searchable>>>;
 
 export const noDrops = (): Drops => ({
-  unsure: groupOf("No sign of damage", "bad"),
+  unsure: groupOf("May be somebody's work", "bad"),
   damaged: groupOf("Damaged", "warn"),
 });
 
@@ -72,11 +72,17 @@ export const Dropped = ({ drops, isPreview }: { drops: Drops; isPreview: boolean
   </Card>
 );
 
+export const PossibleWork = ({ progress: { filesPossibleWork: files } }: { progress: RestoreProgress }) =>
+  files === undefined ? null : (
+    <Notice tone={files > 0n ? "bad" : "info"}>This drops {counted(files, "file")} that may be somebody's work.</Notice>
+  );
+
 export const ConfirmDrops = ({ progress, ...rest }: { progress: RestoreProgress; action: Action; onClose(): void }) => (
   <Dialog title="Drop data to make room?" verb="Drop and restore" {...rest}>
+    <PossibleWork progress={progress} />
     <p class="muted">
-      This drops {counted(progress.contentsDropped, "content")} of other programs, with {bytes(progress.bytesDropped)}.
-      No undo brings them back.
+      In all, it drops {counted(progress.contentsDropped, "content")} of other programs, with{" "}
+      {bytes(progress.bytesDropped)}. No undo brings them back.
     </p>
   </Dialog>
 );

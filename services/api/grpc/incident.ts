@@ -33,6 +33,7 @@ export function toIncident(volume: string, incident: Incident): v1.Incident {
         kind: v1.AlarmEvidenceKind[each.kind],
         files: BigInt(each.files),
       })),
+      restorePath: alarm.restorePath ?? "",
       laterSnapshot: alarm.laterSnapshot ?? "",
     },
   });

@@ -75,6 +75,7 @@ export function toProgress(view: RestoreView, rights: Rights, drops: readonly Dr
     },
     contentsDropped: BigInt(progress.contentsDropped ?? 0),
     bytesDropped: BigInt(progress.bytesDropped ?? 0),
+    filesPossibleWork: progress.filesPossibleWork === undefined ? undefined : BigInt(progress.filesPossibleWork),
     dropped: drops
       .filter(({ path }) => rights.mayRead(path))
       .map(({ path, revision, sizeBytes, signs }) => ({

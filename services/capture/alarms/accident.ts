@@ -4,21 +4,19 @@
  */
 
 import { yieldIfDue } from "../../model/async/event-loop.js";
-import type { Evidence } from "../../model/damage.js";
-import type { Losses, Snapshot } from "../../model/snapshot.js";
+import { type Evidence, LOSS_KINDS, type LossKind } from "../../model/damage.js";
+import { type FilePath, isBelow, isWithin, parentOf } from "../../model/paths/path.js";
+import { type Losses, openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";
-import { type AlarmLimits, LossCounter } from "./loss-counter.js";
-import { holdsFile } from "./move-candidates.js";
-import { isReported, mainKindsOf, totalOf } from "./rounds.js";
+import { isTreeGone } from "../gone.js";
+import { holdsFile } from "../verdicts/move-candidates.js";
+import { type AlarmLimits, commonTreeOf, LossCounter } from "./loss-counter.js";
+import { isReported, mainKindsOf, STRAY_MAX, totalOf } from "./rounds.js";
 import { isCreatedAfter, type LossTally } from "./tally.js";
 
 /** Emptying a tree opens an alarm only if the tree had at least this many files. */
 export const EMPTIED_FILES_MIN = 10;
-/**
- * The largest number of lost files that are treated as stray losses, unrelated to an accident that comes much later.
- */
-export const STRAY_MAX = 2;
 /**
  * The good state is moved back to an earlier snapshot only if that snapshot has at least this fraction of the files
  * that the accident has lost. A snapshot that predates most of those files could not restore them.
@@ -38,6 +36,8 @@ export interface AlarmDetails {
   readonly evidence: readonly Evidence[];
   /** The sizes of the lost files, added up. */
   readonly lostBytes: number;
+  /** The smallest tree that holds the losses, if it lies below that of the good state. */
+  readonly tree?: string | undefined;
   /**
    * Set if `Accident.latest` is not the good state: the name of that snapshot, and how many of the lost files were
    * already lost when it was taken.
@@ -54,21 +54,48 @@ export interface AssessedTree {
 
 type Archive = CaptureDependencies["archive"];
 
+interface AccidentDependencies extends Pick<CaptureDependencies, "archive" | "volume"> {
+  readonly alarms: { detailsOf(incident: string): Promise<AlarmDetails | undefined> };
+  readonly limits: AlarmLimits;
+}
+
+const SEVERE_KINDS = LOSS_KINDS.filter((kind) => kind !== "edited");
+
 export async function accidentOf(
-  archive: Archive,
+  { archive, volume, alarms, limits }: AccidentDependencies,
   { tally, isGone, isEmpty }: AssessedTree,
-  limits: AlarmLimits,
   signal: AbortSignal | undefined,
 ): Promise<Accident | undefined> {
   const { rounds } = tally;
+  const top = rounds[0]!.snapshot.path;
+  /** For each reported round, the tree that its alarm restores. */
+  const restored: (string | undefined)[] = [];
+  for (const [alarm] of rounds.map(({ snapshot }) => openAlarmsIn([snapshot])))
+    restored.push(alarm && ((await alarms.detailsOf(alarm.incident))?.tree ?? top));
   const lostMin = isGone ? 1 : Math.min(limits.alarmFilesMin, isEmpty ? EMPTIED_FILES_MIN : Infinity);
-  if (tally.unreported < lostMin) return undefined;
+  if (tally.unreported < lostMin && restored.every((tree = top) => tree === top)) return undefined;
   const censuses = await censusesOf(archive, tally, limits, signal);
   const isAccident = ({ lost, files, hasLostShare, directories }: LossCounter): boolean =>
     lost >= lostMin && (isGone || (isEmpty && lost === files) || hasLostShare || directories.length > 0);
-  const found = censuses.findLastIndex((each, at) => !isReported(rounds[at]!) && isAccident(each));
+  let found = censuses.findLastIndex((each, at) => !isReported(rounds[at]!) && isAccident(each));
+  if (found < 0)
+    found = restored.findLastIndex((tree = top, at) => tree !== top && hasSpread(tally, censuses, at, tree));
   if (found < 0) return undefined;
-  const at = beginningOf(tally, censuses, found);
+  // Edits beside an accident are somebody's work, unless the accident consists of them.
+  const { counts, hasLostShare } = censuses[found]!;
+  const kinds = hasLostShare && mainKindsOf(counts).includes("edited") ? LOSS_KINDS : SEVERE_KINDS;
+  const treeSince = (from: number): string =>
+    [...treesOf(censuses.slice(from), kinds), ...restored.slice(from), isGone || isEmpty ? top : undefined]
+      .filter((each) => each !== undefined)
+      .reduce(commonTreeOf);
+  // An earlier beginning can widen the tree, and a wider tree can hold yet earlier damage.
+  let at = beginningOf(tally, censuses, found);
+  for (let before = -1; at > 0 && at !== before; )
+    [before, at] = [at, await firstDamageOf(archive, tally, censuses, at, treeSince(at))];
+  let tree = treeSince(at) as FilePath;
+  // A missing parent may have had empty directories, too.
+  while (isBelow(tree, top) && (await isTreeGone(volume, parentOf(tree) as FilePath)))
+    tree = parentOf(tree) as FilePath;
   const { files, lost, deleted, evidence } = censuses[at]!;
   const since = rounds.slice(at).filter((each, index) => index === 0 || !isReported(each));
   const good = since[0]!.snapshot;
@@ -78,10 +105,54 @@ export async function accidentOf(
   const details = {
     evidence: evidence.map((each) => (each.kind === "NEW_SUFFIX" ? { ...each, suffix } : each)),
     lostBytes: since.reduce((sum, each) => sum + each.lostBytes, 0),
+    tree: isBelow(tree, good.path) ? tree : undefined,
     later: later.lost > 0 ? later : undefined,
   };
   const latest = details.later ? last.snapshot : good;
   return { good, latest, losses: { files, deleted, rewritten: lost - deleted }, details };
+}
+
+const treesOf = (censuses: readonly LossCounter[], kinds: readonly LossKind[]): string[] =>
+  censuses.flatMap(({ trees }) => kinds.flatMap((kind) => trees[kind] ?? []));
+
+/** Whether the alarm of a round is only left open: nine tenths of its losses are restored. */
+function isUndone({ rounds }: LossTally, censuses: readonly LossCounter[], at: number): boolean {
+  const round = rounds[at]!;
+  return isReported(round) && totalOf(censuses[at]!.first) + (round.hitAgain ?? 0) < totalOf(round.counts) / 10;
+}
+
+/** Whether the damage of the reported round `at` has gone on outside of `tree`, which its alarm restores. */
+function hasSpread(tally: LossTally, censuses: readonly LossCounter[], at: number, tree: string): boolean {
+  const own = mainKindsOf(tally.rounds[at]!.counts);
+  const isSame = (kind: LossKind) => kind === "ruined" || (tally.isRecent(at) && own.includes(kind));
+  const later = censuses.filter((_, index) => index > at && !isReported(tally.rounds[index]!));
+  return (
+    !isUndone(tally, censuses, at) && treesOf(later, SEVERE_KINDS.filter(isSame)).some((each) => !isWithin(each, tree))
+  );
+}
+
+/**
+ * The oldest round whose damage belongs to an accident in `tree` since the round `from`, whatever its kind: the
+ * accident has hit its files again, its files were ruined just before, or a restore of `tree` would keep them damaged.
+ */
+async function firstDamageOf(
+  archive: Archive,
+  tally: LossTally,
+  censuses: readonly LossCounter[],
+  from: number,
+  tree: string,
+) {
+  const { rounds } = tally;
+  const continued = rounds.slice(from).map(({ continuesMs = Infinity }) => continuesMs);
+  const damaged = new Set(continued.map((timeMs) => rounds.findIndex(({ lastMs }) => lastMs >= timeMs)));
+  for (const [at, round] of rounds.entries())
+    if (!isReported(round) && tally.isRecent(at) && censuses[at]!.trees.ruined !== undefined) damaged.add(at);
+  for await (const head of archive.headsIn(tree)) {
+    await yieldIfDue();
+    const loss = tally.lossAt(head.path, head);
+    if (loss && tally.isDamage(loss, head)) damaged.add(loss.round);
+  }
+  return rounds.findIndex((_, at) => at === from || (damaged.has(at) && !isUndone(tally, censuses, at)));
 }
 
 /**
@@ -96,7 +167,7 @@ function beginningOf(tally: LossTally, censuses: readonly LossCounter[], found: 
     if (at === found) return true;
     const round = tally.rounds[at]!;
     const shared = isReported(round) ? mainKindsOf(round.counts).filter((kind) => kinds.includes(kind)) : kinds;
-    if (!shared.some((kind) => census.first[kind] > 0 || tally.repeated.has(round))) return false;
+    if (!shared.some((kind) => census.first[kind] > 0 || (isReported(round) && round.hitAgain))) return false;
     const earlier = shared.reduce((sum, kind) => sum + census.counts[kind] - counts[kind], 0);
     const isStray = !isReported(round) && !tally.isRecent(at) && tally.isRecent(found) && earlier <= STRAY_MAX;
     return !isStray && census.lost - totalOf(census.first) >= HELD_SHARE_MIN * lost;
@@ -120,6 +191,8 @@ async function censusesOf(archive: Archive, tally: LossTally, limits: AlarmLimit
     signal?.throwIfAborted();
     const loss = tally.lossAt(head.path, head);
     if ((!loss && !holdsFile(head)) || !(await globs.selects(head.path))) continue;
+    const trees = loss && censuses[loss.round]?.trees;
+    if (trees) trees[loss.kind] = commonTreeOf(trees[loss.kind] ?? parentOf(head.path), head.path);
     for (const [at, census] of censuses.entries()) {
       if (loss ? loss.firstRound > at : isCreatedAfter(head, rounds[at]!.snapshot)) continue;
       if (loss && (loss.round === at || (loss.round > at && !isReported(rounds[loss.round]!))))

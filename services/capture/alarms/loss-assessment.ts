@@ -13,15 +13,15 @@ import type { Item } from "../engine/item.js";
 import { differenceKeyOf, type LossFiles, REBUILT } from "../engine/loss-files.js";
 import type { CaptureRequest, WalkResult } from "../engine/outcome.js";
 import { isTreeGone } from "../gone.js";
-import { type AssessedTree, accidentOf, EMPTIED_FILES_MIN, STRAY_MAX } from "./accident.js";
+import { holdsFile, MoveCandidates } from "../verdicts/move-candidates.js";
+import { DELETION } from "../verdicts/verdict.js";
+import { type AssessedTree, accidentOf, EMPTIED_FILES_MIN } from "./accident.js";
 import type { Alarms } from "./alarms.js";
 import { CaptureFilter } from "./capture-filter.js";
 import { type ClassifierDependencies, isSuspect, LossClassifier, type Suspect } from "./loss-classifier.js";
 import type { AlarmLimits } from "./loss-counter.js";
-import { holdsFile, MoveCandidates } from "./move-candidates.js";
-import { DELETION } from "./probe.js";
 import { asNeededBy, takeProvisionalSnapshot } from "./provisional-snapshots.js";
-import { hasLasting, isFew, isReported, totalOf } from "./rounds.js";
+import { hasLasting, isFew, isReported, STRAY_MAX, totalOf } from "./rounds.js";
 import { LossTally } from "./tally.js";
 
 /** How many possibly lost files are classified with one read of the manifest and the batons. */
@@ -94,7 +94,9 @@ export class LossAssessment implements Disposable {
   /** The callback that the walk calls for each entry. */
   readonly see = (item: Item): void => {
     const stat = item.walked?.stat;
-    this.moveCandidates.add(item);
+    if (stat && stat.type !== "directory") this.moveCandidates.see(item.path, stat);
+    if (stat?.type === "file" && item.verdict === "open")
+      this.moveCandidates.add({ ...stat, path: item.path, isNew: !holdsFile(item.head) });
     if (item.verdict === "open") this.filter.add(item.path);
     for (const tree of this.trees) {
       if (!isWithin(item.path, tree.path)) continue;
@@ -183,7 +185,7 @@ export class LossAssessment implements Disposable {
 
   /** Opens an alarm if the tree's losses exceed a threshold, and returns whether they do. */
   private async judge(tree: Seen & AssessedTree, open: readonly OpenAlarm[]): Promise<boolean> {
-    const { history, archive, alarms, limits, wallMs } = this.dependencies;
+    const { history, alarms, wallMs } = this.dependencies;
     const { signal, id: captureId = "" } = this.request;
     const { tally, isGone } = tree;
     let isSaved = true;
@@ -195,7 +197,7 @@ export class LossAssessment implements Disposable {
     // finished. That is normally the round just added. It may also come from a capture that died before opening its
     // alarm.
     if (!tally.rounds.some((round) => round.captures === 0 && !isReported(round))) return false;
-    const accident = await accidentOf(archive, tree, limits, signal);
+    const accident = await accidentOf(this.dependencies, tree, signal);
     if (!accident) return false;
     const { deleted, rewritten } = accident.losses;
     const last = open.findLast(({ good }) => good.path === tree.path)?.finding;
@@ -213,6 +215,8 @@ export class LossAssessment implements Disposable {
     const { counts } = tally.fresh;
     const lost = totalOf(counts);
     if (lost === 0) return false;
+    // The losses may lie outside the tree that an open alarm restores.
+    if (lost > counts.edited && tally.rounds.some((round, at) => isReported(round) && tally.isRecent(at))) return true;
     if (isGone || lost + tally.unreported >= Math.min(alarmFilesMin, isEmpty ? EMPTIED_FILES_MIN : Infinity))
       return true;
     // Losses are suspicious if files were emptied or corrupted (`hasLasting`), or were deleted or replaced. A tree
@@ -221,9 +225,12 @@ export class LossAssessment implements Disposable {
     const isOdd = hasLasting(counts) || lost - counts.edited > (intervalMs > 0 ? 0 : STRAY_MAX);
     if (files + tally.unreported >= alarmFilesMin) return isOdd || !isFew(lost, tally.timing);
     // The tree has fewer than `alarmFilesMin` files, so it gets an alarm only if it is emptied. Therefore only deleted
-    // and emptied files matter here.
+    // and emptied files matter here, and damage that may precede their deletion.
     const removedMin = intervalMs > 0 ? 1 : EMPTIED_FILES_MIN;
-    return files >= EMPTIED_FILES_MIN && counts.deleted + counts.emptied >= removedMin;
+    return (
+      files >= EMPTIED_FILES_MIN &&
+      (counts.deleted + counts.emptied >= removedMin || counts.ruined > 0 || counts.replaced >= EMPTIED_FILES_MIN)
+    );
   }
 
   /** Saves the tally. Returns false instead of throwing on a full volume, since the alarm must still open. */

@@ -12,8 +12,9 @@ import { OldNames } from "../../volume/scan/old-names.js";
 import type { Captures } from "../engine/captures.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";
 import { type Item, isProven } from "../engine/item.js";
-import { holdsFile, type MoveCandidates } from "./move-candidates.js";
-import { ContentProbe, DELETION, EDITED, type ProbeDependencies } from "./probe.js";
+import { holdsFile, type MoveCandidates } from "../verdicts/move-candidates.js";
+import { ContentProbe, type ProbeDependencies } from "../verdicts/probe.js";
+import { DELETION, EDITED } from "../verdicts/verdict.js";
 
 const PARALLEL = 8;
 /**
@@ -96,10 +97,10 @@ export class LossClassifier {
   }
 
   /**
-   * For a deleted file, returns a new file whose name suggests that it is the replacement: `a.doc.locked` for `a.doc`.
+   * For a deleted file, returns the new file that seems to be its replacement, such as `a.doc.locked` for `a.doc`.
    */
   successorOf({ head, walked }: Suspect): FilePath | undefined {
-    return walked ? undefined : this.moveCandidates.namesakesOf(head).find(({ isNew }) => isNew)?.path;
+    return walked ? undefined : this.moveCandidates.successorsOf(head)[0]?.path;
   }
 
   /**
@@ -144,6 +145,8 @@ export class LossClassifier {
     const { moveCandidates } = this;
     const { head, path, walked } = suspect;
     const stat = walked?.stat;
+    // `git gc` deletes what it has packed, and shortens or empties the reflogs.
+    if ((!stat || path.includes("logs/refs/")) && moveCandidates.isRepacked(head)) return {};
     const renamed = moveCandidates.withInodeOf(head);
     // Accept a move without reading the file if its ctime is unchanged, as after the rename of a parent directory. A
     // moved file with a new ctime may also have been encrypted, so it is probed below.
@@ -181,8 +184,8 @@ export class LossClassifier {
     const seemsSame = walked?.stat?.mtimeNs === head.mtimeNs && walked.stat.sizeBytes === head.sizeBytes;
     for (const [at, each] of candidates.entries())
       if ((await probe.isAt(each)) ?? (each === path && seemsSame)) return at;
-    if (candidates[0] === path) return await probe.damageInPlace();
+    if (candidates[0] === path) return await probe.damageAt(path);
     const successor = this.successorOf(suspect);
-    return successor ? await probe.damageBy(successor) : DELETION;
+    return successor ? await probe.damageAt(successor) : DELETION;
   }
 }

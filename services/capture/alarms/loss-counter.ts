@@ -1,4 +1,4 @@
-import { EVIDENCE_KINDS, type Evidence, type EvidenceKind } from "../../model/damage.js";
+import { EVIDENCE_KINDS, type Evidence, type EvidenceKind, type LossKind } from "../../model/damage.js";
 import { ancestorsOf, type FilePath, isBelow, isWithin, parentOf } from "../../model/paths/path.js";
 import { noCounts, totalOf } from "./rounds.js";
 import type { FileLoss } from "./tally.js";
@@ -11,6 +11,13 @@ const DIRECTORIES_MAX = 5;
 export interface AlarmLimits {
   readonly alarmPercent: number;
   readonly alarmFilesMin: number;
+}
+
+/** The deepest path at or above both. */
+export function commonTreeOf(one: string, other: string): string {
+  let tree = one;
+  while (!isWithin(other, tree)) tree = parentOf(tree as FilePath);
+  return tree;
 }
 
 /** Counts the files of one snapshot, and those lost since. It streams paths, and keeps only a stack of directories. */
@@ -26,6 +33,8 @@ export class LossCounter {
    * does not count as lost for this purpose.
    */
   directories: Evidence[] = [];
+  /** For each kind, the smallest tree with the losses of that capture, also of files that the snapshot lacks. */
+  readonly trees: Partial<Record<LossKind, string>> = {};
   private readonly found = new Map<EvidenceKind, Evidence>();
   /** The ancestors of the last file, each with the counters' values when it was entered. */
   private readonly open: { path: string; files: number; severe: number }[] = [];
@@ -68,9 +77,7 @@ export class LossCounter {
   private note(kind: EvidenceKind, file: FilePath): void {
     if (kind === "NEW_SUFFIX") this.deleted += 1;
     const evidence = this.found.get(kind) ?? { kind, files: 0, path: file as string, example: file, suffix: "" };
-    let { path } = evidence;
-    while (!isWithin(file, path)) path = parentOf(path as FilePath);
-    this.found.set(kind, { ...evidence, files: evidence.files + 1, path });
+    this.found.set(kind, { ...evidence, files: evidence.files + 1, path: commonTreeOf(evidence.path, file) });
   }
 
   private enter(file: FilePath): void {

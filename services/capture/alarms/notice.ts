@@ -39,7 +39,8 @@ export function noticeOf(
   const seenMs = newestState(capturedUntil(captures, good.timeMs) ?? [], path)?.lastMs;
   const snapshotMs = Math.min(good.timeMs, seenMs ?? good.timeMs);
   const { files, deleted, rewritten, isGone } = finding;
-  const command = restoreCommandOf(good);
+  const restorePath = details?.tree;
+  const command = restoreCommandOf({ name, path: restorePath ?? path });
   const evidence = details?.evidence.map((each) => ({ ...each, description: descriptionOf(each) })) ?? [];
   const earlier = openAlarmsIn(snapshots).filter((each) => each.good.id < id && isWithin(path, each.good.path));
   const later = details?.later;
@@ -50,6 +51,8 @@ export function noticeOf(
       : `Other programs have deleted ${deleted} and rewritten ${rewritten} of the ${files} files in ${tree}.`,
     ...evidence.map(({ description }) => description),
     details && rewritten > 0 && evidence.length === 0 && "The contents show no sign of encryption.",
+    restorePath &&
+      `The damage lies in ${restorePath}. Capture again once its cause has stopped, in case it has spread.`,
     isFollowUp && "The damage has gone on, so this alarm replaces the one before it.",
     // Name the good state first: a reader in a hurry copies the first snapshot name in the message.
     later &&
@@ -62,6 +65,14 @@ export function noticeOf(
     "Its state before that is kept until this incident is closed.",
     `To go back, stop the cause and run \`${command}\`.`,
   ];
-  const alarm = { ...finding, snapshot: name, snapshotMs, command, evidence, laterSnapshot: later?.snapshot };
+  const alarm = {
+    ...finding,
+    snapshot: name,
+    snapshotMs,
+    command,
+    restorePath,
+    evidence,
+    laterSnapshot: later?.snapshot,
+  };
   return { kind: "ALARM" as const, createTimeMs: timeMs, path, message: sentences.filter(Boolean).join(" "), alarm };
 }

@@ -21,6 +21,8 @@ export const LASTING_MS_MAX = 30 * DAY_MS;
 /** How long losses are kept for the next capture of an unscheduled tree. Long enough for a nightly cron job. */
 export const UNSCHEDULED_MS = 1.5 * DAY_MS;
 export const ROUNDS_MAX = 8;
+/** The largest number of lost files that are treated as stray losses, unrelated to a later accident. */
+export const STRAY_MAX = 2;
 
 export type LossCounts = Record<LossKind, number>;
 
@@ -39,6 +41,10 @@ export interface Round {
   lastMs: number;
   /** How many captures of the whole tree have ended since `lastMs`, up to 2. */
   captures: number;
+  /** The `lastMs` of the oldest round whose damaged files this round has hit again. */
+  continuesMs?: number | undefined;
+  /** How many of the losses were never restored, and have passed to a later round. */
+  hitAgain?: number;
 }
 
 export interface Timing {
@@ -114,4 +120,6 @@ export function join(round: Round, later: Omit<Round, "snapshot">): void {
   round.lostBytes += later.lostBytes;
   round.lastMs = later.lastMs;
   round.captures = later.captures;
+  round.hitAgain = (round.hitAgain ?? 0) + (later.hitAgain ?? 0);
+  if (later.continuesMs) round.continuesMs = Math.min(round.continuesMs ?? Infinity, later.continuesMs);
 }

@@ -11,8 +11,8 @@ import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
 import { openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { differenceKeyOf, type LossFiles } from "../engine/loss-files.js";
+import { holdsFile } from "../verdicts/move-candidates.js";
 import type { Suspect } from "./loss-classifier.js";
-import { holdsFile } from "./move-candidates.js";
 import {
   closestOf,
   endsOf,
@@ -24,6 +24,7 @@ import {
   noCounts,
   ROUNDS_MAX,
   type Round,
+  STRAY_MAX,
   type Timing,
 } from "./rounds.js";
 
@@ -97,12 +98,7 @@ export class LossTally {
   /** Changes with each save. Empty if no tally is stored for the tree. */
   version = "";
   /** The totals of the losses that were passed to `add`. `addRound` turns them into a round. */
-  readonly fresh = { counts: noCounts(), lostBytes: 0 };
-  /**
-   * The rounds that an alarm has reported, and in which a lost file has now been damaged again without having been
-   * restored.
-   */
-  readonly repeated = new Set<Round>();
+  readonly fresh: Pick<Round, "counts" | "lostBytes" | "continuesMs"> = { counts: noCounts(), lostBytes: 0 };
   /** The snapshot ids of all stored rounds at load time, including rounds that have expired since. */
   readonly snapshotIds = new Set<number>();
   private readonly suffixes = new Map<string, number>();
@@ -167,27 +163,38 @@ export class LossTally {
     return true;
   }
 
-  add(suspect: Suspect, { kind, evidence }: Damage, successor: string | undefined): void {
+  /** Counts a loss. If the file is damaged already, the fresh losses continue the round of that damage. */
+  add(suspect: Suspect, damage: Damage, successor: string | undefined): void {
     const { path, head } = suspect;
+    const { fresh } = this;
     const seen = { isPending: true, state: stateOf(suspect) };
+    let { kind } = damage;
+    let evidence = damage.evidence.reduce((bits, each) => bits | (1 << EVIDENCE_KINDS.indexOf(each)), 0);
     const earlier = this.lossAt(path, head);
     const round = earlier && this.rounds[earlier.round];
-    if (round && isReported(round)) this.repeated.add(round);
-    else if (earlier?.kind === kind) {
-      this.put(path, { ...earlier, ...seen });
-      return;
+    if (earlier && round) {
+      const wasDamaged = this.isDamage(earlier, head);
+      if (wasDamaged && kind !== "edited") fresh.continuesMs = Math.min(fresh.continuesMs ?? Infinity, round.lastMs);
+      // A comparison with a ruined content finds no evidence, so the file keeps that of its first damage.
+      const isWeaker = wasDamaged && kind !== "deleted" && LOSS_KINDS.indexOf(kind) < LOSS_KINDS.indexOf(earlier.kind);
+      if (!isReported(round) && (isWeaker || kind === earlier.kind)) {
+        this.put(path, { ...earlier, ...seen });
+        return;
+      }
+      if (isWeaker && kind !== "edited") ({ kind, evidence } = earlier);
+      round.hitAgain = (round.hitAgain ?? 0) + 1;
     }
     this.put(path, {
       ...seen,
       kind,
-      evidence: evidence.reduce((bits, each) => bits | (1 << EVIDENCE_KINDS.indexOf(each)), 0),
+      evidence,
       round: this.rounds.length,
       firstRound: this.rounds.filter(({ snapshot }) => isCreatedAfter(head, snapshot)).length,
       digest: earlier?.digest ?? digestOf(head),
     });
-    this.fresh.counts[kind] += 1;
-    this.fresh.lostBytes += head.sizeBytes;
-    const suffix = evidence.includes("NEW_SUFFIX") && /\.[^./]+$/.exec(successor ?? "")?.[0];
+    fresh.counts[kind] += 1;
+    fresh.lostBytes += head.sizeBytes;
+    const suffix = damage.evidence.includes("NEW_SUFFIX") && /\.[^./]+$/.exec(successor ?? "")?.[0];
     if (suffix && (this.suffixes.has(suffix) || this.suffixes.size < SUFFIXES_MAX))
       this.suffixes.set(suffix, (this.suffixes.get(suffix) ?? 0) + 1);
   }
@@ -200,6 +207,13 @@ export class LossTally {
     if (loss.digest === digestOf(head)) return undefined;
     // A deleted file that exists again is only an edit: builds delete and recreate their output.
     return loss.kind === "deleted" ? { ...loss, kind: "edited" } : loss;
+  }
+
+  /** Whether a good state must not hold this loss. A stray file that was rewritten or emptied is everyday work. */
+  isDamage({ kind, round, isPending }: FileLoss, head: HeadEntry): boolean {
+    const isStray = this.rounds[round]!.counts[kind] <= STRAY_MAX;
+    if (kind === "emptied") return (isPending || head.sizeBytes === 0) && (!isStray || this.isRecent(round));
+    return kind === "ruined" || (kind === "replaced" && !isStray);
   }
 
   /** An upper bound of the unexpired losses that no alarm has reported. */

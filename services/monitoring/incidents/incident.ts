@@ -63,6 +63,7 @@ export const Incident = z.object({
       ...{ files: z.number(), deleted: z.number(), rewritten: z.number(), isGone: z.boolean() },
       ...{ captureId: z.string(), snapshot: z.string(), snapshotMs: z.number(), command: z.string() },
       evidence: z.array(DescribedEvidence).optional(),
+      restorePath: z.string().optional(),
       laterSnapshot: z.string().optional(),
     })
     .optional(),

@@ -45,6 +45,7 @@ export const bodyOf = ({ type, timeMs, incident }: WebhookEvent, volume: string)
         snapshotTime: timeText(incident.alarm.snapshotMs),
         command: incident.alarm.command,
         evidence: (incident.alarm.evidence ?? []).map((each) => ({ ...each, kind: each.kind.toLowerCase() })),
+        restorePath: incident.alarm.restorePath ?? incident.path,
         laterSnapshot: incident.alarm.laterSnapshot ?? "",
       },
     },

@@ -81,8 +81,8 @@ export class Planner {
     const { steps, after, drops: listed } = dryRun ? await this.outline() : await this.reopened(reopening);
     this.demandRead();
     const fitting = new Fitting(this.dependencies, this.job, spill, this.stop);
-    const { room, batches, drops } = await fitting.run(steps, this.stepless, listed);
-    this.remarks.room = room;
+    const { room, batches, drops, filesPossibleWork } = await fitting.run(steps, this.stepless, listed);
+    Object.assign(this.remarks, { room, filesPossibleWork });
     if (dryRun) return { steps: await withoutListingErrors(spill, steps), after, drops, before: [] };
     if (room && !fits(room)) throw noSpaceForRestore(this.job.request, room);
     const { large, limits, history, volume } = this.dependencies;

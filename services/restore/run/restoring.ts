@@ -94,7 +94,8 @@ export class Restoring {
     const ready = new Map<FilePath, TreeIntent>();
     const add = (step: Step, intent: Intent) => {
       const guarded = intent.kind === "REMOVE_DIRECTORY" ? intent : this.guarded(intent, step);
-      ready.set(step.path, { ...inTransaction(guarded, this.labelsOf(step)), discards: step.discards });
+      const { discards, sameAs } = step;
+      ready.set(step.path, { ...inTransaction(guarded, this.labelsOf(step)), discards, sameAs });
     };
     const blocked = new Set<Step>();
     for (const step of this.blocked.size > 0 ? steps : [])

@@ -1,118 +1,156 @@
+import { type MoveCandidate, MoveCandidates, type Original } from "../../capture/verdicts/move-candidates.js";
+import { SAMPLE_BYTES, verdictOf } from "../../capture/verdicts/verdict.js";
 import { inBatches } from "../../model/async/batches.js";
 import { flattened, type Items, mapped } from "../../model/async/sequences.js";
-import type { Content } from "../../model/content.js";
-import { damageOf, SAMPLE_BYTES } from "../../model/damage.js";
 import { keyOf } from "../../model/delta.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { isCaptured } from "../../model/snapshot.js";
 import { isOutside, type Point } from "../../read/query/timeline.js";
-import type { Spill, SpillSet } from "../../volume/spill/spill.js";
+import type { Spill } from "../../volume/spill/spill.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { RestoreJob } from "../job.js";
 import type { Drop } from "../step.js";
 import type { Cost } from "./cost.js";
+import { originalOf } from "./moves.js";
 import { Samples } from "./samples.js";
+import { inOrderOfWorth, type JudgedDrop } from "./worth.js";
 
 /** About this many revisions are measured, or erased, in one batch. */
 export const STORED_DROPS_MAX = 20_000;
 
-/**
- * A live file or stored revision that `--make-room` may discard (drop) to free space for a restore. `inode` is set for
- * a live file with hard links.
- */
-interface Found {
-  readonly drop: Drop;
-  readonly inode: bigint | undefined;
+type Found = Omit<JudgedDrop, "verdict">;
+
+/** What other programs have done at one path since the point. */
+interface Changed {
+  readonly found: readonly Found[];
+  /** The file of the point, or else the first one stored since. */
+  readonly original?: Original | undefined;
+  /** The first file at a path that had none at the point. */
+  readonly created?: MoveCandidate | undefined;
+  /** The last file stored at a path that is missing now. */
+  readonly missing?: Original | undefined;
 }
 
-const surestFirst = ({ drop: one }: Found, { drop: other }: Found): number =>
-  other.signs - one.signs || other.savedBytes - one.savedBytes;
+/** A content is compared with at most this many files of other names. */
+const ORIGINALS_MAX = 4;
+
+const groupOf = (sha256: Uint8Array = new Uint8Array()): string => Buffer.from(sha256).toString("base64");
 
 /** Finds all that `--make-room` may drop: what other programs wrote after the point, at the paths of the restore. */
 export class Candidates {
-  private readonly samples: Samples;
-  /** The paths that are missing now, and at which the restore creates a file. */
-  private readonly missing: SpillSet<FilePath>;
-
   constructor(
     private readonly dependencies: RestoreDependencies,
     private readonly job: RestoreJob,
     private readonly point: Point,
     private readonly spill: Spill,
     private readonly stop: AbortSignal,
-  ) {
-    this.samples = new Samples(dependencies);
-    this.missing = spill.set();
-  }
+  ) {}
 
-  /** The candidates, sorted by evidence of damage and then by size. `stepless` are unchanged paths without a step. */
+  /** The candidates in the order of their worth. `stepless` are unchanged paths without a step. */
   async among(costs: Items<Cost>, stepless: Items<FilePath>): Promise<Items<Drop>> {
     const { spill } = this;
     using paths = spill.map<FilePath, { readonly cost?: Cost }>();
     for await (const path of stepless) await paths.set(path, {});
     for await (const cost of costs) {
-      const { path, change, seen, action, type } = cost.step;
-      if (type === "file" && change && seen === "") await this.missing.add(path);
+      const { path, change, action } = cost.step;
       if (change || action === "UNCHANGED") await paths.update(path, (first) => (first?.cost ? first : { cost }));
     }
-    const found = inBatches(paths, async ([path, { cost }]) => {
-      this.stop.throwIfAborted();
-      // Drop nothing at a path whose history or file is unreadable: the content may be the last copy (I19).
-      const drops = await this.at(path, cost).catch(() => []);
-      return drops.map((drop) => ({ drop, inode: drop.revision === 0 ? cost?.linked?.inode : undefined }));
-    });
-    using sorted = spill.list(surestFirst);
+    // Drop nothing at a path whose history or file is unreadable: the content may be the last copy (I19).
+    const readable = <Item, Result>(items: Items<Item>, read: (item: Item) => Promise<Result | undefined>) => {
+      const results = inBatches(items, (item) => {
+        this.stop.throwIfAborted();
+        return read(item).catch(() => undefined);
+      });
+      return mapped(flattened(results), (result) => result);
+    };
+    using changed = await spill.listOf(readable(paths, ([path, { cost }]) => this.at(path, cost)));
+    using replaced = spill.map<FilePath, Original[]>();
+    for await (const [{ path }, original] of MoveCandidates.pairs(
+      mapped(changed, ({ created }) => created),
+      flattened(mapped(changed, ({ original, missing }) => missing && [original ?? missing, missing])),
+      (candidates, each) => candidates.successorsOf(each),
+    ))
+      await replaced.update(path, (others = []) =>
+        others.some((each) => keyOf(each) === keyOf(original)) ? others : [...others, original].slice(0, ORIGINALS_MAX),
+      );
+    const judged = readable(
+      changed,
+      async ({ found, original }) =>
+        found[0] && this.judged(found, [original ?? [], (await replaced.get(found[0].drop.path)) ?? []].flat()),
+    );
+    return await inOrderOfWorth(spill, this.weighed(judged));
+  }
+
+  private async judged(found: readonly Found[], originals: readonly Original[]): Promise<JudgedDrop[]> {
+    const samples = new Samples(this.dependencies);
+    const sampleOf = async ({ path, revision }: Pick<Drop, "path" | "revision">) => {
+      const content = revision > 0 && (await this.dependencies.revisions.find(path, revision)).content;
+      const bytes = await (content ? samples.ofRevision(content) : samples.ofLive(path));
+      return { path, revision, bytes: bytes.subarray(0, SAMPLE_BYTES) };
+    };
+    const before = await Promise.all(originals.map(sampleOf));
+    const judged: JudgedDrop[] = [];
+    for (const each of found) {
+      const others = before.filter((original) => keyOf(original) !== keyOf(each.drop));
+      judged.push({ ...each, verdict: verdictOf(await sampleOf(each.drop), others) });
+    }
+    return judged;
+  }
+
+  /** Sets `savedBytes` of each stored candidate, and omits those that must stay. */
+  private async *weighed(byPath: Items<readonly JudgedDrop[]>): AsyncGenerator<JudgedDrop> {
     // The revisions of one path are measured in the same batch, since they may be deltas of each other.
-    const part: Found[] = [];
-    for await (const ofPath of flattened(found)) {
+    const part: JudgedDrop[] = [];
+    const flush = async () => {
+      const stored = part.flatMap(({ drop }) => (drop.revision > 0 ? drop : []));
+      const weights = await this.dependencies.history.dropping(this.job.id, this.stop, (drops) => drops.weigh(stored));
+      return part.splice(0).flatMap(({ drop, ...rest }) => {
+        const savedBytes = drop.revision > 0 ? weights.get(keyOf(drop)) : drop.savedBytes;
+        return savedBytes === undefined ? [] : { ...rest, drop: { ...drop, savedBytes: Math.max(0, savedBytes) } };
+      });
+    };
+    for await (const ofPath of byPath) {
       for (const each of ofPath) part.push(each);
-      if (part.length >= STORED_DROPS_MAX) await sorted.pushAll(await this.weighed(part.splice(0)));
+      if (part.length >= STORED_DROPS_MAX) yield* await flush();
     }
-    return await this.withNamesTogether(await sorted.pushAll(await this.weighed(part)));
+    yield* await flush();
   }
 
-  /** Sets `savedBytes` of each candidate, and omits those that would free no space. */
-  private async weighed(found: readonly Found[]): Promise<Found[]> {
-    const stored = found.flatMap(({ drop }) => (drop.revision > 0 ? drop : []));
-    const weights = await this.dependencies.history.dropping(this.job.id, this.stop, (drops) => drops.weigh(stored));
-    return found.flatMap(({ drop, inode }) => {
-      const savedBytes = drop.revision > 0 ? (weights.get(keyOf(drop)) ?? 0) : drop.savedBytes;
-      return savedBytes > 0 ? { drop: { ...drop, savedBytes }, inode } : [];
-    });
-  }
-
-  /** Makes the hard links of one live file adjacent, since its blocks are freed only when all are gone. */
-  private async withNamesTogether(sorted: Items<Found>): Promise<Items<Drop>> {
-    using firstNames = this.spill.map<string, number>();
-    const placed = this.spill.list<[number, Drop]>(([one], [other]) => one - other);
-    for await (const { drop, inode } of sorted) {
-      const at = placed.length;
-      const first = inode ? await firstNames.update(String(inode), (earlier = at) => earlier) : undefined;
-      await placed.push([first ?? at, drop]);
-    }
-    return mapped(placed, ([, drop]) => drop);
-  }
-
-  private async at(path: FilePath, cost: Cost | undefined): Promise<Drop[]> {
+  private async at(path: FilePath, cost: Cost | undefined): Promise<Changed | undefined> {
     const { timeline, revisions, volume, store } = this.dependencies;
     const { head, revision: then } = await timeline.at(path, this.point);
-    if (head?.change.isLost || (head?.change.content && !(await store.holds(head.change.content)))) return [];
-    const drops: Drop[] = [];
+    if (head?.change.isLost || (head?.change.content && !(await store.holds(head.change.content)))) return undefined;
+    const found: Found[] = [];
+    let first: Original | undefined;
+    let last: Original | undefined;
     for await (const info of revisions.back(path, head)) {
       const { revision, content, sizeBytes, record } = info;
       if (revision <= (then?.revision ?? 0)) break;
+      first = originalOf(info) ?? first;
+      last ??= first;
       const isNewest = revision === head?.change.revision;
       if (!isOutside(info) || !this.isAfterPoint(path, info.timeMs, !!then)) continue;
       if (!content || content.link || (isNewest && !cost?.step.change)) continue;
-      const signs = await this.signsOf(path, then?.content, await this.samples.ofRevision(content));
-      drops.push({ path, revision, operation: record.operation, isNewest, sizeBytes, savedBytes: 0, signs });
+      const drop = { path, revision, operation: record.operation, isNewest, sizeBytes, savedBytes: 0 };
+      found.push({ drop, group: groupOf(content.sha256) });
     }
-    const live = cost?.kept ? await volume.peek(path) : undefined;
-    if (cost && live?.type === "file" && this.isAfterPoint(path, Number(live.ctimeNs / 1_000_000n), !!then)) {
-      const signs = await this.signsOf(path, then?.content, await this.samples.ofLive(path));
-      drops.push({ path, revision: 0, sizeBytes: live.sizeBytes, savedBytes: cost.kept, signs });
+    if (!first && !cost?.step.change) return undefined;
+    const live = await volume.peek(path).catch(() => undefined);
+    const sameAs = cost?.step.sameAs;
+    const unstored = (cost?.kept || sameAs) && live?.type === "file" ? { ...live, path } : undefined;
+    if (cost && unstored && this.isAfterPoint(path, Number(unstored.ctimeNs / 1_000_000n), !!then)) {
+      const twin = sameAs && (await revisions.find(sameAs.path, sameAs.revision));
+      const drop = { path, revision: 0, sizeBytes: unstored.sizeBytes, savedBytes: cost.kept };
+      found.push({ drop, group: twin ? groupOf(twin.sha256) : `live ${cost.linked?.inode ?? `/${path}`}` });
     }
-    return drops;
+    const good = then && originalOf(then);
+    const created = good ? undefined : (first ?? unstored);
+    return {
+      found,
+      original: good ?? first,
+      created: created && { ...created, isNew: true },
+      missing: live ? undefined : (last ?? good),
+    };
   }
 
   /**
@@ -130,22 +168,5 @@ export class Candidates {
     const { snapshot, timeMs } = this.point;
     if (snapshot?.role?.is === "good state" && !snapshot.hasCapture && hadRevision) return true;
     return writtenMs > timeMs || (snapshot !== undefined && isCaptured(snapshot, path));
-  }
-
-  /**
-   * Scores the evidence that a content is damaged, from 0 to 3:
-   *
-   * - 2 points if `damageOf` classifies it as ruined.
-   * - 1 point if it looks renamed by ransomware: its name is that of a missing file plus a suffix, and its content is
-   *   not just an edit of that file.
-   */
-  private async signsOf(path: FilePath, then: Content | undefined, now: Buffer): Promise<number> {
-    const former = path.replace(/\.[^./]*$/, "") as FilePath;
-    const isRenamed = !then && (await this.missing.has(former));
-    const good = isRenamed ? (await this.dependencies.timeline.at(former, this.point)).revision?.content : then;
-    if (!good) return 0;
-    const before = await this.samples.ofRevision(good);
-    const { kind } = damageOf(path, before.subarray(0, SAMPLE_BYTES), now.subarray(0, SAMPLE_BYTES));
-    return 2 * Number(kind === "ruined") + Number(isRenamed && kind !== "edited");
   }
 }

@@ -8,6 +8,7 @@ import { type Cost, recordBytesOf } from "./cost.js";
 import type { TargetDisk } from "./disks.js";
 import { Forecast } from "./forecast.js";
 import { fits } from "./refusal.js";
+import { SOUND } from "./worth.js";
 
 /**
  * Extra free space to aim for when `--make-room` chooses contents to discard (drop). It covers what is written between
@@ -22,8 +23,8 @@ const ROUNDS_MAX = 4;
 
 type SpareOf = (disk: TargetDisk) => number;
 
-/** A content that may be dropped. `at` is its position in the sorted list of candidates. */
-type Candidate = Pick<Drop, "signs" | "savedBytes"> & { readonly at: number };
+/** A content that may be dropped. `at` is its position among the candidates, which those that go together share. */
+type Candidate = Readonly<Record<"at" | "worth" | "savedBytes", number>>;
 /** Says which candidates are dropped. */
 type Chosen = (candidate: Candidate) => boolean;
 
@@ -36,14 +37,23 @@ interface Replaced {
 }
 
 export const ALL: Chosen = () => true;
-const DAMAGED: Chosen = ({ signs }) => signs > 0;
+
+/** The free space below which a capture stores nothing. */
+export const captureBytesOf: SpareOf = ({ hasHistory, capacity }) => (hasHistory ? leftBytesOf(capacity) : 0);
+
+async function* numbered(drops: Items<Drop>): AsyncGenerator<[Drop, Candidate]> {
+  let at = -1;
+  for await (const drop of drops) {
+    if (!drop.joins) at += 1;
+    yield [drop, { at, worth: drop.worth ?? SOUND, savedBytes: drop.savedBytes }];
+  }
+}
 
 /**
  * Chooses the contents that `--make-room` drops. Changes nothing.
  *
- * The candidates are sorted by evidence of damage and then by size. A binary search finds how many of the first
- * candidates must be dropped for the restore to fit into the free space. If damaged files suffice, no other file is
- * dropped.
+ * The candidates are sorted by worth and then by size. Invariant: a content is dropped only together with all contents
+ * of less worth, and only if those do not suffice. Among equals, a binary search finds how many of the largest must go.
  *
  * The lists may be on disk. So `of` attaches the candidates to their steps in advance, and each try of the search only
  * reads `steps` and `older` sequentially. The choice is stored in the plan. A job that applies a dry run, or resumes on
@@ -75,8 +85,8 @@ export class DropChoice {
   ) {
     const choice = new DropChoice(disks, spill, candidates, stop);
     using sorted = spill.list<[FilePath, Replaced]>(([one], [other]) => byText(one, other));
-    for await (const { path, revision, isNewest, signs, savedBytes } of candidates) {
-      const candidate = { at: choice.count++, signs, savedBytes };
+    for await (const [{ path, revision, isNewest }, candidate] of numbered(candidates)) {
+      choice.count = candidate.at + 1;
       if (revision === 0) await sorted.push([path, { live: candidate }]);
       else if (isNewest) await sorted.push([path, { newest: candidate }]);
       else await choice.older.push(candidate);
@@ -90,19 +100,20 @@ export class DropChoice {
     return choice;
   }
 
-  /** Chooses as few candidates as make the restore fit. If even all of them are not enough, it chooses all. */
+  /** Chooses as little worth as makes the restore fit. If even all candidates are not enough, it chooses all. */
   async choose(): Promise<Chosen> {
-    const { spareBytes } = this;
-    // If dropping only damaged files makes the restore fit, drop enough of them to leave space for later captures, too.
-    // Undamaged files are never dropped for that extra space.
-    if (fits((await this.forecast(DAMAGED)).space()))
-      return (await this.fewest(DAMAGED, ({ capacity }) => spareBytes + leftBytesOf(capacity))) ?? DAMAGED;
-    return (await this.fewest(ALL, () => spareBytes)) ?? (await this.fewest(ALL, () => 0)) ?? ALL;
+    for (let worth = 0; worth <= SOUND; worth++) {
+      const all: Chosen = (each) => each.worth <= worth;
+      if (!fits((await this.forecast(all)).space())) continue;
+      // Only ruined contents are dropped to leave space for the next capture.
+      if (worth === 0) return (await this.fewest(worth, (disk) => this.spareBytes + captureBytesOf(disk))) ?? all;
+      return (await this.fewest(worth, () => this.spareBytes)) ?? (await this.fewest(worth, () => 0)) ?? all;
+    }
+    return ALL;
   }
 
   async *dropsOf(chosen: Chosen): AsyncGenerator<Drop> {
-    let at = 0;
-    for await (const drop of this.candidates) if (chosen({ ...drop, at: at++ })) yield drop;
+    for await (const [drop, candidate] of numbered(this.candidates)) if (chosen(candidate)) yield drop;
   }
 
   /**
@@ -122,9 +133,10 @@ export class DropChoice {
     return await Forecast.of(disks, spill, costsWith(freeBytes / 2), olderBytes);
   }
 
-  private async fewest(among: Chosen, spareOf: SpareOf): Promise<Chosen | undefined> {
+  private async fewest(worth: number, spareOf: SpareOf): Promise<Chosen | undefined> {
     const needed: number[] = [];
-    const first = (count: number) => (each: Candidate) => among(each) && (each.at < count || needed.includes(each.at));
+    const first = (count: number) => (each: Candidate) =>
+      each.worth < worth || (each.worth === worth && (each.at < count || needed.includes(each.at)));
     const suffices = async (count: number) => fits((await this.forecast(first(count), spareOf)).space(spareOf));
     let { count } = this;
     if (!(await suffices(count))) return undefined;

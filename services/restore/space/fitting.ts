@@ -1,7 +1,7 @@
 import { BATCH } from "../../model/async/batches.js";
 import { batchesOf, eachOf } from "../../model/async/each.js";
 import { filterInSlices, mapInSlices } from "../../model/async/event-loop.js";
-import { type Items, repeatable, runsOf } from "../../model/async/sequences.js";
+import { type Items, mapped, repeatable, runsOf } from "../../model/async/sequences.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { Spill, SpillList } from "../../volume/spill/spill.js";
 import { restorePointOf } from "../admission.js";
@@ -10,10 +10,11 @@ import type { RestoreJob } from "../job.js";
 import { type Drop, isFileState, type Step } from "../step.js";
 import { orderIn, phaseOf } from "../transactions.js";
 import { Candidates } from "./candidates.js";
-import { ALL, DropChoice } from "./choice.js";
+import { ALL, captureBytesOf, DropChoice } from "./choice.js";
 import { type Cost, costOf } from "./cost.js";
 import { TargetDisk } from "./disks.js";
 import { Forecast } from "./forecast.js";
+import { withMoves } from "./moves.js";
 import { fits, type RestoreSpace } from "./refusal.js";
 import { Samples } from "./samples.js";
 
@@ -32,6 +33,7 @@ export interface Fitted {
    */
   readonly batches?: Items<Step>;
   readonly drops?: Items<Drop>;
+  readonly filesPossibleWork?: number | undefined;
 }
 
 /** Fits a plan into the free space (docs/internals/restore-space.md). Changes no file and no revision. */
@@ -50,7 +52,7 @@ export class Fitting {
    */
   async run(steps: Items<Step>, stepless: Items<FilePath>, listed?: Items<Drop>): Promise<Fitted> {
     const { dependencies, job, spill, stop } = this;
-    const { archive, makeRoom, dryRun } = job.request;
+    const { archive, makeRoom, dryRun, snapshot, path } = job.request;
     if (makeRoom && !dryRun) await dependencies.history.upgrade(stop);
     const disksNow = () => TargetDisk.all(dependencies, spill.fileBytes);
     const disks = archive || !(await dependencies.large.isReady()) ? [] : await disksNow();
@@ -63,13 +65,14 @@ export class Fitting {
       this.inWindows(rough, (some) => this.withLinks(some)),
     );
     const bySizes = await Forecast.of(disks, spill, sorted);
-    // Stop here if the plan fits. Also stop if inodes are short, since neither finer size estimates nor drops would
-    // help.
-    if (fits(bySizes.space()) || bySizes.space().inodes) return await fitted(bySizes);
-    using costs = await spill.listOf(this.inWindows(sorted, (some) => this.refined(some)));
+    // Stop here if the plan fits and leaves space for the next capture. Also stop if inodes are short, since neither
+    // finer size estimates nor drops would help.
+    if (fits(bySizes.space(captureBytesOf)) || bySizes.space().inodes) return await fitted(bySizes);
+    const moved = await withMoves(dependencies, spill, sorted, snapshot?.path ?? path, stop);
+    using costs = await spill.listOf(this.inWindows(moved, (some) => this.refined(some)));
     sorted[Symbol.dispose]();
     const keeping = await Forecast.of(await disksNow(), spill, costs);
-    if (!makeRoom || fits(keeping.space())) return await fitted(keeping);
+    if (!makeRoom || fits(keeping.space(captureBytesOf))) return await fitted(keeping);
     const point = await restorePointOf(dependencies, job.request, job.createTimeMs);
     const candidates = listed ?? (await new Candidates(dependencies, job, point, spill, stop).among(costs, stepless));
     const choice = await DropChoice.of(await disksNow(), spill, costs, candidates, stop);
@@ -78,7 +81,10 @@ export class Fitting {
     const { room, batches } = await fitted(await choice.forecast(chosen));
     if (!batches) return { room };
     if (!dryRun) await this.readSourcesOfDeleted(batches);
-    return { room, batches, drops: repeatable(() => choice.dropsOf(chosen)) };
+    const drops = await spill.listOf(choice.dropsOf(chosen));
+    using work = spill.set<FilePath>();
+    await work.setAll(mapped(drops, (drop) => (drop.signs > 0 ? undefined : ([drop.path, true] as const))));
+    return { room, batches, drops, filesPossibleWork: drops.length > 0 ? work.size : undefined };
   }
 
   private inWindows<Item>(items: Items<Item>, costsOf: (some: readonly Item[]) => Promise<Cost[]>): Items<Cost> {

@@ -17,8 +17,10 @@ export async function alarmFixture(
   t: TestContext,
   alarmFilesMin: number,
   options: CoreOptions = { isUnwrapped: true },
+  volume?: string,
 ) {
-  const world = await World.start(t);
+  const started = await World.start(t);
+  const world = volume ? started.on(volume) : started;
   const { root } = world;
   const core = await world.core(options);
   const files = new LossFiles(core.volume);

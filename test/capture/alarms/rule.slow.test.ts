@@ -80,6 +80,40 @@ test("alarms", async (t) => {
     );
   });
 
+  const scramble = (glob: string) => `for f in ${glob}; do head -c 300 /dev/urandom > $f; done`;
+  await t.test("have a good state from before the first hit of each file", async () => {
+    for (const [tree, first, last] of [
+      ["again", "{1..15}", scramble("*")],
+      ["ended", "1", "rm *"],
+      ["reported", "{1..30}", scramble("{1..30}")],
+    ] as const) {
+      for (const script of [FILL, scramble(first), "", last]) await capture(tree, script);
+      assert.deepEqual([(await alarmsOf(tree)).length, await goodText(tree, "1")], [1, "good work 1"], tree);
+    }
+  });
+
+  await t.test("restore the smallest tree with the damage, which grows when that spreads", async () => {
+    const treesOf = async () => (await alarmsOf("wide")).map(({ command }) => command.split(" ")[2]);
+    await capture("wide", `for d in x/a x/b y; do mkdir -p $d; (cd $d; ${write("1..25", "good work")}); done`);
+    await capture("wide", `${scramble("x/a/*")}; echo more good work > y/1`);
+    assert.deepEqual(await treesOf(), ["wide/x/a"]);
+    await capture("wide", scramble("x/b/1"));
+    assert.deepEqual([await treesOf(), await goodText("wide", "x/a/1")], [["wide/x"], "good work 1"]);
+  });
+
+  await t.test("ignore git gc, but not the deletion of what it has not packed", async () => {
+    const commit = "git add .; git -c user.name=test -c user.email=test@example.org commit -qm work";
+    await capture("git", `${write("1..30", "one")}; git init -q; ${commit}; for n in {1..30}; do git branch b$n; done`);
+    await capture("git", "git -c gc.reflogExpire=now gc -q");
+    await capture("git", `${write("31..70", "two")}; ${commit}`);
+    assert.deepEqual(await alarmsOf("git"), []);
+    await capture("git", "rm -r .git/objects/??");
+    assert.deepEqual(
+      (await alarmsOf("git")).map(({ deleted }) => deleted),
+      [42],
+    );
+  });
+
   await t.test("have a good state with the files that came just before the accident", async () => {
     await capture("new", FILL);
     await capture("new", `rm {1..3}; ${write("101..200", "import")}`);

@@ -3,13 +3,8 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { type TestContext, test } from "node:test";
-import { pino } from "pino";
-import { OWN_WORK } from "../../../services/access/shares.js";
-import { type Config, schema } from "../../../services/config/config.js";
-import { Verification } from "../../../services/integrity/verify/verification.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Role } from "../../../services/model/snapshot.js";
-import { buildRestores } from "../../../services/replica/wiring/restore-jobs.js";
 import type { RestoreRequest } from "../../../services/restore/request.js";
 import { Restoring } from "../../../services/restore/run/restoring.js";
 import { Transacting } from "../../../services/restore/run/transacting.js";
@@ -17,6 +12,7 @@ import { all } from "../../support/all.js";
 import { type Tamper, World } from "../../support/core.js";
 import { spillFrom } from "../../support/small-spills.js";
 import { now } from "../jobs.js";
+import { assertSoundStore, restorerOf } from "./restorer.js";
 
 spillFrom(2);
 
@@ -34,11 +30,7 @@ async function fixture(t: TestContext, sizesMib: Record<string, number>) {
       Object.assign(real.space!(), { capacity: async () => ({ ...disk, inodes: 1e6, inodesFree: 1e6 }) }),
   };
   const core = await world.core({ tamper, config: { reserveBytes: 0 } });
-  const around = { trail: undefined, policies: undefined, callers: undefined, log: pino({ enabled: false }) };
-  const restores = buildRestores(core, schema.parse({ lockWaitMs: 400_000 }) as Config, {
-    ...around,
-    aborting: signal,
-  });
+  const restoreTo = restorerOf(core);
   const path = "top" as FilePath;
   const at = (name: string) => `${world.root}/top/${name}`;
   const write = (name: string, bytes: Buffer) => fs.writeFileSync(at(name), bytes);
@@ -56,26 +48,10 @@ async function fixture(t: TestContext, sizesMib: Record<string, number>) {
   await capture();
   const good = await snapshot("good");
   const restore = async (freeMib: number, more: Partial<RestoreRequest> = {}) => {
-    await core.announced();
     disk.freeBytes = freeMib * MIB;
-    const request: RestoreRequest = {
-      ...{ path, tree: true, include: [], exclude: [], target: undefined, asOfMs: good.timeMs, snapshot: good },
-      ...{
-        overwrite: "always",
-        deleteExtra: true,
-        dryRun: false,
-        makeRoom: true,
-        identity: "",
-        labels: {},
-        priority: 0,
-      },
-      ...more,
-    };
-    const { job } = await restores.start({ request, asked: {}, requestId: "", traceId: "", groups: [] }, OWN_WORK);
-    const entries = await all(restores.watch(job, 0, signal));
+    const done = await restoreTo(good, more);
     disk.freeBytes = 1024 * MIB;
-    const dropped = entries.flatMap(({ drops = [] }) => drops.map((each) => `${each.path}@${each.revision}`)).sort();
-    return { id: job.id, dropped, ...entries.at(-1)!.status };
+    return { ...done, dropped: done.drops.map((each) => `${each.path}@${each.revision}`).sort() };
   };
   const isKept = (name: string, revision: number) =>
     core.revisions
@@ -170,8 +146,47 @@ test("stored damage goes, also at a path that is gone, and its restore point say
     (await core.history.snapshots()).map(({ leftOut }) => leftOut),
     [0, 1],
   );
-  const wanted = { tree: "" as const, dryRun: true, bytesPerSecond: 0, recordBytesMax: 1 << 24, signal };
-  assert.deepEqual(await all(new Verification(core, wanted).findings()), []);
+  await assertSoundStore(core);
+});
+
+test("ruined contents go first, then those without a verdict, and sound ones last", async (t) => {
+  const { at, write, restore } = await fixture(t, { "a.jpg": 2, "b.jpg": 2, "c.jpg": 2 });
+  write("a.jpg.id-7.locked", noise(1));
+  write("x", noise(2));
+  write("new.jpg", photo(3));
+  for (const name of "abc") fs.rmSync(at(`${name}.jpg`));
+  const seen = new Set<string>();
+  for (let freeMib = 9; freeMib > 1; freeMib--) {
+    const { drops, progress } = await restore(freeMib, { dryRun: true });
+    seen.add(`${progress.filesPossibleWork}: ${drops.map(({ path }) => path.slice(4))}`);
+  }
+  const order = ["undefined: ", "0: a.jpg.id-7.locked", "1: a.jpg.id-7.locked,x", "2: a.jpg.id-7.locked,x,new.jpg"];
+  assert.deepEqual([...seen], order);
+});
+
+test("moved and copied files are kept without a second copy of their bytes", async (t) => {
+  const { core, at, restore, isKept, assertBack } = await fixture(t, { a: 2, b: 2 });
+  const packedBytes = () => core.history.manifests.known.manifest.packs.reduce((sum, each) => sum + each.sizeBytes, 0);
+  const before = packedBytes();
+  fs.mkdirSync(at("sub"));
+  fs.renameSync(at("a"), at("sub/moved"));
+  fs.copyFileSync(at("b"), at("sub/b"));
+  assert.equal((await restore(1, { makeRoom: false })).error, undefined);
+  assertBack();
+  assert.deepEqual([await isKept("sub/moved", 1), await isKept("sub/b", 1)], [true, true]);
+  assert(packedBytes() - before < MIB);
+  await assertSoundStore(core);
+});
+
+test("damage that was renamed after its capture is dropped under all its names", async (t) => {
+  const { at, write, capture, restore, assertBack } = await fixture(t, { a: 2, b: 2 });
+  write("a", noise(2));
+  await capture();
+  fs.renameSync(at("a"), at("a.locked"));
+  fs.rmSync(at("b"));
+  await capture();
+  assert.deepEqual((await restore(1.5)).dropped, ["top/a.locked@1", "top/a@2"]);
+  assertBack();
 });
 
 test("a file that a capture stores after the dry run is restored, and kept", async (t) => {

@@ -70,7 +70,10 @@ export async function restoreAt(context: CommandContext, typed: string, flags: R
   };
   const asks = flags.makeRoom && !flags.yes && !flags.dryRun;
   const planId = asks ? await planWithDrops(context, start) : undefined;
-  if (planId) return await applyPlan(context, planId, flags);
+  if (planId) {
+    await confirmDrops(context, planId);
+    return await applyPlan(context, planId, { ...flags, yes: true });
+  }
   let started: StartRestoreResponse | undefined;
   try {
     // `asks` means that the user must confirm before --make-room drops any data. If it is set here, the dry run found
@@ -100,11 +103,14 @@ async function planWithDrops(
       EXIT.usage,
     );
   const { restoreId } = await start({ dryRun: true, requestId: undefined });
-  const last = await followJob(context, restoreId, { label: "plan", dryRun: true, notableOnly: true }, async () => {});
+  const last = await listDrops(context, restoreId);
   await checkFinished(context, restoreId, last);
   if (last.room?.fits === false) checkComplete(restoreId, last, {});
   return last.contentsDropped > 0n ? restoreId : undefined;
 }
+
+const listDrops = (context: CommandContext, planId: string) =>
+  followJob(context, planId, { label: "plan", dryRun: true, notableOnly: true }, async () => {});
 
 /** Whether an option is given that only a directory takes. */
 const isAboutTree = ({ tree, include, exclude, excludeFrom, deleteExtra }: RestoreFlags): boolean =>
@@ -118,7 +124,7 @@ export async function applyPlan(
 ): Promise<void> {
   const { client, signal } = context;
   const { requestId, lockId } = flags;
-  if (!flags.yes) await confirmDrops(context, planId);
+  if (!flags.yes) await confirmDrops(context, planId, () => listDrops(context, planId));
   await showStarted(context, await client.startPlan(planId, { requestId, lockId, signal }), flags);
 }
 

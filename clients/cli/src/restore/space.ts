@@ -2,7 +2,7 @@
  * Output about the disk space that a restore needs, and about `--make-room`. That option frees space by permanently
  * dropping content that other programs wrote after the point being restored.
  */
-import { type RestoreProgress, RestoreState, SafefileError } from "@safefile/client";
+import { type DroppedContent, type RestoreProgress, RestoreState, SafefileError } from "@safefile/client";
 import { type CommandContext, count } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
@@ -13,19 +13,48 @@ import { sizeText } from "../shown.js";
 const REPEATED =
   "snapshot asOf asOfOperation tree include exclude excludeFrom deleteExtra keepTimes allowWriters lockId dryRun";
 
-export async function showDropped({ output }: CommandContext, { dropped }: RestoreProgress, dryRun: boolean) {
-  for (const { path, revision, sizeBytes, damaged } of dropped) {
+const workLine = (files: bigint, verb: string): string =>
+  `${count(Number(files), "file")} that may be somebody's work ${verb} dropped for good`;
+
+/** Prints what a job drops: first how much may be work, then the damaged contents, and at the end the possible work. */
+export class DropReport {
+  private hasBegun = false;
+  private readonly work: DroppedContent[] = [];
+
+  constructor(
+    private readonly output: CommandContext["output"],
+    private readonly dryRun: boolean,
+  ) {}
+
+  async add({ dropped, filesPossibleWork }: RestoreProgress): Promise<void> {
+    const { output, dryRun } = this;
+    if (filesPossibleWork !== undefined && !this.hasBegun) {
+      this.hasBegun = true;
+      if (!output.json) await output.item({}, workLine(filesPossibleWork, dryRun ? "would be" : "will be"));
+    }
+    for (const each of dropped)
+      if (each.damaged || output.json) await this.show(each);
+      else this.work.push(each);
+  }
+
+  async end(): Promise<void> {
+    if (this.work.length > 0) await this.output.item({}, "", "These may be somebody's work:");
+    for (const each of this.work) await this.show(each);
+  }
+
+  private show({ path, revision, sizeBytes, damaged }: DroppedContent): Promise<void> {
     const what = revision > 0n ? `revision ${revision}` : "the unstored content";
     const facts = `${sizeText(Number(sizeBytes))}, ${damaged ? "damaged" : "no sign of damage"}`;
-    await output.item(
+    return this.output.item(
       { event: "dropped", path, revision: Number(revision), sizeBytes: Number(sizeBytes), damaged },
-      `${dryRun ? "would drop" : "dropped"} ${what} of ${shownName(path)} (${facts})`,
+      `${this.dryRun ? "would drop" : "dropped"} ${what} of ${shownName(path)} (${facts})`,
     );
   }
 }
 
-export function spaceLines({ room, contentsDropped, bytesDropped }: RestoreProgress, dryRun: boolean): string[] {
-  const lines: string[] = [];
+export function spaceLines(progress: RestoreProgress, dryRun: boolean): string[] {
+  const { room, contentsDropped, bytesDropped, filesPossibleWork } = progress;
+  const lines = dryRun && filesPossibleWork !== undefined ? [workLine(filesPossibleWork, "would be")] : [];
   if (dryRun && room?.fits && room.neededBytes > 0n)
     lines.push(
       `needs ${sizeText(Number(room.neededBytes))} of free space, and finds ${sizeText(Number(room.freeBytes))}`,
@@ -38,9 +67,13 @@ export function spaceLines({ room, contentsDropped, bytesDropped }: RestoreProgr
 
 /**
  * Asks the user to confirm if applying the dry run `planId` would permanently drop data. Throws if the user declines,
- * or if there is no terminal to ask on.
+ * or if there is no terminal to ask on. `list` prints the drops, if the user has not just seen them.
  */
-export async function confirmDrops(context: CommandContext, planId: string): Promise<void> {
+export async function confirmDrops(
+  context: CommandContext,
+  planId: string,
+  list?: () => Promise<unknown>,
+): Promise<void> {
   const { request, progress } = await context.client.getRestore(planId, { signal: context.signal });
   // Reject a plan whose dry run is still running. It could find more data to drop after the user has confirmed.
   if (request?.makeRoom && request.dryRun && progress?.state === RestoreState.RUNNING)
@@ -48,6 +81,7 @@ export async function confirmDrops(context: CommandContext, planId: string): Pro
   if (!progress?.contentsDropped) return;
   if (!context.output.isAttended)
     throw new CliError("This plan drops data for good. Nothing was done; give --yes to apply it.", EXIT.usage);
+  await list?.();
   for (const line of spaceLines(progress, true)) context.output.note(line);
   if (!(await agrees(context))) throw new CliError("Nothing was changed.");
 }

@@ -3,7 +3,7 @@ import type { CommandContext } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
 import { type Counts, Progress } from "../progress.js";
 import { msOf } from "../shown.js";
-import { showDropped } from "./space.js";
+import { DropReport } from "./space.js";
 
 /** Shows the progress of a job until it ends, and returns the last progress message. */
 export async function followJob(
@@ -19,13 +19,14 @@ export async function followJob(
   const { client, output, signal } = context;
   const bar = new Progress(output, label, context.progress);
   const again = `watch it again with ${output.proposal`jobs watch ${restoreId}`}, or stop it with ${output.proposal`jobs cancel ${restoreId}`}`;
+  const drops = new DropReport(output, dryRun);
   let last: RestoreProgress | undefined;
   try {
     for await (const { event, cursor: seen } of client.watchRestore(restoreId, { ...options, signal })) {
       if (event.case === "item") await onItem(event.value, seen);
       if (event.case !== "progress") continue;
       last = event.value;
-      await showDropped(context, last, dryRun);
+      await drops.add(last);
       await bar.update({
         ...countsOf(last),
         filesDone: Number(last.filesProcessed),
@@ -39,6 +40,7 @@ export async function followJob(
     throw error;
   } finally {
     bar.stop();
+    await drops.end();
   }
   if (last === undefined)
     throw new CliError(`The server reported nothing about restore ${restoreId}; its state is not known.`);

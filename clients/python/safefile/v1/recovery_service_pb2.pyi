@@ -343,7 +343,7 @@ class StartRestoreResponse(_message.Message):
     def __init__(self, restore_id: _Optional[str] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ...) -> None: ...
 
 class RestoreProgress(_message.Message):
-    __slots__ = ("state", "files_total", "files_done", "files_restored", "files_skipped", "files_deleted", "files_failed", "bytes_total", "bytes_done", "current_path", "counting", "files_left", "files_examined", "files_per_second", "bytes_per_second", "remaining_duration", "owners_not_kept", "attributes_not_kept", "times_not_kept", "files_extra", "extra_paths", "point_note", "files_unsteady", "hard_links_not_kept", "directory_times_not_kept", "undated_paths", "complete", "incomplete_error", "files_processed", "bytes_processed", "room", "contents_dropped", "bytes_dropped", "dropped")
+    __slots__ = ("state", "files_total", "files_done", "files_restored", "files_skipped", "files_deleted", "files_failed", "bytes_total", "bytes_done", "current_path", "counting", "files_left", "files_examined", "files_per_second", "bytes_per_second", "remaining_duration", "owners_not_kept", "attributes_not_kept", "times_not_kept", "files_extra", "extra_paths", "point_note", "files_unsteady", "hard_links_not_kept", "directory_times_not_kept", "undated_paths", "complete", "incomplete_error", "files_processed", "bytes_processed", "room", "contents_dropped", "bytes_dropped", "dropped", "files_possible_work")
     STATE_FIELD_NUMBER: _ClassVar[int]
     FILES_TOTAL_FIELD_NUMBER: _ClassVar[int]
     FILES_DONE_FIELD_NUMBER: _ClassVar[int]
@@ -378,6 +378,7 @@ class RestoreProgress(_message.Message):
     CONTENTS_DROPPED_FIELD_NUMBER: _ClassVar[int]
     BYTES_DROPPED_FIELD_NUMBER: _ClassVar[int]
     DROPPED_FIELD_NUMBER: _ClassVar[int]
+    FILES_POSSIBLE_WORK_FIELD_NUMBER: _ClassVar[int]
     state: RestoreState
     files_total: int
     files_done: int
@@ -412,7 +413,8 @@ class RestoreProgress(_message.Message):
     contents_dropped: int
     bytes_dropped: int
     dropped: _containers.RepeatedCompositeFieldContainer[DroppedContent]
-    def __init__(self, state: _Optional[_Union[RestoreState, str]] = ..., files_total: _Optional[int] = ..., files_done: _Optional[int] = ..., files_restored: _Optional[int] = ..., files_skipped: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_failed: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., current_path: _Optional[str] = ..., counting: _Optional[bool] = ..., files_left: _Optional[int] = ..., files_examined: _Optional[int] = ..., files_per_second: _Optional[float] = ..., bytes_per_second: _Optional[float] = ..., remaining_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., owners_not_kept: _Optional[int] = ..., attributes_not_kept: _Optional[int] = ..., times_not_kept: _Optional[int] = ..., files_extra: _Optional[int] = ..., extra_paths: _Optional[_Iterable[str]] = ..., point_note: _Optional[str] = ..., files_unsteady: _Optional[int] = ..., hard_links_not_kept: _Optional[int] = ..., directory_times_not_kept: _Optional[int] = ..., undated_paths: _Optional[_Iterable[str]] = ..., complete: _Optional[bool] = ..., incomplete_error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., files_processed: _Optional[int] = ..., bytes_processed: _Optional[int] = ..., room: _Optional[_Union[RestoreRoom, _Mapping]] = ..., contents_dropped: _Optional[int] = ..., bytes_dropped: _Optional[int] = ..., dropped: _Optional[_Iterable[_Union[DroppedContent, _Mapping]]] = ...) -> None: ...
+    files_possible_work: int
+    def __init__(self, state: _Optional[_Union[RestoreState, str]] = ..., files_total: _Optional[int] = ..., files_done: _Optional[int] = ..., files_restored: _Optional[int] = ..., files_skipped: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_failed: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., current_path: _Optional[str] = ..., counting: _Optional[bool] = ..., files_left: _Optional[int] = ..., files_examined: _Optional[int] = ..., files_per_second: _Optional[float] = ..., bytes_per_second: _Optional[float] = ..., remaining_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., owners_not_kept: _Optional[int] = ..., attributes_not_kept: _Optional[int] = ..., times_not_kept: _Optional[int] = ..., files_extra: _Optional[int] = ..., extra_paths: _Optional[_Iterable[str]] = ..., point_note: _Optional[str] = ..., files_unsteady: _Optional[int] = ..., hard_links_not_kept: _Optional[int] = ..., directory_times_not_kept: _Optional[int] = ..., undated_paths: _Optional[_Iterable[str]] = ..., complete: _Optional[bool] = ..., incomplete_error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., files_processed: _Optional[int] = ..., bytes_processed: _Optional[int] = ..., room: _Optional[_Union[RestoreRoom, _Mapping]] = ..., contents_dropped: _Optional[int] = ..., bytes_dropped: _Optional[int] = ..., dropped: _Optional[_Iterable[_Union[DroppedContent, _Mapping]]] = ..., files_possible_work: _Optional[int] = ...) -> None: ...
 
 class RestoreRoom(_message.Message):
     __slots__ = ("needed_bytes", "free_bytes", "kept_bytes", "fits")

@@ -440,6 +440,9 @@ pub struct Alarm {
     /// part of the damage. It is kept while the incident is open.
     #[prost(string, tag="10")]
     pub later_snapshot: ::prost::alloc::string::String,
+    /// The tree that `command` restores: the smallest that holds the losses. Empty means the path of the incident.
+    #[prost(string, tag="11")]
+    pub restore_path: ::prost::alloc::string::String,
 }
 /// One sign of damage, and where it was found.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4838,6 +4841,10 @@ pub struct RestoreProgress {
     /// Only in WatchRestore: those that were dropped since the progress before, at most 500.
     #[prost(message, repeated, tag="63")]
     pub dropped: ::prost::alloc::vec::Vec<DroppedContent>,
+    /// At how many paths the plan drops a content that is not `damaged`, and so may be somebody's work. It is set before
+    /// the first drop. Unset if the plan drops nothing, and from a replica before version 0.6.
+    #[prost(int64, optional, tag="64")]
+    pub files_possible_work: ::core::option::Option<i64>,
 }
 /// An estimate of the space for a restore or an undo, made before its first change.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

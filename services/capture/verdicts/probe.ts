@@ -2,13 +2,14 @@ import { hash } from "node:crypto";
 import { constants, gunzipSync } from "node:zlib";
 import { BackupVersionError } from "../../errors/index.js";
 import { type Content, sameBytes } from "../../model/content.js";
-import { type Damage, damageOf, hasMagic, SAMPLE_BYTES } from "../../model/damage.js";
+import type { Damage } from "../../model/damage.js";
 import type { FilePath } from "../../model/paths/path.js";
-import type { HeadEntry } from "../../storage/journal/packed.js";
-import { ContentCorruptError, type Store } from "../../storage/objects/store.js";
-import { ignoreDamage } from "../../storage/protocol/heads.js";
+import { ContentCorruptError, digestOf, type Store } from "../../storage/objects/store.js";
+import { type Heads, ignoreDamage } from "../../storage/protocol/heads.js";
 import { type ReadRange, sampleLive } from "../../volume/scan/sample.js";
-import type { CaptureDependencies } from "../engine/dependencies.js";
+import type { Volume } from "../../volume/volume.js";
+import type { MoveCandidate, Original } from "./move-candidates.js";
+import { DELETION, damageOf, EDITED, SAMPLE_BYTES } from "./verdict.js";
 
 /**
  * A stored revision up to this size is compared in full with a live file. The live bytes are hashed and checked against
@@ -18,12 +19,13 @@ const WHOLE_BYTES_MAX = 1024 * 1024;
 /** The number of sample ranges that are compared for a larger revision. They include its first and last bytes. */
 const RANGES = 5;
 
-export const DELETION: Damage = { kind: "deleted", evidence: [] };
-export const EDITED: Damage = { kind: "edited", evidence: [] };
+export interface ProbeDependencies {
+  readonly volume: Volume;
+  readonly heads: Heads;
+  readonly store: Store;
+}
 
-export type ProbeDependencies = Pick<CaptureDependencies, "volume" | "heads"> & { readonly store: Store };
-
-/** Compares a file's head (its newest revision) with live files. It reads at most about 1 MiB of each file. */
+/** Compares a revision with live files. `isAt` reads at most about 1 MiB of each file. */
 export class ContentProbe {
   private content: Promise<Content | undefined> | undefined;
   /** The first bytes of the live files that `isAt` has read. */
@@ -31,7 +33,7 @@ export class ContentProbe {
 
   constructor(
     private readonly dependencies: ProbeDependencies,
-    private readonly head: HeadEntry,
+    private readonly head: Original,
   ) {}
 
   /** Whether the file at `path` begins with the bytes of the head, plain or in gzip. Undefined if it is unreadable. */
@@ -44,21 +46,22 @@ export class ContentProbe {
     });
   }
 
-  /** Classifies the damage of a file that was rewritten in place. Call `isAt` for its path first. */
-  async damageInPlace(): Promise<Damage> {
-    const after = this.samples.get(this.head.path);
-    const before = after?.length ? await this.stored(0) : after;
-    return before && after ? damageOf(this.head.path, before, after) : EDITED;
+  /** Whether a file of the same size has exactly these bytes. A large one is read whole only if its mtime differs. */
+  async isExactlyAt({ path, mtimeNs }: MoveCandidate, signal: AbortSignal): Promise<boolean> {
+    const { sizeBytes, sha256 } = this.head;
+    if (!(await this.isAt(path))) return false;
+    if (sizeBytes <= WHOLE_BYTES_MAX || mtimeNs === this.head.mtimeNs) return true;
+    await using live = await this.dependencies.volume.locate(path);
+    await using handle = await this.dependencies.volume.openRead(live);
+    return sameBytes(await digestOf(handle, sizeBytes, signal), sha256);
   }
 
-  /** Classifies a deletion, given a new file with a similar name. Call `isAt` for `successor` first. */
-  async damageBy(successor: FilePath): Promise<Damage> {
-    const after = this.samples.get(successor);
-    const before = after?.length && !hasMagic(after) && (await this.stored(0));
-    if (!after || !before) return DELETION;
-    const { kind, evidence } = damageOf(this.head.path, before, after);
-    const isSuffixed = kind === "ruined" || (kind === "replaced" && successor.startsWith(this.head.path));
-    return isSuffixed ? { kind: "ruined", evidence: [...evidence, "NEW_SUFFIX"] } : DELETION;
+  /** Classifies the loss by the file at `path`: the revision's own, or a successor's. Call `isAt` for it first. */
+  async damageAt(path: FilePath): Promise<Damage> {
+    const after = this.samples.get(path);
+    const before = after?.length ? await this.stored(0) : after;
+    if (before && after) return damageOf({ path: this.head.path, bytes: before }, { path, bytes: after });
+    return path === this.head.path ? EDITED : DELETION;
   }
 
   private async isPrefix(sample: Buffer, read: ReadRange): Promise<boolean> {
