@@ -21,8 +21,14 @@ const HINTS_MAX = 500;
  *
  * The transaction must already have reserved its trees by a claim in the manifest. A writer that creates a new baton
  * afterwards sees the claim, and so cannot change a path without the transaction noticing.
+ *
+ * Returns whether any path was hot.
  */
-export async function cool(dependencies: TreeDependencies, intents: TreeIntents, signal: AbortSignal): Promise<void> {
+export async function cool(
+  dependencies: TreeDependencies,
+  intents: TreeIntents,
+  signal: AbortSignal,
+): Promise<boolean> {
   const { volume, batons, fence, history } = dependencies;
   await repairLostBatons(dependencies, intents, signal);
   for (let round = 0; ; round++) {
@@ -32,7 +38,7 @@ export async function cool(dependencies: TreeDependencies, intents: TreeIntents,
       for (const path of await hotAmong(volume, paths)) found.add(path);
     }
     const hot = [...found];
-    if (hot.length === 0) return;
+    if (hot.length === 0) return round > 0;
     if (round === ROUNDS_MAX) {
       const what = `${hot[0]} cannot join a large transaction, because its last change cannot be compacted.`;
       throw new VolumeUnavailableError(

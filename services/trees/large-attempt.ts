@@ -3,7 +3,7 @@
  * with a head table that lists each path's head (newest revision). It commits by adding those files to the manifest,
  * the volume's list of history files.
  */
-import { DrainingError, LockFencedError, OutcomeUnknownError } from "../errors/index.js";
+import { DrainingError, LockFencedError, OutcomeUnknownError, ValidationError } from "../errors/index.js";
 import { DIRECTORIES, PlanWriter, TREES, workDirOf } from "../history/claims/work-dir.js";
 import { claimOf } from "../history/manifest/tree-claim.js";
 import { Throttle } from "../history/packs/throttle.js";
@@ -164,7 +164,12 @@ export class LargeAttempt {
     const { claims, archive, warn } = this.dependencies;
     const { id, requestId } = this.operation;
     const isFenced = await archive.manifests.current().then(
-      ({ manifest }) => claimOf(manifest, id)?.state === "stopped",
+      ({ manifest }) => {
+        // The recovery of a replica that seemed dead removes its claim. What the transaction has found wrong with a
+        // path since then may be another replica's work.
+        const state = claimOf(manifest, id)?.state;
+        return state === "stopped" || (!state && failure instanceof ValidationError);
+      },
       () => false,
     );
     const hasCommitted =
@@ -183,7 +188,7 @@ export class LargeAttempt {
     throw isFenced ? this.fencedError() : toClientError(failure);
   }
 
-  private async assertHeld(): Promise<void> {
+  async assertHeld(): Promise<void> {
     const { archive, clientLocks } = this.dependencies;
     const { id, signal } = this.operation;
     this.polledMs = performance.now();

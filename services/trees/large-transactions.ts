@@ -127,9 +127,11 @@ export class LargeTransactions {
     for (const list of own ? [change.intents, change.wholes ?? [], change.checks ?? []] : [])
       await forEachInSlices<{ readonly path: string }>(list, ({ path }) => own?.add(path));
     const load = (change.load ?? own) as Load;
-    using _listed = load.mark();
-    const warnings = new Warnings();
+    using unlisted = load.mark();
+    let warnings = new Warnings();
     const list = async () => {
+      unlisted[Symbol.dispose]();
+      warnings = new Warnings();
       const intents = await expand(volume, change, load, warnings, operation.signal);
       annotateStage({ "safefile.paths": intents.all.length });
       if (!operation.validateOnly) await admitNames(this.dependencies.history, intents.all, operation.signal);
@@ -156,9 +158,13 @@ export class LargeTransactions {
       earlier = await stage("prepare", () => attempt.claim().then(() => this.earlier(operation)));
       if (!earlier) {
         const intents = await stage("backup", async () => {
-          const listed = await list();
-          await cool(this.dependencies, listed, operation.signal);
-          return listed;
+          // A hot path may have had a committed change of a dead or frozen replica, which was published only after
+          // the listing. So the trees are listed again. The claim keeps cooled paths cold, so this ends.
+          for (;;) {
+            const listed = await list();
+            if (!(await cool(this.dependencies, listed, operation.signal)) || !change.wholes?.length) return listed;
+            await attempt.assertHeld();
+          }
         });
         await stage("execute", () => attempt.execute(intents));
         return await stage("commit", async () => receiptOf(await attempt.commit()));

@@ -55,7 +55,11 @@ export class Moving {
   private async link({ attempt }: LockedOperation, part: number, file: Identified): Promise<boolean> {
     const { volume } = this;
     const trial = volume.control(`${attempt.stagedAt}/${linkLeaf(part)}`);
-    if (!(await linkMoved(volume, file, trial))) return false;
+    // The link also fails once another replica has taken the staged directory away. That is no outside change.
+    const isLinked = await linkMoved(volume, file, trial).catch(async (error: unknown) => {
+      throw (await attempt.stillStaged()) ? error : attempt.fencedError();
+    });
+    if (!isLinked) return false;
     const name = await attempt.vacate(part);
     assert(name, "a move has no staged directory");
     await volume.rename(trial, name).catch(async (error: unknown) => {
