@@ -22,6 +22,7 @@ import type { Listing } from "../read/query/listing.js";
 import type { MoveEndFinder } from "../read/query/move-ends.js";
 import type { Outcomes } from "../read/query/outcomes.js";
 import type { Revisions } from "../read/query/revisions.js";
+import type { States } from "../read/query/state/states.js";
 import type { Trees } from "../read/query/tree.js";
 import type { Watches } from "../read/watch/watches.js";
 import type { Restores } from "../restore/restores.js";
@@ -69,6 +70,7 @@ export interface ApiDependencies {
 
   readonly reading: ContentSender;
   readonly listing: Listing;
+  readonly states: States;
   readonly revisions: Revisions;
   readonly outcomes: Outcomes;
   readonly moveEnds: MoveEndFinder;

@@ -81,6 +81,7 @@ export const CALLS = {
   writes: { what: "a write, append, patch or transaction from 32 KiB on", unit: "byte", unitBytes: 1, ...refused },
   uploads: { what: "an upload, with its read-ahead", unit: "byte of `receiveWindowBytes`", unitBytes: 1.25, ...waits },
   downloads: { what: "a download of more than 64 KiB", unit: "call", unitBytes: 400 * KIB, ...waits },
+  states: { what: "a ReadFiles call", unit: "byte of its answer", unitBytes: 1, ...waits },
   diffs: { what: "a large diff", unit: "byte of its sides, and of 4 MiB more", unitBytes: 3, ...refused },
   treePaths: { what: "a large transaction", unit: "path", unitBytes: 720, ...refused },
   plans: { what: "the plan of a restore, undo or import", unit: "byte that has not spilled", unitBytes: 1, ...refused },

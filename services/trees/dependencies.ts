@@ -6,6 +6,7 @@ import type { ClientLocks } from "../locks/client-locks/client-locks.js";
 import type { Leases } from "../locks/leases/leases.js";
 import type { FilePath } from "../model/paths/path.js";
 import type { Revisions } from "../read/query/revisions.js";
+import type { CommitPauses } from "../read/query/state/commit-pauses.js";
 import type { Clock } from "../storage/protocol/clock.js";
 import type { Fence } from "../storage/protocol/fence.js";
 import type { Contents } from "../write/pipeline/contents.js";
@@ -21,6 +22,7 @@ export interface TreeDependencies extends HistoryDependencies {
   readonly clientLocks: ClientLocks;
   readonly fence: Fence;
   readonly revisions: Revisions;
+  readonly pauses: CommitPauses;
   readonly clock: Clock;
   readonly observer: Observer;
   readonly pipeline: Pick<Pipeline, "wasUsedWithin">;

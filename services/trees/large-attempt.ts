@@ -150,6 +150,7 @@ export class LargeAttempt {
    * Commits the transaction. The last point at which the caller's deadline or a lost lease can abort the transaction.
    */
   async commit(): Promise<OperationRecord> {
+    await this.dependencies.pauses.before(this.trees.map((path) => ({ path })));
     await this.assertHeld();
     await this.committing?.run();
     await this.committing?.removeDrafts();

@@ -35,6 +35,12 @@ export async function* asDeployed(
 ): AsyncGenerator<WatchEvent> {
   let served: string | undefined;
   let sentMs: number | undefined;
+  const shownAs = (path: FilePath): FilePath | undefined =>
+    served && isWithin(path, served) ? ((scope.path + path.slice(served.length)) as FilePath) : undefined;
+  const isReported = (path: FilePath): boolean => {
+    const shown = isInside(scope, path) ? path : shownAs(path);
+    return shown !== undefined && scope.isShown?.(shown) !== false;
+  };
   for await (const event of events) {
     const { position } = event;
     if (sentMs === undefined || event.kind === "gap") {
@@ -64,9 +70,9 @@ export async function* asDeployed(
           });
         }
       }
-      if (isOwn) due.push(event);
-      else if (served && isWithin(path, served))
-        due.push({ ...event, shownPath: (scope.path + path.slice(served.length)) as FilePath });
+      const shownPath = isOwn ? undefined : shownAs(path);
+      if (isOwn || shownPath)
+        due.push({ ...event, ...(shownPath && { shownPath }), endsOperation: () => event.endsOperation(isReported) });
     }
     if (due.length === 0 && performance.now() - sentMs >= HEARTBEAT_MS) due.push({ kind: "heartbeat", position });
     if (due.length > 0) sentMs = performance.now();

@@ -11,6 +11,7 @@ import { makeLink } from "./make-link.js";
 import { moveFile } from "./move-file.js";
 import { patchFile } from "./patch-file.js";
 import { readFile } from "./read-file.js";
+import { readFiles } from "./read-files.js";
 import { setAttributes } from "./set-attributes.js";
 import { statFile } from "./stat-file.js";
 import { uploadFile } from "./upload-file.js";
@@ -23,6 +24,7 @@ export const fileOpsService = (on: ApiDependencies): Services["fileOps"] => ({
   statFile: statFile(on),
   listFiles: listFiles(on),
   readFile: readFile(on),
+  readFiles: readFiles(on),
   writeFile: writeFile(on),
   writeFiles: writeFiles(on),
   uploadFile: uploadFile(on),

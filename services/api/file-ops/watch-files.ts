@@ -24,14 +24,21 @@ export const watchFiles = (on: ApiDependencies): Handler<"watchFiles"> =>
     // queued.
     for await (const event of followsReleases ? asDeployed(on, scope, events) : events)
       if (event.kind !== "change" || [event.revision.path, event.shownPath ?? []].flat().every(scope.isShown))
-        yield { ...messageOf(volumeName, event, rights), followsReleases };
+        yield { ...(await messageOf(volumeName, event, rights)), followsReleases };
   };
 
-function messageOf(volumeName: string, event: WatchEvent, rights: Rights) {
-  const resumeToken = toResumeToken(event.position);
+async function messageOf(volumeName: string, event: WatchEvent, rights: Rights) {
+  // The watch may have begun at the token of a read. Its own tokens name no state, so none may pass for one.
+  const resumeToken = toResumeToken({ ...event.position, view: undefined });
   if (event.kind !== "change")
     return create(WatchFilesResponseSchema, { resumeToken, event: { case: event.kind, value: {} } });
-  const value = { revision: toRevision(volumeName, event.revision, rights), eventTime: timestampFromMs(Date.now()) };
+  const { content, kind } = event.revision;
+  const value = {
+    revision: toRevision(volumeName, event.revision, rights),
+    eventTime: timestampFromMs(Date.now()),
+    endsOperation: await event.endsOperation(),
+    deleted: !content && kind !== "MAKE_DIRECTORY",
+  };
   if (event.shownPath) Object.assign(value.revision, { path: event.shownPath, revision: 0n });
   return create(WatchFilesResponseSchema, { resumeToken, event: { case: "change", value } });
 }

@@ -96,6 +96,12 @@ export class ChangesReader {
     };
   }
 
+  /** For each journal, the sequence up to which its committed records have entered the log. */
+  async watermarks(): Promise<Map<string, number>> {
+    const fields = await this.line.ask((redis, key) => redis.hgetall(key("watermarks")));
+    return new Map(Object.entries(fields).map(([incarnation, sequence]) => [incarnation, Number(sequence) || 0]));
+  }
+
   private async read(pipeline: Pipeline): Promise<{ answer: unknown; generation: string | null; run: string }> {
     if (this.tried) await this.tried;
     return await this.line.ask(async () => {

@@ -30,11 +30,7 @@ export class Pieces {
         packOperation(operation),
         timeMs + requestIdKeepMs,
       ]);
-    // Watchers get the changes in this order, so each path's changes must be oldest first. Sort by revision and not by
-    // time, because the clocks of replicas may differ.
-    this.changes = records
-      .flatMap((record) => record.changes.map((change) => ({ record, change })))
-      .sort((left, right) => left.change.revision - right.change.revision);
+    this.changes = basesFirst(records).flatMap((record) => record.changes.map((change) => ({ record, change })));
   }
 
   /** The arguments of the next call, starting with `periodMs`, and the changes that they contain. */
@@ -46,6 +42,29 @@ export class Pieces {
     const args = [this.periodMs, requests.length, ...requests.flat(), ...changes.flatMap(argumentsOf)];
     return { changes, args, isLast: this.requests.length + this.changes.length === 0 };
   }
+}
+
+/**
+ * Sorts records topologically, so that watchers get each path's changes oldest first, and an operation's changes
+ * together. It goes by revisions and not by time, because the clocks of replicas may differ.
+ */
+function basesFirst(records: readonly IndexedRecord[]): IndexedRecord[] {
+  const bases = new Map(records.map((record) => [record, [] as IndexedRecord[]]));
+  const newest = new Map<string, IndexedRecord>();
+  const changes = records.flatMap((record) => record.changes.map(({ path, revision }) => ({ record, path, revision })));
+  for (const { record, path } of changes.sort((left, right) => left.revision - right.revision)) {
+    const base = newest.get(path);
+    if (base) bases.get(record)?.push(base);
+    newest.set(path, record);
+  }
+  const sorted = new Set<IndexedRecord>();
+  const stack = records.toReversed();
+  for (let top = stack.at(-1); top; top = stack.at(-1)) {
+    const base = bases.get(top)?.pop();
+    if (base) stack.push(base);
+    else sorted.add(stack.pop() as IndexedRecord);
+  }
+  return [...sorted];
 }
 
 function argumentsOf({ record: { operation, timeMs }, change: { path, revision, baseRevision } }: Announced) {

@@ -66,6 +66,8 @@ export class Leases {
   incarnation = "";
   /** Emits when any replica has called `wakeReplicas`. */
   readonly woken = new Emitter();
+  /** Emits what any replica has passed to `sendPause`. */
+  readonly pauseHeard = new Emitter<[words: readonly string[]]>();
 
   constructor(
     urls: readonly string[],
@@ -80,6 +82,7 @@ export class Leases {
       go: (server: LockServer, id: LeaseId) => this.waiters.get(id)?.go(server),
       want: (id: LeaseId, rank: number) => this.want(id, rank),
       wake: () => this.woken.emit(),
+      pause: (words: readonly string[]) => this.pauseHeard.emit(words),
     };
     const own: Safety = {
       isNothingGranted: async () =>
@@ -121,7 +124,12 @@ export class Leases {
    * subscribe to.
    */
   wakeReplicas(): void {
-    for (const server of this.quorum.servers) server.wakeReplicas();
+    for (const server of this.quorum.servers) server.broadcast("wake");
+  }
+
+  /** Tells all replicas of a pause of commits (read/query/state/commit-pauses.ts). */
+  sendPause(words: readonly string[]): void {
+    for (const server of this.quorum.servers) server.broadcast(`pause ${words.join(" ")}`);
   }
 
   /** Resolves once a majority of the servers votes. */

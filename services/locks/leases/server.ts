@@ -33,6 +33,7 @@ export interface LockServerListener {
    * compaction. This message asks them to read the manifest now, instead of at their next poll.
    */
   wake?(): void;
+  pause?(words: readonly string[]): void;
 }
 
 /** What a server that may have forgotten leases needs before it votes again. */
@@ -170,14 +171,12 @@ export class LockServer {
     if (what === "go") this.listener.go(this, id as LeaseId);
     if (what === "want") this.listener.want(id as LeaseId, Number(rank));
     if (what === "wake") this.listener.wake?.();
+    if (what === "pause") this.listener.pause?.(message.split(" ").slice(1));
   }
 
-  /**
-   * Triggers `LockServerListener.wake` on all replicas. Errors are ignored, because each replica also reads the
-   * manifest at its next heartbeat.
-   */
-  wakeReplicas(): void {
-    if (this.isConnected) this.client.publish(`${this.prefix}c`, "wake").catch(() => undefined);
+  /** Sends a message to `hear` on all replicas. Errors are ignored, because each such message is only a hint. */
+  broadcast(message: string): void {
+    if (this.isConnected) this.client.publish(`${this.prefix}c`, message).catch(() => undefined);
   }
 
   /**

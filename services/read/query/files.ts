@@ -28,7 +28,7 @@ import { asInvalid } from "./tree.js";
  */
 const READS_MAX = 5;
 /** The largest file that `Files.whole` reads. The volume's I/O thread returns at most this much from one call. */
-const WHOLE_BYTES_MAX = 64 * 1024;
+export const WHOLE_BYTES_MAX = 64 * 1024;
 /**
  * The most paths in one survey, which is a batch of stats in one round trip to the I/O thread. A survey of this size
  * delays writes by about a millisecond.
@@ -55,7 +55,7 @@ export class Files {
 
   /** Describes a file, link or directory ("" is the root). Throws PATH_NOT_FOUND, or PATH_INVALID for special files. */
   async stat(path: FilePath | ""): Promise<FileInfo> {
-    if (path === "") return { ...directory, path };
+    if (path === "") return { ...DIRECTORY_INFO, path };
     const known = await this.statAndRead(path, 0);
     if (known) return known.info;
     const info = await this.describe(path, (live) => this.volume.stat(live), true).catch(asInvalid(path));
@@ -213,7 +213,7 @@ export class Files {
       }
       if (!stats) return undefined;
       const { type, mode, mtimeNs, owner } = stats;
-      if (!origin) return { ...directory, path, type, mode, mtimeNs, owner };
+      if (!origin) return { ...DIRECTORY_INFO, path, type, mode, mtimeNs, owner };
       // The service wrote this file, so take its extended attributes from the revision's record. Reading them by path
       // could return those of a newer file, if the path was replaced after the stat.
       if (origin.by === "SERVICE") {
@@ -268,7 +268,7 @@ export const untouchedFile = ({ path, operation, revision, sha256, isUnsteady }:
   isUnsteady,
 });
 
-const directory: Omit<FileInfo, "path"> = {
+export const DIRECTORY_INFO: Omit<FileInfo, "path"> = {
   type: "directory",
   sizeBytes: 0,
   mode: 0o755,
@@ -324,7 +324,7 @@ interface Surveyed {
 function withoutHistory(path: FilePath, { stat, baton }: Surveyed): FileInfo | undefined {
   const { type, mode, mtimeNs, owner } = stat;
   if (type === "symlink") return undefined;
-  if (type !== "file") return { ...directory, path, type, mode, mtimeNs, owner };
+  if (type !== "file") return { ...DIRECTORY_INFO, path, type, mode, mtimeNs, owner };
   // "none" cannot be the result of a race with the file's first write. The service creates the baton before the file,
   // and the baton was looked up after the stat had found the file.
   return baton === "none" ? noRevisionOf(path, stat, false) : undefined;

@@ -1,6 +1,6 @@
 import { LRUCache } from "lru-cache";
 import { IndexUnavailableError } from "../../errors/index.js";
-import { type ChangeHint, type ChangesReader, type FeedPosition, sameLog } from "../../index/redis/changes.js";
+import { type ChangesReader, type FeedPosition, sameLog } from "../../index/redis/changes.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { type Head, isDamage } from "../../storage/protocol/heads.js";
@@ -8,6 +8,7 @@ import { revisionsOf } from "../query/revisions.js";
 import type { ChangeChains } from "./chains.js";
 import type { Feed } from "./feed.js";
 import { Inbox, type Overflow } from "./inbox.js";
+import { type Change, OperationEnds } from "./operation-ends.js";
 import { isInScope, type WatchScope } from "./scope.js";
 
 /** For this many paths a watch remembers the revision that it has sent last. */
@@ -21,6 +22,11 @@ export type WatchEvent =
       readonly revision: RevisionInfo;
       /** For a file in the release directory of a deploy: its path through the deploy's symbolic link. */
       readonly shownPath?: FilePath;
+      /**
+       * Whether no other change of this operation will follow. Call it before taking the next event. A consumer that
+       * drops events says by `isReported` which paths it keeps.
+       */
+      endsOperation(isReported?: (path: FilePath) => boolean): Promise<boolean>;
     }
   | { readonly kind: "gap" | "heartbeat"; readonly position: FeedPosition };
 
@@ -44,6 +50,9 @@ const PAGE_MAX = 500;
  */
 export class Watcher {
   private readonly inbox: Inbox;
+  private readonly ends: OperationEnds;
+  /** The position of the last change that was sent. */
+  private reached: FeedPosition | undefined;
   /**
    * The last revision sent for each path. `deliver` needs it to notice revisions that Redis did not announce. So this
    * is a plain LRU cache, and not one of those that shrink under memory pressure (memory/cache.ts).
@@ -62,9 +71,11 @@ export class Watcher {
     private readonly onError: (error: unknown) => void,
   ) {
     this.inbox = new Inbox(scope, limits.watchBufferMax);
+    this.ends = new OperationEnds(changes, chains, scope, (change) => this.wasSent(change));
   }
 
   async *run(from: FeedPosition | undefined, signal: AbortSignal): AsyncGenerator<WatchEvent> {
+    if (from) this.ends.startAt(from);
     const at = from && (yield* this.catchUp(from, signal));
     using heard = await this.feed.listen(this.inbox, signal);
     // Without a token, the watch begins at the end of the log. The feed may lag and still deliver older changes, which
@@ -76,15 +87,16 @@ export class Watcher {
       const missing = sameLog(at, heard) ? yield* this.pages(at, signal, heard.sequence) : undefined;
       position = missing ?? { generation: heard.generation, run: heard.run, sequence: heard.sequence };
       if (!missing) yield this.gap(position);
-    }
+    } else this.ends.startAt(position);
     yield { kind: "heartbeat", position };
     const begin = position;
     const { watchHeartbeatMs } = this.limits;
     while (!signal.aborted) {
+      if (this.ends.isFull || (this.inbox.isEmpty && this.ends.dueInMs === 0)) yield* this.finishOverdue();
       const item = this.inbox.take();
       if (!item) {
         const quietSinceMs = performance.now();
-        await this.inbox.wait(watchHeartbeatMs, signal);
+        await this.inbox.wait(Math.min(watchHeartbeatMs, this.ends.dueInMs), signal);
         // Send a heartbeat only if the inbox is still empty. Its resume token would point past a change that has just
         // arrived, and a resumed watch would miss that change.
         if (signal.aborted || !this.inbox.isEmpty || performance.now() - quietSinceMs < watchHeartbeatMs) continue;
@@ -163,17 +175,38 @@ export class Watcher {
   /** After a gap the caller lists the files again, so the record of sent revisions is cleared. */
   private gap(position: FeedPosition): WatchEvent {
     this.sent.clear();
+    this.ends.startAt(position);
     return { kind: "gap", position };
   }
 
+  /** Sends the rest of an operation that the log has only in part, as when its replica has died. */
+  private async *finishOverdue(): AsyncGenerator<WatchEvent> {
+    for (const change of this.ends.overdue()) {
+      if (!this.reached || (await this.wasSent(change))) continue;
+      yield* this.deliver(change, this.reached);
+      // The log may have had this change, and later ones, before the watch began. The path's last event must not be old.
+      const newest = await this.chains.newest(change.path);
+      if (newest) yield* this.deliver(newest, this.reached);
+    }
+  }
+
+  /**
+   * A revision number that was already sent usually means a duplicate announcement. But numbering restarts at 1 after a
+   * path's history is removed, so the change must not be newer by its time either.
+   */
+  private async wasSent({ path, operation, revision }: Change): Promise<boolean> {
+    const sent = this.sent.get(path);
+    if (!sent || revision > sent.revision) return false;
+    return (await this.chains.timeOf(path, operation, revision)) <= sent.timeMs;
+  }
+
   /** Reads the announced change from the volume and sends it, after revisions of its path that were not sent yet. */
-  private async *deliver(hint: ChangeHint, position: FeedPosition): AsyncGenerator<WatchEvent> {
+  private async *deliver(hint: Change, position: FeedPosition): AsyncGenerator<WatchEvent> {
     const { path } = hint;
     const sent = this.sent.get(path);
     const isBehind = sent !== undefined && hint.revision <= sent.revision;
-    // A revision number that was already sent usually means a duplicate announcement. But numbering restarts at 1 after
-    // a path's history is removed, so skip the change only if its time is not newer either.
-    if (isBehind && (await this.chains.timeOf(path, hint.operation, hint.revision)) <= sent.timeMs) return;
+    if (isBehind && (await this.wasSent(hint))) return;
+    this.reached = position;
     const last = isBehind ? 0 : sent?.revision;
     let revisions: RevisionInfo[] | undefined;
     try {
@@ -208,7 +241,11 @@ export class Watcher {
       // Skip a revision that only updates a directory's mtime. It is a side effect of changes to the directory's
       // entries, which have their own events.
       if (revision.isMinor && !revision.content) continue;
-      yield { kind: "change", position: { ...position, sequence }, revision };
+      // Another program's change comes right before the change that has found it, and has the same operation.
+      const isFollowed = due[at + 1]?.operation === revision.operation;
+      const endsOperation = async (isReported = (_: FilePath) => true) =>
+        !isFollowed && (await this.ends.isLast(revision, isReported));
+      yield { kind: "change", position: { ...position, sequence }, revision, endsOperation };
     }
   }
 }

@@ -29,6 +29,7 @@ import { FileLineage } from "../../read/query/lineage.js";
 import { Listing } from "../../read/query/listing.js";
 import { Outcomes } from "../../read/query/outcomes.js";
 import { Revisions } from "../../read/query/revisions.js";
+import { CommitPauses } from "../../read/query/state/commit-pauses.js";
 import { Timeline } from "../../read/query/timeline.js";
 import { Scheduler } from "../../scheduler/scheduler.js";
 import { Attempt } from "../../storage/protocol/attempt.js";
@@ -227,6 +228,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   );
   await clock.check();
   const commit = new Commit(heads, announcer, clock, volume.kind);
+  const pauses = new CommitPauses(leases);
   const pipeline = new Pipeline(
     {
       validate: validate.run.bind(validate),
@@ -235,7 +237,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
       backup: backup.run.bind(backup),
       execute: execute.run.bind(execute),
       verify: verify.run.bind(verify),
-      commit: commit.run.bind(commit),
+      commit: (plan, ...results) =>
+        pauses.before(plan.operation.intents)?.then(() => commit.run(plan, ...results)) ?? commit.run(plan, ...results),
       recover: recover.run.bind(recover),
     },
     observer,
@@ -316,7 +319,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   VolumeFiller.watch(volume, listener.warn);
   const large = new LargeTransactions({
     ...historyParts,
-    ...{ history, index, leases, clientLocks, fence, revisions, clock, observer, contents, pipeline },
+    ...{ history, index, leases, clientLocks, fence, revisions, clock, observer, contents, pipeline, pauses },
     managedIn: (tree) => managed.within(tree),
   });
   // Called when a delete finds the volume full, to free space by compaction. A volume without a manifest has storage
@@ -340,6 +343,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     resolver,
     announcer,
     pipeline,
+    pauses,
     large,
     submit: withLinks(
       withNewNames(withReserve(reserve, large.beside(submitTo(pipeline, incarnation, resolver)), compact), history),

@@ -24,6 +24,8 @@ import type { HistoryRootLag } from "../../mirror/history-root-lag.js";
 import type { Mirror } from "../../mirror/mirror.js";
 import { type Audit, buildAudit } from "../../monitoring/audit/audit.js";
 import { MoveEndFinder } from "../../read/query/move-ends.js";
+import { RecentChanges } from "../../read/query/state/recent-changes.js";
+import { States } from "../../read/query/state/states.js";
 import { Trees } from "../../read/query/tree.js";
 import { ChangeChains } from "../../read/watch/chains.js";
 import { Feed } from "../../read/watch/feed.js";
@@ -100,7 +102,7 @@ export function serve(
     engine.contents,
   );
   const onWatchError = (error: unknown): void => log.warn({ error: String(error) }, "watches of files");
-  const chains = new ChangeChains(revisions, heads, (operation) => engine.batons.cold.mayBePacked(operation));
+  const chains = new ChangeChains(revisions, heads, journals.packed);
   const caughtUp = (signal: AbortSignal): Promise<void> => engine.announcer.caughtUp(signal);
   const watches = new Watches(new Feed(index, onWatchError), index.changes, chains, config, onWatchError, caughtUp);
   const onBroken = (broken: Broken, traceId: string): Promise<void> => {
@@ -128,6 +130,13 @@ export function serve(
     trees: new Trees(engine.volume, TREE_ENTRIES_MAX),
     reading: new ContentSender(volumeName, files, revisions, engine.store, defaultOwnershipOf(config.volumeRoot)),
     moveEnds: new MoveEndFinder(journals, revisions),
+    states: new States({
+      ...engine,
+      recent: new RecentChanges(engine.volume, journals, engine.checkpoints, config.recordBytesMax),
+      log: index.changes,
+      caughtUp,
+      largeClaims: () => engine.archive.manifests.known.manifest.claims ?? [],
+    }),
     watches,
     past: engine,
     exports: new Exports(engine),

@@ -66,6 +66,8 @@ export class JournalReader {
    * was not visible yet.
    */
   isBlocked = false;
+  /** Whether the last read reached the end of what its segment held then. */
+  wasAtEnd = false;
 
   constructor(
     private readonly volume: Volume,
@@ -88,8 +90,7 @@ export class JournalReader {
         continue;
       }
       if (this.span.isOneSegment) return;
-      const next = this.volume.control(segmentName(this.incarnation, this.segment + 1));
-      if (!(await this.volume.stat(next))) return;
+      if (!(await this.hasNextSegment())) return;
       // The next segment exists, so the current one is complete. Read it once more before moving on: its last batch may
       // have been written since the read above.
       const last = await this.readWindow(windowBytes);
@@ -103,6 +104,10 @@ export class JournalReader {
       // number at the start of the new segment.
       if (this.reading === "salvaging") this.sequence = undefined;
     }
+  }
+
+  async hasNextSegment(): Promise<boolean> {
+    return (await this.volume.stat(this.volume.control(segmentName(this.incarnation, this.segment + 1)))) !== undefined;
   }
 
   /**
@@ -126,6 +131,7 @@ export class JournalReader {
     const name = this.volume.control(segmentName(this.incarnation, this.segment));
     await using open = await this.volume.openFollowed(name);
     const bytes = await readUpTo(open, windowBytes, this.offset);
+    this.wasAtEnd = false;
     let at = 0;
     let sequence = this.sequence;
     for (;;) {
@@ -144,6 +150,7 @@ export class JournalReader {
         const isOpen = this.reading !== "strict" && !next && at === 0 && bytes.length === windowBytes;
         if (isOpen && this.seemsWritten(bytes)) return await this.readWindow(windowBytes * 2);
         this.isBlocked = next !== undefined;
+        this.wasAtEnd = !next && !this.seemsWritten(bytes.subarray(at));
         if (!next || this.reading === "following") break;
         [at, sequence] = next;
         continue;

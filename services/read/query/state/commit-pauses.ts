@@ -1,0 +1,70 @@
+import { randomUUID } from "node:crypto";
+import type { Leases } from "../../../locks/leases/leases.js";
+import { waitFor } from "../../../model/async/waiting.js";
+import { type FilePath, isWithin, parentOf } from "../../../model/paths/path.js";
+
+/** The longest pause. It is what a reader that dies during a pause can cost the writers. */
+export const PAUSE_MS_MAX = 4_000;
+/** A pause of more paths covers their common directory instead. */
+const TREES_MAX = 16;
+const PAUSES_MAX = 10_000;
+
+interface Pause {
+  readonly trees: readonly string[];
+  readonly ended: Promise<unknown>;
+  readonly end: () => void;
+}
+
+export const overlaps = (one: string, other: string): boolean => isWithin(one, other) || isWithin(other, one);
+
+/**
+ * Lets a consistent read ask all replicas to delay commits in its trees, so that steady writes cannot starve it. A lease
+ * would not do: it waits for clients' locks, and does not stop their holders. A pause is only a hint, and no result
+ * depends on it. A change waits only for the pauses in force when it arrives, so readers cannot starve it either.
+ */
+export class CommitPauses {
+  private readonly pauses = new Map<string, Pause>();
+
+  constructor(private readonly leases: Pick<Leases, "pauseHeard" | "sendPause">) {
+    leases.pauseHeard.subscribe((words) => this.hear(words));
+  }
+
+  /** Begins a pause, which lasts for `ms` or until the result is disposed of. */
+  begin(paths: readonly string[], ms: number): Disposable {
+    const id = randomUUID();
+    const trees = paths.length > TREES_MAX ? [paths.reduce(commonTree)] : paths;
+    this.send([id, String(ms), ...trees.map(encode)]);
+    return { [Symbol.dispose]: () => this.send([id, "0"]) };
+  }
+
+  /** What a change of these paths waits for before it commits. Undefined if it need not wait. */
+  before(changes: readonly { readonly path: string }[]): Promise<unknown> | undefined {
+    if (this.pauses.size === 0) return undefined;
+    const met = [...this.pauses.values()].filter(({ trees }) =>
+      changes.some(({ path }) => trees.some((tree) => overlaps(tree, path))),
+    );
+    return met.length > 0 ? Promise.all(met.map(({ ended }) => ended)) : undefined;
+  }
+
+  private send(words: readonly string[]): void {
+    this.hear(words);
+    this.leases.sendPause(words);
+  }
+
+  /** Each lock server delivers each message, and Redis is untrusted input. */
+  private hear([id = "", duration, ...trees]: readonly string[]): void {
+    const ms = Math.min(Number(duration), PAUSE_MS_MAX);
+    if (!(ms > 0)) this.pauses.get(id)?.end();
+    else if (!this.pauses.has(id) && this.pauses.size < PAUSES_MAX) {
+      const { promise, resolve: end } = Promise.withResolvers<void>();
+      const ended = waitFor(promise, ms, undefined, false).then(() => this.pauses.delete(id));
+      this.pauses.set(id, { trees: trees.slice(0, TREES_MAX).map(decode), ended, end });
+    }
+  }
+}
+
+const encode = (path: string): string => Buffer.from(path).toString("base64url");
+const decode = (word: string): string => Buffer.from(word, "base64url").toString();
+
+const commonTree = (tree: string, path: string): string =>
+  isWithin(path, tree) ? tree : commonTree(parentOf(tree as FilePath), path);

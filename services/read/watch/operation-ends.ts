@@ -1,0 +1,104 @@
+import { IndexUnavailableError } from "../../errors/index.js";
+import type { ChangesReader, FeedPosition } from "../../index/redis/changes.js";
+import type { RevisionInfo } from "../../model/file-info.js";
+import type { OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/paths/path.js";
+import type { ChangeKey } from "../../storage/journal/journals.js";
+import type { ChangeChains } from "./chains.js";
+import { isInScope, type WatchScope } from "./scope.js";
+
+/** How many changes of other operations are expected between those of one operation in the log. */
+const INTERLEAVED_MAX = 256;
+/** How long a watch waits for the log to bring the rest of an operation. It then takes the rest from the volume. */
+const OVERDUE_MS = 2_000;
+/** With more unfinished operations, the oldest is overdue at once. */
+const OPEN_MAX = 1_000;
+
+export type Change = Required<ChangeKey>;
+
+/**
+ * Finds out whether a change is the last of its operation that one watch reports. The log cannot say that: each watch
+ * sees other paths, and several replicas may log parts of one operation. So the operation's record is searched for a
+ * change that is still to come.
+ */
+export class OperationEnds {
+  /** The operations with a change still to come, the oldest first. */
+  private readonly open = new Map<OperationId, { readonly rest: Change[]; readonly dueMs: number }>();
+  private start: FeedPosition | undefined;
+  /** The changes of the scope among the last `count` entries of the log before `start`. */
+  private earlier = { count: 0, keys: new Set<string>() };
+
+  constructor(
+    private readonly log: Pick<ChangesReader, "after">,
+    private readonly chains: ChangeChains,
+    private readonly scope: WatchScope,
+    private readonly wasSent: (change: Change) => Promise<boolean>,
+  ) {}
+
+  /** The watch reports the changes after `position`, which may lie in the middle of an operation. */
+  startAt(position: FeedPosition): void {
+    this.start = position;
+    this.earlier = { count: 0, keys: new Set() };
+    this.open.clear();
+  }
+
+  async isLast(sent: RevisionInfo, isReported: (path: FilePath) => boolean): Promise<boolean> {
+    const { operation } = sent;
+    const open = this.open.get(operation) ?? { rest: await this.restOf(sent), dueMs: performance.now() + OVERDUE_MS };
+    for (let next = open.rest.at(-1); next; open.rest.pop(), next = open.rest.at(-1)) {
+      if (!isInScope(this.scope, next.path) || !isReported(next.path)) continue;
+      if ((await this.wasSent(next)) || (await this.chains.isSilent(next))) continue;
+      this.open.set(operation, open);
+      return false;
+    }
+    this.open.delete(operation);
+    return true;
+  }
+
+  /** The time until an operation is overdue. */
+  get dueInMs(): number {
+    const [oldest] = this.open.values();
+    return oldest ? Math.max(0, oldest.dueMs - performance.now()) : Infinity;
+  }
+
+  get isFull(): boolean {
+    return this.open.size > OPEN_MAX;
+  }
+
+  /** Yields what may be left of the oldest operation, and then forgets it. */
+  *overdue(): Generator<Change> {
+    for (const [operation, { rest }] of this.open) {
+      yield* [...rest];
+      this.open.delete(operation);
+      return;
+    }
+  }
+
+  private async restOf({ record, path }: RevisionInfo): Promise<Change[]> {
+    const all = await this.chains.changesOf(record);
+    const others = all.filter((change) => change.path !== path && isInScope(this.scope, change.path));
+    if (others.length > 0 && this.earlier.count < all.length + INTERLEAVED_MAX)
+      await this.readEarlier(all.length + 2 * INTERLEAVED_MAX);
+    return others.filter((change) => !this.earlier.keys.has(keyOf(change)));
+  }
+
+  private async readEarlier(count: number): Promise<void> {
+    const { start, earlier } = this;
+    if (!start) return;
+    try {
+      for (let sequence = Math.max(0, start.sequence - count); sequence < start.sequence; ) {
+        const page = await this.log.after({ ...start, sequence }, start.sequence - sequence);
+        if (!page || page.position.sequence === sequence) break;
+        for (const hint of page.hints)
+          if (hint.sequence <= start.sequence && isInScope(this.scope, hint.path)) earlier.keys.add(keyOf(hint));
+        ({ sequence } = page.position);
+      }
+      earlier.count = count;
+    } catch (error) {
+      // A change that was not found here becomes overdue, and is sent once more.
+      if (!(error instanceof IndexUnavailableError)) throw error;
+    }
+  }
+}
+
+const keyOf = ({ operation, path }: Change): string => `${operation} ${path}`;
