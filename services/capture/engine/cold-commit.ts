@@ -155,6 +155,8 @@ export class ColdCommit {
       (!asDelta || pendingDeltas.has(asDelta)) &&
       !hot.has(path) &&
       heads.get(path)?.operation === head?.operation &&
+      // Another capture has found the entry unchanged since, and a snapshot may rely on that.
+      heads.get(path)?.ctimeNs === head?.ctimeNs &&
       (!!head || manifest.erasures === batch.erasures);
     const { current = [], outdated = [] } = Object.groupBy(all, (each) => (isCurrent(each) ? "current" : "outdated"));
     const differing = current.filter(({ item }) => item.verdict === "differs");
