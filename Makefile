@@ -30,7 +30,7 @@ node_modules/.package-lock.json: package-lock.json
 	@for node in node_modules/node-*/bin/node; do [ ! -x "$$node" ] || ln -sfn "../../$$node" "$(bin)/node"; done
 	@touch $@
 
-bundles = dist/console/licenses.txt dist/bundle/licenses.txt clients/cli/bundle/licenses.txt
+bundles = dist/console/licenses.txt dist/bundle/licenses.txt clients/cli/bundle/licenses.txt clients/typescript/dist/cjs/package.json
 build: setup ## compile everything into dist/
 	@scripts/compile.sh
 	@$(MAKE) -s $(bundles)
@@ -46,6 +46,9 @@ dist/bundle/licenses.txt: $(bundled)
 
 clients/cli/bundle/licenses.txt: $(bundled) clients/cli/package.json $(shell find clients/cli/src)
 	@node dist/scripts/bundle/main.js command
+
+clients/typescript/dist/cjs/package.json: $(wildcard clients/typescript/*commonjs*) $(shell find clients/typescript/src)
+	@node clients/typescript/commonjs.mjs
 
 console-pictures: build ## make the pictures in docs/console, by the console's tests in Chromium
 	@$(redis) && made=$$(mktemp -d) && trap 'rm -r "$$made"' EXIT && chmod 1777 "$$made" && \

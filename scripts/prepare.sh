@@ -34,6 +34,7 @@ PATH=$PWD/node_modules/.bin:$PATH
 [[ $1 == server ]] || cp LICENSE "clients/${1/client/typescript}"
 if [[ $1 == client ]]; then
   tsc -b clients/typescript
+  node clients/typescript/commonjs.mjs
 else
   scripts/compile.sh packages
   if [[ $1 == server ]]; then

@@ -42,6 +42,7 @@ export function writeContents(name: NpmPackage, into: string): void {
   const client = modulesIn("clients/typescript/src");
   if (name === "client") {
     for (const extension of [".js", ".d.ts"]) copy(client, "clients/typescript/dist", "dist", extension);
+    cpSync(path.join(ROOT, "clients/typescript/dist/cjs"), path.join(into, "dist/cjs"), { recursive: true });
     return;
   }
   rmSync(lib, { recursive: true, force: true });
