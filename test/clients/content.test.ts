@@ -159,7 +159,7 @@ test("an upload reads its source no faster than the server reads", async (t) => 
   assert.equal(progress, total);
 });
 
-test("an upload whose source can be read again is repeated with the same request id, and a stream is not", async (t) => {
+test("an upload is repeated with the same request id, also from a source that can be read only once", async (t) => {
   const { fake, client } = await start(t);
   const bytes = randomBytes(MIB);
   const ids: string[] = [];
@@ -177,10 +177,9 @@ test("an upload whose source can be read again is repeated with the same request
   assert.equal(fake.calls("UploadFile").length, 4);
 
   fake.plant("UploadFile", refuses);
-  const error = await client.upload("b", [bytes]).catch((reason) => reason);
-  assert.equal(error.reason, "RECOVERY_STATE");
-  assert.equal(fake.calls("UploadFile").length, 5);
-  assert.equal(fake.head("b"), undefined);
+  await client.upload("b", [bytes].values());
+  assert.equal(fake.calls("UploadFile").length, 6);
+  assert.ok(fake.head("b")!.bytes!.equals(bytes));
 });
 
 test("a source that fails commits nothing, and the caller gets its error", async (t) => {

@@ -47,18 +47,25 @@ export class Relay {
     return this.#port;
   }
 
+  /** How many bytes the open connections have passed to their clients. */
+  get answeredBytes(): number {
+    const clients = [...this.#sockets.keys()].filter(({ localPort }) => localPort === this.#port);
+    return clients.reduce((sum, { bytesWritten }) => sum + bytesWritten, 0);
+  }
+
   get hasConnections(): boolean {
     return this.#sockets.size > 0;
   }
 
   /** Passes no more bytes, and closes nothing, until `thaw` or `breakAll`. */
   freeze(): void {
-    this.#isFrozen = true;
     this.stall();
+    this.#isFrozen = true;
   }
 
   /** Freezes only the present connections. */
   stall(): void {
+    this.#isFrozen = false;
     for (const socket of this.#sockets.keys()) socket.unpipe();
   }
 

@@ -1,5 +1,6 @@
 import { fileURLToPath } from "node:url";
 import type { Cleanup } from "../support/cleanup.js";
+import { giveToOrdinaryUser, IS_ROOT, ORDINARY_USER } from "../support/ordinary-user.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
@@ -11,8 +12,10 @@ export const CONTENT_RULES = fileURLToPath(new URL("../../../test/conformance/co
 export async function startService(cleanup: Cleanup, settings: object = { uploadEndRequired: true }): Promise<Service> {
   const [volume, redis] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup })]);
   const config = { contentRulesFile: CONTENT_RULES, ...settings };
+  if (IS_ROOT) giveToOrdinaryUser(volume);
+  const uid = IS_ROOT ? ORDINARY_USER.uid : undefined;
   // One after the other, because the first one creates the format of the volume.
-  const a = await startReplica({ cleanup, volume, redis: [redis.url], config });
-  const b = await startReplica({ cleanup, volume, redis: [redis.url], config });
+  const a = await startReplica({ cleanup, volume, redis: [redis.url], config, uid });
+  const b = await startReplica({ cleanup, volume, redis: [redis.url], config, uid });
   return { volume, a: a.address, b: b.address };
 }

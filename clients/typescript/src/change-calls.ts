@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { types } from "node:util";
 import { type ChangeOptions, mutationOptions } from "./call-options.js";
 import { DATA_BYTES_MAX, present } from "./change.js";
 import { changeTree, type TreeChanged, type TreeChangeOptions, type TreeSteps } from "./change-tree.js";
@@ -59,11 +60,11 @@ export abstract class ChangeCalls extends HistoryCalls {
 
   /**
    * Creates or replaces a file of any size. The source is read no faster than the server takes its bytes. When the
-   * connection breaks, the upload resumes at the last byte that the server holds, unless the source is a stream, which
-   * cannot be read again.
+   * connection breaks, the upload resumes at the last byte that the server holds. For that, the client keeps up to
+   * 16 MiB of a source that cannot be read again.
    */
   async upload(path: string, source: UploadSource, options: UploadOptions = {}): Promise<MutationResult> {
-    const isWhole = source instanceof Uint8Array;
+    const isWhole = types.isUint8Array(source);
     const size = options.sizeBytes ?? (isWhole ? source.length : undefined);
     const sha256 = options.sha256 ?? (isWhole ? createHash("sha256").update(source).digest() : undefined);
     const { channel, volume, chunkBytes, idleMsMax, answerMsMax } = this.calling(options);

@@ -1,3 +1,4 @@
+import type { Writable } from "node:stream";
 import {
   create,
   type DescMessage,
@@ -13,13 +14,15 @@ import {
 } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import type { ClientOptions } from "./client-options.js";
+import type { AnyCall } from "./connection.js";
 import { deferred } from "./deferred.js";
 import type { Endpoint } from "./endpoint.js";
-import { type AnyCall, Failover } from "./failover.js";
+import { Failover } from "./failover.js";
 import { keepPingingAfterGoAway } from "./keepalive.js";
 import { OwnLocks } from "./own-locks.js";
 import { Retry, type RetryPolicy } from "./retry.js";
 import { type OutcomeName, type ReasonName, SafefileError } from "./safefile-error.js";
+import { LinkedAbort } from "./signals.js";
 import type { Token } from "./token.js";
 import { traced } from "./trace-context.js";
 
@@ -48,13 +51,21 @@ const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
  */
 const KEEPALIVE_MS = 30_000;
 const KEEPALIVE_ANSWER_MS_MAX = 15_000;
-/** How grpc-js begins its message when the request was never sent. */
-const NEVER_SENT = /^(No connection established|Name resolution failed|Getting metadata from plugin failed)/;
+/** The least time between two lookups of a name. With the 30 s of grpc-js, a failover would use old addresses. */
+const LOOKUP_MS_MIN = 100;
+/** A message that the connection took only after this long has waited for the replica to read. */
+const WAITED_MS = 100;
+/** How grpc-js begins its message when the request was never sent, or the server refused its stream unread. */
+const NEVER_SENT =
+  /^(No connection established|Name resolution failed|Getting metadata from plugin failed|Stream refused by server)/;
 /**
  * The error reasons after which a change may or may not have committed. Any other reason from the service implies
  * NOT_COMMITTED, unless the error states its own outcome.
  */
 const OUTCOME_OPEN: ReadonlySet<string> = new Set<ReasonName>(["OUTCOME_UNKNOWN", "INTERNAL"]);
+
+/** Closes the connection of a client that the program has dropped. */
+const dropped = new FinalizationRegistry<Failover>((failover) => failover.close());
 
 /**
  * The connection to the service. Makes calls by the generated descriptors and turns their errors into SafefileError.
@@ -67,7 +78,9 @@ export class Channel {
   readonly #token: Token | undefined;
   /** The options of every call, with the token if there is one. */
   readonly #options: grpc.CallOptions;
-  #isClosed = false;
+  readonly #closing = new LinkedAbort();
+  /** The open watches and downloads, which end when the client is closed. */
+  readonly #lasting = new Set<AnyCall>();
 
   constructor({ interceptors = [], channelOptions, fencingLockIds, ...options }: ChannelOptions) {
     const { isDirect, serverName, token, receiveBytes, retry, idleMsMax, ...endpoint } = options;
@@ -84,6 +97,9 @@ export class Channel {
       "grpc.keepalive_timeout_ms": KEEPALIVE_ANSWER_MS_MAX,
       "grpc.initial_reconnect_backoff_ms": retry.backoffMsMin,
       "grpc.max_reconnect_backoff_ms": Math.max(retry.backoffMsMin, retry.backoffMsMax),
+      "grpc.dns_min_time_between_resolutions_ms": LOOKUP_MS_MIN,
+      // By default, the clients of one process share a connection, and so its limits.
+      "grpc.use_local_subchannel_pool": 1,
       // Turn off channelz. It counts every call and message for a debugging service that this client does not offer.
       "grpc.enable_channelz": 0,
       // `Retry` does the retrying, because it knows request ids and outcomes. gRPC's own retries would buffer a second
@@ -97,15 +113,24 @@ export class Channel {
         : { "grpc.ssl_target_name_override": serverName, "grpc.default_authority": serverName }),
       ...channelOptions,
     });
+    dropped.register(this, this.#failover, this);
   }
 
   close(): void {
-    this.#isClosed = true;
+    dropped.unregister(this);
+    const error = closed(undefined);
+    this.#closing.abort(error);
+    for (const call of this.#lasting) call.call?.cancelWithStatus(error.code, error.message);
     this.#failover.close();
   }
 
+  /** Aborted when the client is closed. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
+  }
+
   get isClosed(): boolean {
-    return this.#isClosed;
+    return this.closing.aborted;
   }
 
   /**
@@ -116,14 +141,25 @@ export class Channel {
     output: O,
     begin: (client: grpc.Client, decode: (bytes: Buffer) => MessageShape<O>) => C,
   ): C {
-    if (this.#isClosed) throw closed(undefined);
-    return this.#failover.call((client, heard) => {
-      const decode = (bytes: Buffer): MessageShape<O> => {
-        heard();
-        return fromBinary(output, bytes);
-      };
-      return withoutStack(() => begin(client, decode));
-    });
+    if (this.isClosed) throw closed(undefined);
+    const decode = (bytes: Buffer): MessageShape<O> => {
+      this.#failover.heard(call);
+      return fromBinary(output, bytes);
+    };
+    const call: C = this.#failover.call((client) => withoutStack(() => begin(client, decode)));
+    return call;
+  }
+
+  /** Takes the progress of a stream as a sign of life. On a slow link, a health check waits behind its messages. */
+  #heedWrites(call: AnyCall & Pick<Writable, "_write">): void {
+    const write = call._write.bind(call);
+    call._write = (message, encoding, done) => {
+      const startMs = performance.now();
+      write(message, encoding, (error) => {
+        if (!error && performance.now() - startMs >= WAITED_MS) this.#failover.heard(call);
+        done(error);
+      });
+    };
   }
 
   /** Makes a unary call, and repeats it while the service is UNAVAILABLE. */
@@ -137,7 +173,7 @@ export class Channel {
     const retry = this.retry();
     for (;;) {
       try {
-        return await this.#once(method, message, endMs, context);
+        return await this.once(method, message, endMs, context);
       } catch (failure) {
         await retry.after(failure, context.signal, endMs);
       }
@@ -160,7 +196,14 @@ export class Channel {
 
   /** Creates the retry state for a call that runs its own retry loop. */
   retry(): Retry {
-    return new Retry(this.#retry, this.#token, this.#failover);
+    return new Retry(this.#retry, this.#token, this.#failover, this.closing);
+  }
+
+  /** Lets `close` end this call. */
+  untilClosed<C extends AnyCall>(call: C): C {
+    this.#lasting.add(call);
+    call.on("status", () => this.#lasting.delete(call));
+    return call;
   }
 
   serverStream<I extends DescMessage, O extends DescMessage>(
@@ -203,6 +246,7 @@ export class Channel {
     // The caller may await the answer only after it has sent everything. Until then a rejection must not count as
     // unhandled.
     response.catch(() => undefined);
+    this.#heedWrites(call);
     return { call, response };
   }
 
@@ -211,7 +255,7 @@ export class Channel {
     method: DescMethodBiDiStreaming<I, O>,
     encode = (message: MessageShape<I>): Uint8Array => toBinary(method.input, message),
   ): grpc.ClientDuplexStream<MessageShape<I>, MessageShape<O>> {
-    return this.#begin(method.output, (client, decode) =>
+    const call = this.#begin(method.output, (client, decode) =>
       client.makeBidiStreamRequest(
         pathOf(method),
         (message: MessageShape<I>) => view(encode(message)),
@@ -220,6 +264,8 @@ export class Channel {
         this.#options,
       ),
     );
+    this.#heedWrites(call);
+    return call;
   }
 
   /**
@@ -229,18 +275,19 @@ export class Channel {
     this.#failover.leave(call);
   }
 
-  #once<I extends DescMessage, O extends DescMessage>(
+  /** Makes one attempt of a unary call. `endMs` is its deadline by `performance.now()`. */
+  once<I extends DescMessage, O extends DescMessage>(
     method: DescMethodUnary<I, O>,
     message: MessageShape<I>,
     endMs: number,
-    { signal, requestId }: CallContext,
+    { signal, requestId }: Omit<CallContext, "deadlineMs">,
   ): Promise<MessageShape<O>> {
     return new Promise((resolve, reject) => {
       if (signal?.aborted) {
         reject(cancelled(signal, requestId, "NOT_COMMITTED"));
         return;
       }
-      if (this.#isClosed) {
+      if (this.isClosed) {
         reject(closed(requestId));
         return;
       }

@@ -20,6 +20,7 @@ import { type Content, textIn } from "./content.js";
 import { Download, type Resumption } from "./download.js";
 import { endpointOf } from "./endpoint.js";
 import { type EventsOptions, watchEvents } from "./events.js";
+import { followTree } from "./follow-tree.js";
 import {
   AdminService,
   type DrainReplicaResponse,
@@ -27,17 +28,21 @@ import {
 } from "./gen/safefile/v1/admin_service_pb.js";
 import type { FileInfo, Incident, Revision } from "./gen/safefile/v1/common_pb.js";
 import { FileOpsService, type WatchFilesResponse } from "./gen/safefile/v1/file_ops_service_pb.js";
+import type { Lock } from "./gen/safefile/v1/lock_service_pb.js";
 import { RecoveryService } from "./gen/safefile/v1/recovery_service_pb.js";
 import { type Health, health } from "./health.js";
 import { History } from "./history.js";
 import type { Calling } from "./history-calls.js";
+import { type LeadOptions, lead, leader, type Term } from "./lead.js";
 import { Locks } from "./locks.js";
 import { pages } from "./pages.js";
 import { checkPointKeys } from "./point.js";
 import { RETRY_DEFAULT } from "./retry.js";
 import { type RevisionsOptions, revisionsIn } from "./revision-pages.js";
 import { Snapshots } from "./snapshots.js";
+import { readState, type State, type StateOptions } from "./state.js";
 import { TreeJobs } from "./tree-jobs.js";
+import { Turns } from "./turns.js";
 import { type Updated, type UpdateOptions, update } from "./update.js";
 import { type ChangesOptions, changesIn, type FileWatchOptions, type WatchedChange, watchFiles } from "./watch.js";
 import { receiveWhole, type Whole } from "./whole.js";
@@ -46,7 +51,7 @@ const DEADLINE_MS = 30_000;
 /** The default deadline of a move or a recursive remove. It is long, because a directory may have 250,000 entries. */
 const TREE_DEADLINE_MS = 3_600_000;
 const IDLE_MS_MAX = 60_000;
-const RECEIVE_BYTES = 4 * 1024 * 1024;
+const RECEIVE_BYTES = 1024 * 1024;
 const CHUNK_BYTES = 256 * 1024;
 const CHUNK_BYTES_MAX = 1024 * 1024;
 const WHOLE_BYTES_MAX = 64 * 1024 * 1024;
@@ -57,6 +62,7 @@ export class SafefileClient extends ChangeCalls {
   readonly #channel: Channel;
   readonly #options: ClientOptions;
   readonly #chunkBytes: number;
+  readonly #turns: Turns;
   /** Locks that a program holds over several calls. A single change needs none: the service locks what it changes. */
   readonly locks: Locks;
   /** Captures, which record as revisions what other programs have written to the volume directly. */
@@ -85,6 +91,7 @@ export class SafefileClient extends ChangeCalls {
       idleMsMax: options.idleMs ?? IDLE_MS_MAX,
     });
     const deadlineMs = options.deadlineMs ?? DEADLINE_MS;
+    this.#turns = new Turns(this.#channel, deadlineMs);
     this.locks = new Locks(this.#channel, this.call.bind(this), this.#volume.bind(this), deadlineMs);
     this.snapshots = new Snapshots(this.#channel, this.call.bind(this), this.#volume.bind(this));
     this.captures = new Captures(this.#channel, this.call.bind(this), this.#volume.bind(this));
@@ -141,6 +148,37 @@ export class SafefileClient extends ChangeCalls {
     return { text: textIn(bytes, path), file };
   }
 
+  /** Reads files as one state, which has all of a transaction or none of it. A missing path is no error. */
+  async readFiles(paths: readonly string[], options: StateOptions = {}): Promise<State> {
+    checkPointKeys(options, "use history.download");
+    if (!Array.isArray(paths)) throw new TypeError("readFiles takes an array of paths: for a directory, use readTree");
+    return (await readState(this.#channel, { paths }, this.#onVolume(options))).state;
+  }
+
+  /** Reads all that lies below a directory as one state, of at most 10,000 entries and 64 MiB. */
+  async readTree(tree: string, options: StateOptions = {}): Promise<State> {
+    checkPointKeys(options, "use history.list");
+    return (await readState(this.#channel, { tree }, this.#onVolume(options))).state;
+  }
+
+  /** Yields the state of a tree, and the newest one after each change. It outlasts gaps and outages. */
+  follow(tree: string, options: StateOptions = {}): AsyncGenerator<State> {
+    return followTree(this.#channel, tree, this.#onVolume(options));
+  }
+
+  /**
+   * Waits for the lock `name` as long as it takes, and runs `work` fenced by it. If the lead is lost, it aborts the
+   * term's signal, waits for `work` to end, and stands again. Otherwise it ends as `work` does.
+   */
+  lead<T>(name: string, work: (term: Term) => T | Promise<T>, options: LeadOptions = {}): Promise<T> {
+    return lead(this.locks, this.#channel.closing, name, work, options);
+  }
+
+  /** The lock of the present leader, with its owner and labels. Undefined when nobody leads. */
+  leader(name: string, options: CallOptions = {}): Promise<Lock | undefined> {
+    return leader(this.locks, name, options);
+  }
+
   /**
    * Read-modify-write of a small file, with optimistic concurrency: after a concurrent change, the file is read and
    * `transform` runs again, so it should have no side effects. If it throws, nothing is written.
@@ -150,7 +188,7 @@ export class SafefileClient extends ChangeCalls {
     transform: (bytes: Uint8Array) => Content | Promise<Content>,
     options: UpdateOptions = {},
   ): Promise<Updated> {
-    return update(this, path, transform, options);
+    return update(this, this.#turns, path, transform, this.#onVolume(options));
   }
 
   /** `update` for text. Bytes that are not UTF-8 throw a TypeError. */
@@ -164,7 +202,7 @@ export class SafefileClient extends ChangeCalls {
       text = await transform(textIn(bytes, path));
       return text;
     };
-    return { ...(await update(this, path, inText, options)), text };
+    return { ...(await update(this, this.#turns, path, inText, this.#onVolume(options))), text };
   }
 
   /**
@@ -187,7 +225,7 @@ export class SafefileClient extends ChangeCalls {
   }
 
   /**
-   * Like `watch`, but yields only changes, each at least once. Throws DATA_LOSS if changes may have been missed. The
+   * Like `watch`, but yields only changes, each at least once. Throws WATCH_GAP if changes may have been missed. The
    * watch starts only when the iteration does, and `onStarted` is called once it is active.
    */
   changes(path = "", options: ChangesOptions = {}): AsyncGenerator<WatchedChange> {
@@ -269,7 +307,7 @@ export class SafefileClient extends ChangeCalls {
     return this.#channel.unary(method, request, this.#context(options, undefined));
   }
 
-  /** Closes the connection. Calls under way finish. */
+  /** Ends watches, downloads, lock waits and renewals, and closes the connection. Other calls under way finish. */
   close(): void {
     this.#channel.close();
   }
@@ -315,7 +353,7 @@ export class SafefileClient extends ChangeCalls {
     skipsDigest?: boolean,
   ): Promise<Download> {
     const options = { path, idleMsMax: this.#channel.idleMsMax, signal, skipsDigest };
-    return this.#channel.repeated(signal, () => Download.open(start(), options, resumption));
+    return this.#channel.repeated(signal, () => Download.open(this.#channel.untilClosed(start()), options, resumption));
   }
 
   #resumption(path: string, options: ReadOptions): Resumption {
@@ -346,6 +384,10 @@ export class SafefileClient extends ChangeCalls {
 
   #deadlineMs({ deadlineMs, lockWaitMs }: ChangeOptions): number {
     return deadlineMs ?? (this.#options.deadlineMs ?? DEADLINE_MS) + (lockWaitMs ?? 0);
+  }
+
+  #onVolume<Options extends CallOptions>(options: Options): Options {
+    return { ...options, volume: this.#volume(options) };
   }
 
   #volume({ volume }: CallOptions): string {

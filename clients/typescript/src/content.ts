@@ -1,11 +1,12 @@
 import { isUtf8 } from "node:buffer";
+import { types } from "node:util";
 
 /** Bytes, or a text that is written in UTF-8. */
 export type Content = Uint8Array | string;
 
 /** Converts content to bytes; `path` is for the error. Rejects a lone surrogate, which Node would write as U+FFFD. */
 export function bytesOf(content: Content, path: string): Uint8Array {
-  if (content instanceof Uint8Array) return content;
+  if (types.isUint8Array(content)) return content;
   if (typeof content !== "string") throw new TypeError(`the data of ${path} must be a Uint8Array or a string`);
   if (content.isWellFormed()) return Buffer.from(content);
   throw new TypeError(

@@ -1,16 +1,13 @@
 import { Readable } from "node:stream";
 import { type ClientReadableStream, status as Code } from "@grpc/grpc-js";
-import { cancelled, isServiceError } from "./channel.js";
 import { type ContentPart, DownloadVerifier, requireComplete } from "./download-verifier.js";
+import { DropGuard } from "./drop-guard.js";
 import type { FileInfo, Ownership, Revision } from "./gen/safefile/v1/common_pb.js";
-import { IdleTimer } from "./idle-timer.js";
+import { Parts, type PartsOptions } from "./parts.js";
 import type { Retry } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
 
-export interface DownloadOptions {
-  readonly path: string;
-  readonly idleMsMax: number;
-  readonly signal: AbortSignal | undefined;
+export interface DownloadOptions extends PartsOptions {
   /** Checks the CRC32C of each chunk, and no SHA-256. */
   readonly skipsDigest?: boolean | undefined;
 }
@@ -29,16 +26,23 @@ export interface Resumption {
  */
 export class Download implements AsyncIterable<Uint8Array> {
   readonly #verifier: DownloadVerifier;
-  #parts: Parts;
+  #parts: Parts<ContentPart>;
+  #guard: DropGuard;
   readonly #resumption: Resumption | undefined;
   #isCancelled = false;
   readonly #path: string;
   #taken = false;
 
-  private constructor(verifier: DownloadVerifier, parts: Parts, path: string, resumption: Resumption | undefined) {
+  private constructor(
+    verifier: DownloadVerifier,
+    parts: Parts<ContentPart>,
+    path: string,
+    resumption: Resumption | undefined,
+  ) {
     this.#resumption = resumption;
     this.#verifier = verifier;
     this.#parts = parts;
+    this.#guard = new DropGuard(parts);
     this.#path = path;
   }
 
@@ -127,7 +131,12 @@ export class Download implements AsyncIterable<Uint8Array> {
   /** Ends the download early. */
   cancel(): void {
     this.#isCancelled = true;
+    this.#guard[Symbol.dispose]();
     this.#parts.cancel();
+  }
+
+  [Symbol.dispose](): void {
+    this.cancel();
   }
 
   /** The same content as a Node stream. A slow reader slows the server down. */
@@ -150,7 +159,22 @@ export class Download implements AsyncIterable<Uint8Array> {
     return out;
   }
 
-  async *[Symbol.asyncIterator](): AsyncIterator<Uint8Array> {
+  [Symbol.asyncIterator](): AsyncIterator<Uint8Array> {
+    const pieces = this.#pieces();
+    // A generator that has not begun runs no `finally`, and one that waits for the server runs it late.
+    const { return: leave, throw: fail } = pieces;
+    pieces.return = (value) => {
+      this.cancel();
+      return leave.call(pieces, value);
+    };
+    pieces.throw = (error) => {
+      this.cancel();
+      return fail.call(pieces, error);
+    };
+    return pieces;
+  }
+
+  async *#pieces(): AsyncGenerator<Uint8Array> {
     if (this.#taken) throw new Error("a Download can be read once");
     this.#taken = true;
     try {
@@ -175,8 +199,11 @@ export class Download implements AsyncIterable<Uint8Array> {
       } catch (failure) {
         if (!this.#resumption || this.#verifier.hasEnded) throw failure;
         await this.#resumption.retry.after(failure, this.#parts.options.signal);
-        this.#parts = (await this.#rest(this.#resumption)).#parts;
-        if (this.#isCancelled) this.#parts.cancel();
+        const rest = await this.#rest(this.#resumption);
+        this.#guard[Symbol.dispose]();
+        this.#parts = rest.#parts;
+        this.#guard = rest.#guard;
+        if (this.#isCancelled) this.cancel();
       }
     }
   }
@@ -201,63 +228,5 @@ export class Download implements AsyncIterable<Uint8Array> {
   }
 }
 
-/** Reads the messages of the call one at a time. Unread messages stay on the connection, which applies backpressure. */
-class Parts {
-  readonly #iterator: AsyncIterator<ContentPart>;
-  readonly #idle: IdleTimer;
-  readonly #abort = () => this.cancel();
-  #ended = false;
-
-  constructor(
-    private readonly call: ClientReadableStream<ContentPart>,
-    readonly options: DownloadOptions,
-  ) {
-    // An error can arrive after the last read, for example from cancelling. This listener keeps it from going
-    // unhandled.
-    call.on("error", () => undefined);
-    this.#iterator = call[Symbol.asyncIterator]() as AsyncIterator<ContentPart>;
-    this.#idle = new IdleTimer(options.idleMsMax, () => call.cancel());
-    options.signal?.addEventListener("abort", this.#abort, { once: true });
-    if (options.signal?.aborted) this.cancel();
-  }
-
-  async next(): Promise<ContentPart | undefined> {
-    try {
-      const { done, value } = await this.#idle.during(this.#iterator.next());
-      if (!done) return value;
-      this.#end();
-      return undefined;
-    } catch (error) {
-      const { signal, idleMsMax, path } = this.options;
-      this.cancel();
-      if (signal?.aborted) throw cancelled(signal, undefined, undefined);
-      if (this.#idle.expired) {
-        throw silent(path, idleMsMax);
-      }
-      throw isServiceError(error) ? SafefileError.fromCall(error) : error;
-    }
-  }
-
-  cancel(): void {
-    if (this.#end()) this.call.cancel();
-  }
-
-  /** Returns true at the first call only. */
-  #end(): boolean {
-    if (this.#ended) return false;
-    this.#ended = true;
-    this.options.signal?.removeEventListener("abort", this.#abort);
-    return true;
-  }
-}
-
 export const tooLarge = (path: string, sizeBytes: number, bytesMax: number): RangeError =>
   new RangeError(`${path} has ${sizeBytes} bytes, more than ${bytesMax}: use download()`);
-
-/** The error of a download that made no progress for too long. */
-export function silent(path: string, idleMsMax: number): SafefileError {
-  return new SafefileError(
-    Code.DEADLINE_EXCEEDED,
-    `The server sent nothing of ${path} for ${idleMsMax} ms. Read it again.`,
-  );
-}

@@ -1,6 +1,7 @@
 import type { DescMethodServerStreaming, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { type ClientReadableStream, status as Code } from "@grpc/grpc-js";
 import { type Channel, cancelled, isServiceError } from "./channel.js";
+import { DropGuard } from "./drop-guard.js";
 import { IdleTimer } from "./idle-timer.js";
 import { SafefileError } from "./safefile-error.js";
 
@@ -33,7 +34,8 @@ export async function* follow<Method extends DescMethodServerStreaming>(
   let position: string | undefined = from;
   for (;;) {
     if (signal?.aborted) throw cancelled(signal, undefined, undefined);
-    const call: ClientReadableStream<unknown> = channel.serverStream(method, request(position));
+    const call: ClientReadableStream<unknown> = channel.untilClosed(channel.serverStream(method, request(position)));
+    using _guard = new DropGuard(call);
     const abort = () => call.cancel();
     const idle = new IdleTimer(channel.idleMsMax, abort);
     const messages: AsyncIterator<MessageShape<Method["output"]>> = call[Symbol.asyncIterator]();

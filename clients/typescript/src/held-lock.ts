@@ -23,7 +23,7 @@ export class HeldLock implements AsyncDisposable {
   /**
    * `askedMs` is the `performance.now()` at which the last renewal was requested. The lock lasts for at least `ttlMs`
    * from then on, however long the answer took. `firstPath` is the first path that the caller locked exclusively, and
-   * selects the `fencingToken`.
+   * selects the `fencingToken`. After `closing`, the lock is left to expire.
    */
   constructor(
     locks: Locks,
@@ -31,6 +31,7 @@ export class HeldLock implements AsyncDisposable {
     ttlMs: number,
     askedMs: number,
     private readonly firstPath?: string,
+    private readonly closing?: AbortSignal,
   ) {
     this.#locks = locks;
     this.#ttlMs = ttlMs;
@@ -86,7 +87,7 @@ export class HeldLock implements AsyncDisposable {
         if (this.#ending.signal.aborted) return;
         if (error instanceof SafefileError && error.reason === "LOCK_LOST") return this.#losing.abort(error);
         failure = error;
-        waitMs = RETRY_MS;
+        waitMs = this.closing?.aborted ? this.#ttlMs : RETRY_MS;
       }
     }
   }

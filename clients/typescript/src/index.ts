@@ -60,6 +60,7 @@ export {
 } from "./history.js";
 export type * from "./history-options.js";
 export type { ImportOptions } from "./import-tree.js";
+export type { LeadOptions, Term } from "./lead.js";
 export type { LinkOptions } from "./links.js";
 export { type LockOptions, Locks, type LocksOptions, type LockWatchOptions, type LockWish } from "./locks.js";
 export type { ModifiedTime } from "./modified-time.js";
@@ -89,6 +90,7 @@ export {
   SafefileError,
 } from "./safefile-error.js";
 export { type SnapshotMade, type SnapshotOptions, Snapshots } from "./snapshots.js";
+export { State, type StateFile, type StateOptions } from "./state.js";
 export type { LocalTreeOptions, SyncCallOptions, SyncNotice, SyncObserver, SyncProgress } from "./sync/context.js";
 export { type Deployed, type DeployOptions, deploy, RELEASES_KEPT } from "./sync/deploy.js";
 export type { SyncChange, SyncSummary } from "./sync/summary.js";

@@ -16,8 +16,10 @@ import {
   type WatchLocksResponse,
 } from "./gen/safefile/v1/lock_service_pb.js";
 import { HeldLock } from "./held-lock.js";
+import { LockWait } from "./lock-wait.js";
 import { ownerName } from "./owner-name.js";
 import { guard } from "./refusal.js";
+import { isReason } from "./safefile-error.js";
 
 /** What to lock: a path, alone or with everything below it, exclusively or shared. */
 export type LockWish =
@@ -73,6 +75,17 @@ export type Call = <I extends DescMessage, O extends DescMessage>(
 ) => Promise<MessageShape<O>>;
 
 const PAGE_SIZE = 1_000;
+/** How long a lock lasts until its first renewal. A caller that never gets the answer blocks others only so long. */
+const FIRST_TTL_MS = 3_000;
+/** How often a lock is acquired, even without a wait, if it keeps ending before its first renewal. */
+const ACQUISITIONS_MIN = 3;
+
+/** A lock that lasts for at least `ttlMs` from `askedMs`, if it was renewed. */
+interface Acquired {
+  readonly lock: Lock;
+  readonly ttlMs: number;
+  readonly askedMs: number;
+}
 
 /** Client locks, which last over several calls; `client.locks`. */
 export class Locks {
@@ -90,13 +103,16 @@ export class Locks {
 
   /** Locks all of the paths or none. The lock expires after its time to live unless it is renewed; `hold` does that. */
   async acquire(wishes: LockWish | readonly LockWish[], options: LockOptions = {}): Promise<Lock> {
-    const { ttlMs, lockWaitMs, priority = 0, owner = "", labels } = options;
+    return (await this.#acquire(wishes, options, false)).lock;
+  }
+
+  async #acquire(wishes: LockWish | readonly LockWish[], options: LockOptions, isHeld: boolean): Promise<Acquired> {
+    const { ttlMs, lockWaitMs, signal, priority = 0, owner = "", labels } = options;
     const { requestId, session } = this.#idsOf(options);
     const request = {
       volume: this.#volumeOf(options),
       targets: (Array.isArray(wishes) ? wishes : [wishes]).map(targetOf),
       ...(ttlMs === undefined ? {} : { ttl: durationFromMs(ttlMs) }),
-      ...(lockWaitMs === undefined ? {} : { lockWait: durationFromMs(lockWaitMs) }),
       priority,
       requestId,
       session,
@@ -106,11 +122,37 @@ export class Locks {
     };
     const deadlineMs = options.deadlineMs ?? this.#deadlineMs + (lockWaitMs ?? 0);
     try {
-      const { lock } = await this.#call(LockService.method.acquireLock, request, { ...options, deadlineMs });
-      return this.#channel.locks.add(present(lock));
+      return await this.#confirmed(
+        new LockWait(this.#channel, request, { deadlineMs, lockWaitMs, signal }),
+        options,
+        isHeld,
+      );
     } catch (error) {
       const reach = { volume: request.volume, paths: request.targets.map(({ path }) => path) };
       throw this.#channel.locks.explained(error, reach, undefined, "a second lock waits until that one is released.");
+    }
+  }
+
+  /** Acquires the lock for a short first term, and renews it for its whole time to live. */
+  async #confirmed(wait: LockWait, options: LockOptions, isHeld: boolean): Promise<Acquired> {
+    for (let count = 1, firstTtlMs = FIRST_TTL_MS; ; count++, firstTtlMs *= 2) {
+      const answer = await wait.acquire(firstTtlMs);
+      const lock = this.#channel.locks.add(present(answer.lock));
+      // A replica before 0.6 knows no first term, and sends no `ttl`.
+      const ttl = answer.ttl ?? lock.remaining;
+      const ttlMs = ttl ? durationMs(ttl) : 0;
+      const isShortened = answer.ttl !== undefined && firstTtlMs < ttlMs;
+      const askedMs = performance.now();
+      // A held lock is always renewed: the answer may have been delayed, so its expiry on the local clock is unknown.
+      if (!isShortened && !isHeld) return { lock, ttlMs, askedMs };
+      try {
+        return { lock: await this.renew(lock.lockId, { ...options, ttlMs }), ttlMs, askedMs };
+      } catch (error) {
+        // The caller never gets the id of the lock, so it could not release it.
+        await this.release(lock.lockId, { deadlineMs: FIRST_TTL_MS }).catch(() => undefined);
+        const mayRepeat = count < ACQUISITIONS_MIN || (isShortened && !wait.isOver);
+        if (!isReason(error, "LOCK_LOST") || !mayRepeat) throw error;
+      }
     }
   }
 
@@ -140,25 +182,14 @@ export class Locks {
    *     await client.write("reports/a", bytes, { lockId: held.lockId, signal: held.signal });
    */
   async hold(wishes: LockWish | readonly LockWish[], options: LockOptions = {}): Promise<HeldLock> {
-    const { lockId, remaining } = await this.acquire(wishes, options);
-    const ttlMs = remaining ? durationMs(remaining) : 0;
-    // `acquire` may have waited, and its answer may have been delayed, so the lock's expiry on the local clock is
-    // unknown. Renew at once to get a bound: the lock then lasts for at least `ttlMs` from `askedMs`.
-    const askedMs = performance.now();
-    try {
-      const lock = await this.renew(lockId, { ...options, ttlMs });
-      const first = [wishes]
-        .flat()
-        .map(targetOf)
-        .find(({ mode }) => mode === LockMode.EXCLUSIVE);
-      const held = new HeldLock(this, lock, ttlMs, askedMs, first?.path);
-      held.signal.addEventListener("abort", () => this.#channel.locks.lose(lockId));
-      return held;
-    } catch (error) {
-      // Release the lock here. The caller never gets its id, so it would otherwise be held until it expires.
-      await this.release(lockId).catch(() => undefined);
-      throw error;
-    }
+    const { lock, ttlMs, askedMs } = await this.#acquire(wishes, options, true);
+    const first = [wishes]
+      .flat()
+      .map(targetOf)
+      .find(({ mode }) => mode === LockMode.EXCLUSIVE);
+    const held = new HeldLock(this, lock, ttlMs, askedMs, first?.path, this.#channel.closing);
+    held.signal.addEventListener("abort", () => this.#channel.locks.lose(lock.lockId));
+    return held;
   }
 
   /**

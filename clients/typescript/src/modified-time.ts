@@ -1,3 +1,4 @@
+import { types } from "node:util";
 import { type Timestamp, timestampFromDate } from "@bufbuild/protobuf/wkt";
 
 /** The modification time of a file, from the year 1 to 9999. A Timestamp is finer than milliseconds. */
@@ -6,7 +7,7 @@ export type ModifiedTime = Date | Pick<Timestamp, "seconds" | "nanos">;
 /** The time as a field of a request, or no field when it is not given. */
 export function updateTimeOf(modifiedTime: ModifiedTime | undefined) {
   if (modifiedTime === undefined) return {};
-  return { updateTime: modifiedTime instanceof Date ? timestampFromDate(modifiedTime) : modifiedTime };
+  return { updateTime: types.isDate(modifiedTime) ? timestampFromDate(modifiedTime) : modifiedTime };
 }
 
 /** The time to the nanosecond, which a Date cannot hold. */

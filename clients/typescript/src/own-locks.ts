@@ -110,6 +110,11 @@ export class OwnLocks {
     return (entered.getStore() ?? []).filter(({ client, isReleased }) => client === this && !isReleased);
   }
 
+  /** Whether a lock of the running task covers the path, in either mode. */
+  encloses(volume: string, path: string): boolean {
+    return this.scope.some(({ lock }) => isOn(lock, volume) && targetsOf(lock).some((target) => covers(target, path)));
+  }
+
   /**
    * The ids of all scoped and inherited locks. For a call that acts under none of them, but must fail if one is lost.
    */

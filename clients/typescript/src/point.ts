@@ -1,3 +1,4 @@
+import { types } from "node:util";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Point } from "./gen/safefile/v1/common_pb.js";
 
@@ -6,7 +7,7 @@ export type AsOf = Date | { readonly operation: string } | { readonly snapshot: 
 
 /** Validates `asOf` at run time, for plain JavaScript callers. */
 export function checkAsOf(asOf: unknown): void {
-  if (asOf instanceof Date || (asOf && typeof asOf === "object" && ("snapshot" in asOf || "operation" in asOf))) return;
+  if (types.isDate(asOf) || (asOf && typeof asOf === "object" && ("snapshot" in asOf || "operation" in asOf))) return;
   throw new TypeError("asOf must be given as a Date, as { snapshot: NAME } or as { operation: ID }");
 }
 
@@ -27,7 +28,7 @@ export function checkPointKeys(options: object, advice: string, ...known: readon
 
 export function pointMessage(asOf: AsOf): Pick<Point, "kind"> {
   checkAsOf(asOf);
-  if (asOf instanceof Date) return { kind: { case: "time", value: timestampFromDate(asOf) } };
+  if (types.isDate(asOf)) return { kind: { case: "time", value: timestampFromDate(asOf) } };
   if ("snapshot" in asOf) return { kind: { case: "snapshot", value: asOf.snapshot } };
   return { kind: { case: "operation", value: asOf.operation } };
 }

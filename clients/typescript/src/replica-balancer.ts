@@ -1,4 +1,5 @@
 import { type ChannelOptions, connectivityState, experimental, Metadata } from "@grpc/grpc-js";
+import type { Subchannel } from "./connection.js";
 
 const POLICY = "safefile_failover";
 /**
@@ -10,8 +11,8 @@ const LISTENER = `${experimental.SUBCHANNEL_ARGS_EXCLUDE_KEY_PREFIX}.safefile_li
 
 type Update = Parameters<experimental.LoadBalancer["updateAddressList"]>;
 
-/** Called when new calls go to another replica; with undefined while there is no connection. */
-export type BalancerListener = (balancer: ReplicaBalancer, address: string | undefined) => void;
+/** Called when new calls go to another connection; with undefined while there is no connection. */
+export type BalancerListener = (balancer: ReplicaBalancer | undefined, subchannel: Subchannel | undefined) => void;
 
 /** The options of a channel that uses `ReplicaBalancer`. */
 export const balancerOptions = (listener: BalancerListener): ChannelOptions => ({
@@ -48,6 +49,11 @@ export class ReplicaBalancer implements experimental.LoadBalancer {
   /** Fails over from `address`. Calls in flight there continue, and its connection closes after the last one. */
   leave(address: string): void {
     this.#failed = [...this.#failed.filter((each) => each !== address && this.#known.includes(each)), address];
+    this.reconnect();
+  }
+
+  /** Makes a new connection, and looks the name up again. */
+  reconnect(): void {
     this.#generation = ++generations;
     this.#child.destroy();
     this.#child = this.#newChild();
@@ -80,12 +86,18 @@ export class ReplicaBalancer implements experimental.LoadBalancer {
     this.#child.resetBackoff();
   }
 
+  /** grpc-js also calls this for a channel that has been idle for long. */
   destroy(): void {
+    this.#listener?.(undefined, undefined);
     this.#child.destroy();
   }
 
   getTypeName(): string {
     return POLICY;
+  }
+
+  get #listener(): BalancerListener | undefined {
+    return this.#update?.[2][LISTENER];
   }
 
   #newChild(): experimental.ChildLoadBalancerHandler {
@@ -97,8 +109,7 @@ export class ReplicaBalancer implements experimental.LoadBalancer {
   #report(state: connectivityState, picker: experimental.Picker, error: string | null): void {
     const isReady = state === connectivityState.READY;
     const picked = isReady ? picker.pick({ metadata: new Metadata(), extraPickInfo: {} }) : undefined;
-    const listener: BalancerListener | undefined = this.#update?.[2][LISTENER];
-    listener?.(this, picked?.subchannel?.getAddress());
+    this.#listener?.(this, picked?.subchannel?.getRealSubchannel());
     this.helper.updateState(state, picker, error);
   }
 }

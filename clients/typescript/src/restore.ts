@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { types } from "node:util";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { CallOptions } from "./call-options.js";
@@ -84,7 +85,7 @@ export type Point = MessageInitShape<typeof StartRestoreRequestSchema>["point"];
 
 export function pointOf(asOf: RestoreOptions["asOf"]) {
   checkAsOf(asOf);
-  return asOf instanceof Date
+  return types.isDate(asOf)
     ? { case: "asOfTime" as const, value: timestampFromDate(asOf) }
     : "snapshot" in asOf
       ? { case: "asOfSnapshot" as const, value: asOf.snapshot }

@@ -1,7 +1,7 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { status as Code } from "@grpc/grpc-js";
 import type { Failover } from "./failover.js";
 import { SafefileError } from "./safefile-error.js";
+import { pause } from "./signals.js";
 import type { Token } from "./token.js";
 
 /** How often, and for how long, an UNAVAILABLE call is repeated. All attempts carry the same request id. */
@@ -47,6 +47,7 @@ export class Retry {
   #policy: RetryPolicy;
   #failedMs: number | undefined;
   #attempts = 1;
+  #persistsUntilMs = 0;
   #unknown: SafefileError | undefined;
   #hasNewToken = false;
   /** How many failovers there had been when the last attempt began. */
@@ -56,6 +57,8 @@ export class Retry {
     policy: RetryPolicy,
     private readonly token?: Token,
     private readonly failover: Pick<Failover, "count" | "replicas"> = { count: 0, replicas: 1 },
+    /** Ends a pause early. The next attempt then finds the client closed. */
+    private readonly closing?: AbortSignal,
     private readonly random: () => number = Math.random,
   ) {
     this.#policy = policy;
@@ -66,7 +69,8 @@ export class Retry {
   async after(failure: unknown, signal: AbortSignal | undefined, deadlineMs = Number.POSITIVE_INFINITY): Promise<void> {
     const error = this.#settle(failure);
     if (this.#renewsToken(error, signal)) return;
-    if (!(error instanceof SafefileError) || error.code !== Code.UNAVAILABLE || signal?.aborted) throw error;
+    if (!(error instanceof SafefileError) || error.code !== Code.UNAVAILABLE) throw error;
+    throwIfCancelled(error, signal);
     // Skip the backoff if the client has just failed over to a replica that this call has not tried. Failed replicas
     // move to the end of the list, so each failover reaches a new one until all have been tried.
     const isUntried = this.failover.count > this.#failovers && this.#attempts < this.failover.replicas;
@@ -74,14 +78,11 @@ export class Retry {
     const nowMs = performance.now();
     this.#failedMs ??= nowMs;
     const resumeMs = nowMs + pauseMs;
-    const tooLate = resumeMs - this.#failedMs > this.#policy.timeMsMax || resumeMs >= deadlineMs;
-    if (this.#attempts >= this.#policy.attemptsMax || tooLate) throw error;
+    const isSpent = this.#attempts >= this.#policy.attemptsMax || resumeMs - this.#failedMs > this.#policy.timeMsMax;
+    if ((isSpent && nowMs >= this.#persistsUntilMs) || resumeMs >= deadlineMs) throw error;
     this.#attempts++;
-    try {
-      await sleep(pauseMs, undefined, { signal });
-    } catch {
-      throw error;
-    }
+    await pause(pauseMs, signal, this.closing);
+    throwIfCancelled(error, signal);
     this.#failovers = this.failover.count;
   }
 
@@ -115,6 +116,11 @@ export class Retry {
     this.#policy = { ...this.#policy, attemptsMax: Infinity, timeMsMax: isEndless ? Infinity : timeMsMax };
   }
 
+  /** Suspends both limits until this `performance.now()`, except for a policy of one attempt. */
+  persistUntil(endMs: number): void {
+    if (this.#policy.attemptsMax > 1) this.#persistsUntilMs = endMs;
+  }
+
   /** Whether to retry at once with a new token. That happens only once, and only if the service rejected the token. */
   #renewsToken(error: unknown, signal: AbortSignal | undefined): boolean {
     const isRefused = error instanceof SafefileError && error.code === Code.UNAUTHENTICATED;
@@ -140,4 +146,10 @@ export class Retry {
     else if (this.#unknown !== undefined && !answered) return failure.with({ outcome: "UNKNOWN" });
     return failure;
   }
+}
+
+/** A call that is cancelled between two attempts keeps the outcome of the attempts so far. */
+function throwIfCancelled({ outcome, metadata }: SafefileError, signal: AbortSignal | undefined): void {
+  if (signal?.aborted)
+    throw new SafefileError(Code.CANCELLED, "The call was cancelled.", { outcome, metadata, cause: signal.reason });
 }

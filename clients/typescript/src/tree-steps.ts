@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { types } from "node:util";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { type Condition, conditionOf } from "./call-options.js";
 import type { Pieces } from "./chunks.js";
@@ -60,7 +61,7 @@ export type TreeStep<Data extends Content = Uint8Array> = { readonly path: strin
 export type MeasuredStep = Exclude<TreeStep, Write> | MeasuredWrite;
 export type MeasuredWrite = Extract<TreeStep, Write> & { readonly sizeBytes: number; readonly sha256: Uint8Array };
 
-export const piecesOf = (data: TreeContent): Pieces => (data instanceof Uint8Array ? [data] : data());
+export const piecesOf = (data: TreeContent): Pieces => (types.isUint8Array(data) ? [data] : data());
 
 export function inBytes(step: TreeStep<Content>): TreeStep {
   if (step.action !== "write") return step;

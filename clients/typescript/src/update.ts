@@ -6,6 +6,7 @@ import { bytesOf, type Content } from "./content.js";
 import type { FileInfo, MutationResult } from "./gen/safefile/v1/common_pb.js";
 import { refusal } from "./refusal.js";
 import { isReason, SafefileError } from "./safefile-error.js";
+import type { Place, TurnLock, Turns } from "./turns.js";
 
 /**
  * The options of `update`, a read-modify-write that retries after a conflict. It takes no precondition or request id,
@@ -40,16 +41,20 @@ interface Files {
 type Transform = (bytes: Uint8Array) => Content | Promise<Content>;
 
 const ATTEMPTS = 20;
+/** After this many conflicts, each round takes a turn lock. Winners that begin again at once would starve a loser. */
+const UNLOCKED_ATTEMPTS = 2;
 /** Bounds of the exponential backoff after a conflict. Full jitter spreads out competing writers. */
 const BACKOFF_MS_MIN = 10;
 const BACKOFF_MS_MAX = 1_000;
 /** Node's maximum timer delay. A longer one fires immediately. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 const CONFLICTS: ReadonlySet<string | undefined> = new Set(["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND"]);
+const LOSSES: ReadonlySet<string | undefined> = new Set(["LOCK_LOST", "LOCK_FENCED"]);
 
 /** Reads, transforms and writes a file, and begins again when another change came between. */
 export async function update(
   files: Files,
+  turns: Turns,
   path: string,
   transform: Transform,
   options: UpdateOptions,
@@ -61,32 +66,77 @@ export async function update(
   const missing = initial === undefined ? undefined : bytesOf(initial, path);
   using end = new End(path, options.signal, deadlineMs);
   const { signal } = end;
+  using place = turns.enqueue(path, options);
+  await end.unlessReached(() => place.reached);
+  const round = { files, path, transform, options: { ...options, signal }, missing, end, place };
+  let mayLock = turns.mayLock(path, options);
+  let roundMs = 0;
   for (let attempt = 1; ; attempt++) {
-    const before = await files
-      .read(path, { volume: options.volume, bytesMax: options.bytesMax, signal })
-      .catch((error) => {
-        if (missing && isReason(error, "PATH_NOT_FOUND")) return { bytes: missing, file: undefined };
-        throw end.named(error instanceof SafefileError ? error.with({ outcome: "NOT_COMMITTED" }) : error);
-      });
-    // `transform` gets a copy. If it changed the original bytes in place, the comparison below would see no difference.
-    const bytes = bytesOf(await end.unlessReached(() => transform(Buffer.from(before.bytes))), path);
-    if (before.file && Buffer.compare(bytes, before.bytes) === 0)
-      return { changed: false, bytes, file: before.file, result: undefined };
-    // Use the etag as the precondition, because a file that another program wrote has an etag but no revision.
-    const condition = before.file ? { etag: before.file.etag } : { ifRevision: 0 };
-    try {
-      const result = await files.write(path, bytes, { ...options, ...condition, signal });
-      return { changed: true, bytes, file: result.file, result };
-    } catch (error) {
-      // Retry only after NOT_COMMITTED. Otherwise the write may have succeeded, and `transform` would apply twice.
-      const isConflict =
-        error instanceof SafefileError && error.outcome === "NOT_COMMITTED" && CONFLICTS.has(error.reason);
-      if (!isConflict || attempt >= attempts) throw end.named(error);
+    const wantsLock: boolean = mayLock && attempt > 1 && (attempt > UNLOCKED_ATTEMPTS || attempt === attempts);
+    await using turn: TurnLock | undefined = wantsLock ? await turns.lock(path, roundMs, round.options) : undefined;
+    if (wantsLock && !turn) mayLock = false;
+    if (attempt > 1 && !turn) {
+      const pauseMs = Math.random() * Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** (attempt - 2));
+      await end.unlessReached(() => sleep(pauseMs, undefined, { signal }));
     }
-    const pauseMs = Math.random() * Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** (attempt - 1));
-    await end.unlessReached(() => sleep(pauseMs, undefined, { signal }));
+    const startMs = performance.now();
+    const ended = await run(round, turn).catch((error) => {
+      if (error instanceof SafefileError && (error.code === Code.UNAVAILABLE || error.reason === "LOCK_TIMEOUT"))
+        place.admitAll();
+      throw error;
+    });
+    if (!(ended instanceof SafefileError)) return ended;
+    if (attempt >= attempts) throw ended;
+    roundMs = performance.now() - startMs;
   }
 }
+
+interface Round {
+  readonly files: Files;
+  readonly path: string;
+  readonly transform: Transform;
+  readonly options: UpdateOptions;
+  /** What `transform` gets for a missing file. */
+  readonly missing: Uint8Array | undefined;
+  readonly end: End;
+  readonly place: Place;
+}
+
+/** Runs one round. Returns a conflict, and throws every other error. */
+async function run(
+  { files, path, transform, options, missing, end, place }: Round,
+  turn: TurnLock | undefined,
+): Promise<Updated | SafefileError> {
+  const { volume, bytesMax, signal } = options;
+  const before = await files.read(path, { volume, bytesMax, signal }).catch((error) => {
+    if (missing && isReason(error, "PATH_NOT_FOUND")) return { bytes: missing, file: undefined };
+    throw end.named(error instanceof SafefileError ? error.with({ outcome: "NOT_COMMITTED" }) : error);
+  });
+  // `transform` gets a copy. If it changed the original bytes in place, the comparison below would see no difference.
+  const bytes = bytesOf(await end.unlessReached(() => place.run(() => transform(Buffer.from(before.bytes)))), path);
+  if (before.file && Buffer.compare(bytes, before.bytes) === 0)
+    return { changed: false, bytes, file: before.file, result: undefined };
+  // Use the etag as the precondition, because a file that another program wrote has an etag but no revision.
+  const condition = before.file ? { etag: before.file.etag } : { ifRevision: 0 };
+  const write = (lockId = options.lockId) => files.write(path, bytes, { ...options, ...condition, lockId });
+  try {
+    const result = await write(turn?.lockId).catch(async (error) => {
+      if (!turn || !isRefusal(error, LOSSES)) throw error;
+      // The function may have outlasted the turn lock, and the precondition is enough. If it is an enclosing lock that
+      // has ended, this write fails for that one.
+      await turn[Symbol.asyncDispose]();
+      return await write();
+    });
+    return { changed: true, bytes, file: result.file, result };
+  } catch (error) {
+    if (isRefusal(error, CONFLICTS)) return error;
+    throw end.named(error);
+  }
+}
+
+/** Only NOT_COMMITTED counts. Otherwise the write may have succeeded, and `transform` would apply twice. */
+const isRefusal = (error: unknown, reasons: ReadonlySet<string | undefined>): error is SafefileError =>
+  error instanceof SafefileError && error.outcome === "NOT_COMMITTED" && reasons.has(error.reason);
 
 /** Ends an update at the caller's signal or at the deadline. */
 class End implements Disposable {

@@ -3,7 +3,7 @@ import type { CallOptions } from "./call-options.js";
 import { present } from "./change.js";
 import type { Channel } from "./channel.js";
 import { follow } from "./follow.js";
-import type { Revision } from "./gen/safefile/v1/common_pb.js";
+import { type Revision, RevisionKind } from "./gen/safefile/v1/common_pb.js";
 import { FileOpsService, type WatchFilesResponse } from "./gen/safefile/v1/file_ops_service_pb.js";
 import { SafefileError } from "./safefile-error.js";
 
@@ -62,12 +62,16 @@ export interface ChangesOptions extends FileWatchOptions {
 export interface WatchedChange {
   /** The revision that the change made, with its path and kind. A deletion has one, too. */
   readonly revision: Revision;
+  /** Whether the path holds nothing after this change: it was deleted or moved away. */
+  readonly deleted: boolean;
+  /** Whether this is the last change of its operation, such as a transaction, among those that the watch reports. */
+  readonly endsOperation: boolean;
   /** Give this as `resumeToken` to go on after this change. */
   readonly resumeToken: string;
 }
 
 /**
- * Yields only the changes among the messages of a watch. Throws DATA_LOSS at a gap, where changes may have been missed.
+ * Yields only the changes among the messages of a watch. Throws WATCH_GAP at a gap, where changes may have been missed.
  */
 export async function* changesIn(
   messages: AsyncIterable<WatchFilesResponse>,
@@ -78,10 +82,24 @@ export async function* changesIn(
   for await (const { event, resumeToken } of messages) {
     if (event.case === "gap") {
       const message = `Changes of ${path || "the volume"} may be missing here. Watch again, and list the files once that watch has begun.`;
-      throw new SafefileError(Code.DATA_LOSS, message, { metadata: { path, resume_token: resumeToken } });
+      throw new SafefileError(Code.DATA_LOSS, message, {
+        reason: "WATCH_GAP",
+        metadata: { path, resume_token: resumeToken },
+      });
     }
     if (isFirst) await onStarted?.();
     isFirst = false;
-    if (event.case === "change") yield { revision: present(event.value.revision), resumeToken };
+    if (event.case !== "change") continue;
+    const revision = present(event.value.revision);
+    // A replica before 0.6 sets neither mark.
+    const { deleted = isDeletion(revision), endsOperation = true } = event.value;
+    yield { revision, deleted, endsOperation, resumeToken };
   }
+}
+
+function isDeletion({ kind, etag }: Revision): boolean {
+  if (kind === RevisionKind.MOVE) return etag === "";
+  return (
+    kind === RevisionKind.DELETE || kind === RevisionKind.EXTERNAL_DELETE || kind === RevisionKind.REMOVE_DIRECTORY
+  );
 }

@@ -1,8 +1,9 @@
 import type { ClientReadableStream } from "@grpc/grpc-js";
 import { cancelled, isServiceError } from "./channel.js";
-import { type DownloadOptions, silent, tooLarge } from "./download.js";
+import { type DownloadOptions, tooLarge } from "./download.js";
 import { type ContentPart, DownloadVerifier, requireComplete } from "./download-verifier.js";
 import type { ContentHeader } from "./gen/safefile/v1/common_pb.js";
+import { silent } from "./parts.js";
 import { SafefileError } from "./safefile-error.js";
 
 /** Content in memory, and the header that describes it. */

@@ -77,10 +77,10 @@ const attributes = ({ mode, updateTime, setXattrs, removeXattrs }: Args) => ({
 });
 const result = (message: Args) => ({ result: json(MutationResultSchema, message) });
 
-async function* pieces(bytes: Buffer, failAfterBytes: number | undefined) {
-  const PIECE_BYTES = 64 * 1024;
-  for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
-    const end = Math.min(bytes.length, at + PIECE_BYTES, failAfterBytes ?? bytes.length);
+async function* pieces(bytes: Buffer, { failAfterBytes, pieceBytes = 64 * 1024, pauseMs }: Args) {
+  for (let at = 0; at < bytes.length; at += pieceBytes) {
+    if (pauseMs !== undefined) await sleep(pauseMs);
+    const end = Math.min(bytes.length, at + pieceBytes, failAfterBytes ?? bytes.length);
     yield bytes.subarray(at, end);
     if (end === failAfterBytes) throw new Error("the source failed");
   }
@@ -96,9 +96,9 @@ async function upload({ client }: Party, args: Args, options: CallOptions): Prom
     const file = path.join(directory ?? "", "content");
     if (directory !== undefined) await writeFile(file, bytes);
     const sources: Record<string, () => UploadSource> = {
-      bytes: () => (failAfterBytes === undefined ? bytes : () => pieces(bytes, failAfterBytes)),
+      bytes: () => (failAfterBytes === undefined ? bytes : () => pieces(bytes, args)),
       file: () => () => createReadStream(file),
-      stream: () => pieces(bytes, failAfterBytes),
+      stream: () => pieces(bytes, args),
     };
     const declared = declare && source !== "bytes" ? { sizeBytes: bytes.length } : {};
     const message = await client.upload(name, sources[source]!(), {
@@ -178,8 +178,8 @@ export const CALLS: Readonly<Record<string, Call>> = {
   write: async ({ client }, args, options) =>
     result(await client.write(args.path, bytesOf(args.content), change(args, options))),
   upload,
-  update: async ({ client }, { path, suffix }, options) => {
-    await client.updateText(path, (text) => text + suffix, { ...options, initial: "" });
+  update: async ({ client }, { path, suffix, attempts }, options) => {
+    await client.updateText(path, (text) => text + suffix, { ...options, initial: "", attempts });
     return {};
   },
   append: async ({ client }, args, options) => {

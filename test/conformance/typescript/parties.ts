@@ -9,6 +9,7 @@ import { HISTORY_CALLS } from "./history-calls.js";
 import { LOCK_CALLS } from "./lock-calls.js";
 import { Party } from "./party.js";
 import { PAST_CALLS } from "./past-calls.js";
+import { RECIPE_CALLS } from "./recipe-calls.js";
 
 /** The clients of the driver, by name. */
 export class Parties {
@@ -16,6 +17,7 @@ export class Parties {
 
   async tell(name: string, verb: string, args: Args): Promise<object> {
     if (verb === "golden") return golden(args.kind, await readFile(args.file));
+    if (verb === "threads") return { count: process.getActiveResourcesInfo().length };
     if (verb === "open") return this.#open(name, args);
     const party = this.#parties.get(name);
     if (party === undefined) throw new Error(`no client is called ${name}`);
@@ -26,7 +28,7 @@ export class Parties {
     }
     if (verb === "sleep") return await sleep(args.ms, {});
     if (verb === "within") return await this.#within(name, party, args);
-    const call = CALLS[verb] ?? LOCK_CALLS[verb] ?? HISTORY_CALLS[verb] ?? PAST_CALLS[verb];
+    const call = CALLS[verb] ?? LOCK_CALLS[verb] ?? HISTORY_CALLS[verb] ?? PAST_CALLS[verb] ?? RECIPE_CALLS[verb];
     if (call === undefined) throw new Error(`${verb} is no verb`);
     const { traceparent, cancelAfterMs, deadlineMs, ...rest } = args as {
       traceparent?: string;
@@ -42,14 +44,15 @@ export class Parties {
     return await context.with(propagation.extract(context.active(), { traceparent }), run);
   }
 
-  #within(name: string, { client }: Party, { targets, steps, ...options }: Args): Promise<object> {
+  #within(name: string, { client }: Party, { targets, steps, cancelAfterMs, ...options }: Args): Promise<object> {
     const work = async () => {
       const values = [];
       for (const { verb, args } of steps as { verb: string; args: Args }[])
         values.push(await this.tell(name, verb, args));
       return { values };
     };
-    return client.locks.withLock(targets, work, options);
+    const signal = cancelAfterMs === undefined ? undefined : AbortSignal.timeout(cancelAfterMs);
+    return client.locks.withLock(targets, work, { ...options, signal });
   }
 
   #open(name: string, { tokens, tokenFile, ...settings }: { tokens?: string[]; tokenFile?: string }): object {

@@ -1,14 +1,15 @@
-import type { HeldLock, SafefileClient, WatchFilesResponse } from "@safefile/client";
+import type { HeldLock, SafefileClient, State, WatchFilesResponse } from "@safefile/client";
 
 /** A client, with the watches and locks that it has opened. */
 export class Party {
   readonly watches = new Map<string, Watching>();
   readonly held = new Map<string, HeldLock>();
+  readonly follows = new Map<string, AsyncGenerator<State>>();
+  readonly leads = new Map<string, AbortController>();
 
   constructor(readonly client: SafefileClient) {}
 
   end(): void {
-    for (const watching of this.watches.values()) watching.stop();
     this.client.close();
   }
 }

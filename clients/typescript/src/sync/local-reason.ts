@@ -1,4 +1,5 @@
 import { lstatSync } from "node:fs";
+import { types } from "node:util";
 
 /** What is wrong with a local file or directory, by the errno of the failed call. */
 const LOCAL_REASONS: Readonly<Record<string, string>> = {
@@ -35,6 +36,6 @@ export function hasVanished(local: string | Buffer): boolean {
 /** The reason for people. Undefined when the error does not come from the local file system. */
 export function localReason(error: unknown): string | undefined {
   const { code, syscall, message } = error as NodeJS.ErrnoException;
-  if (!(error instanceof Error) || typeof code !== "string" || syscall === undefined) return undefined;
+  if (!types.isNativeError(error) || typeof code !== "string" || syscall === undefined) return undefined;
   return LOCAL_REASONS[code] ?? message;
 }
