@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import sys
@@ -9,6 +10,7 @@ import threading
 import time
 from typing import Any
 
+import grpc
 from opentelemetry import context
 from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
@@ -17,10 +19,11 @@ from driver.calls import lock_wishes
 from driver.contents import Received
 from driver.golden import golden
 from driver.opening import client_arguments
+from driver.states import change_value, state_value
 from driver.tracing import tracing
 from driver.values import answer, message, messages
 from driver.verbs import CALLS, ITERATIONS
-from safefile import Client, HeldLock, Watch
+from safefile import Cancellation, Client, HeldLock, SafefileError, States, Watch
 from safefile.v1.file_ops_service_pb2 import WatchFilesResponse
 
 # How long running commands may still answer after the input has ended.
@@ -84,6 +87,8 @@ class Driver:
         self._clients: dict[str, Client] = {}
         self._watches: dict[tuple[str, str], Listener] = {}
         self._held: dict[tuple[str, str], HeldLock] = {}
+        self._states: dict[tuple[str, str], States] = {}
+        self._leads: dict[tuple[str, str], Cancellation] = {}
 
     def run(self) -> None:
         threads: list[threading.Thread] = []
@@ -157,6 +162,28 @@ class Driver:
                 with self._client(name).locks.hold(wishes, **given):
                     values = [self._value(step["verb"], name, Arguments(step.get("args", {}))) for step in steps]
                 return {"values": values}
+            case "threads":
+                args.finish()
+                return {"count": threading.active_count()}
+            case "nextState":
+                handle, path = (name, args.needed("handle")), args.take("path", "")
+                self._begin(args)
+                if handle not in self._states:
+                    self._states[handle] = self._client(name).follow(path, cancel=args.cancel)
+                return state_value(next(self._states[handle]))
+            case "changes":
+                path, count = args.take("path", ""), args.needed("count")
+                given = args.given(recursive="recursive", resume_token="resumeToken")
+                self._begin(args)
+                with self._client(name).changes(path, cancel=args.cancel, **given) as changes:
+                    return {"changes": [change_value(next(changes)) for _ in range(count)]}
+            case "lead":
+                return self._lead(name, args)
+            case "resign":
+                handle = (name, args.needed("handle"))
+                args.finish()
+                self._leads.pop(handle).cancel()
+                return {}
             case "sleep":
                 milliseconds = args.needed("ms")
                 args.finish()
@@ -206,6 +233,29 @@ class Driver:
             if stop_after_bytes is not None:
                 return {}
             return {"file": message(download.file), "content": found.value()}
+
+    def _lead(self, name: str, args: Arguments) -> dict[str, Any]:
+        client, path, target, terms = self._client(name), args.needed("path"), args.needed("target"), 0
+        ttl, owner = args.seconds("ttlMs"), args.take("owner", "")
+        pause, appends = args.seconds("pauseMs") or 0, args.take("appends")
+        handle = (name, args.take("handle", ""))
+        cancel = self._leads[handle] = args.cancel or Cancellation()
+        self._begin(args)
+
+        def work(held: HeldLock) -> None:
+            nonlocal terms
+            terms += 1
+            for count in itertools.count(1):
+                client.append(target, f"{held.fencing_token}\n")
+                if count == appends or held.cancellation.wait(pause):
+                    return
+
+        try:
+            client.lead(path, work, ttl=ttl, owner=owner, cancel=cancel)
+        except SafefileError as error:
+            if error.code is not grpc.StatusCode.CANCELLED or handle in self._leads:
+                raise
+        return {"terms": terms}
 
     def _watch(self, name: str, args: Arguments) -> dict[str, Any]:
         path, handle = args.take("path", ""), (name, args.needed("handle"))

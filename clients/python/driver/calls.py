@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from driver.arguments import Arguments
-from driver.contents import Content, FailingFile, received
+from driver.contents import Content, FailingFile, paced, received
 from driver.values import message, messages
 from safefile import FileEdit, LockTarget, Transaction
 from safefile.v1.file_ops_service_pb2 import LeftOutEntry
@@ -56,7 +56,10 @@ def write(args: Arguments) -> Call:
 
 def update(args: Arguments) -> Call:
     path, suffix, options = args.needed("path"), args.needed("suffix").encode(), args.many()
-    return Call(lambda client: client.update(path, lambda old: old + suffix, initial=b"", **options), lambda _: {})
+    given = args.given(attempts="attempts")
+    return Call(
+        lambda client: client.update(path, lambda old: old + suffix, initial=b"", **given, **options), lambda _: {}
+    )
 
 
 def append(args: Arguments) -> Call:
@@ -120,6 +123,9 @@ def transaction(args: Arguments) -> Call:
 def upload(args: Arguments) -> Call:
     path, content, mode, options = args.needed("path"), args.content(), args.take("mode"), args.change()
     source = _source(content, args.take("source", "bytes"), args.take("failAfterBytes"))
+    piece_bytes, pause = args.take("pieceBytes"), args.seconds("pauseMs")
+    if piece_bytes or pause:
+        source = paced(source, piece_bytes, pause or 0)
     declare, sha256, size_bytes = args.take("declare", True), args.take("sha256"), args.take("sizeBytes")
     upload_id, time = args.take("uploadId"), args.timestamp("updateTime")
     declared: dict[str, Any] = {}

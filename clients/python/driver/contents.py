@@ -6,6 +6,7 @@ import base64
 import contextlib
 import hashlib
 import tempfile
+import time
 from collections.abc import Iterator
 from typing import IO, Any
 
@@ -59,6 +60,20 @@ class Content:
             file.write(piece)
         file.seek(0)
         return file
+
+
+def paced(pieces: Iterator[bytes], piece_bytes: int | None, pause: float) -> Iterator[bytes]:
+    """Yields pieces of that size, and pauses before each."""
+    size, held = piece_bytes or _BLOCK_BYTES, b""
+    for piece in pieces:
+        held += piece
+        while len(held) >= size:
+            time.sleep(pause)
+            yield held[:size]
+            held = held[size:]
+    if held:
+        time.sleep(pause)
+        yield held
 
 
 class FailingFile:

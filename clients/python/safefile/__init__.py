@@ -41,6 +41,8 @@ from safefile.reader import Reader
 from safefile.retry import RetryPolicy
 from safefile.snapshots import Snapshots
 from safefile.source import UploadSource
+from safefile.state import State, StateFile
+from safefile.states import States
 from safefile.transaction import Transaction
 from safefile.tree_jobs import TreeJobs
 from safefile.tree_transaction import TREE_PATHS_MAX, TreeTransaction
@@ -88,6 +90,9 @@ __all__ = [
     "SafefileError",
     "SnapshotOptions",
     "Snapshots",
+    "State",
+    "StateFile",
+    "States",
     "TextDraft",
     "Transaction",
     "TransactionOptions",

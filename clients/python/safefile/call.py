@@ -19,6 +19,8 @@ from safefile.method import Method
 
 # In the order in which gRPC takes them.
 OPTION_NAMES = ("timeout", "metadata", "credentials", "wait_for_ready", "compression")
+# How often a thread that waits for gRPC wakes. On Windows it notices Ctrl-C only then.
+_WAKE_SECONDS = 2.0
 
 
 class CallState(
@@ -33,6 +35,8 @@ class CallState(
         self._failover = failover
         self._method = method
         self._woken = threading.Event()
+        self.ended = threading.Event()
+        """Set when a call of gRPC has its status."""
         self.route: Route | None = None
         self.outer: Future[Any] = Future()
         """What the interceptors return. For a stream that may be a generator."""
@@ -52,8 +56,12 @@ class CallState(
         except Exception as error:
             self.outer.set_exception(error)
 
+    @property
+    def is_inherited(self) -> bool:
+        return self.route is not None and self.route.is_inherited
+
     def abort(self, error: grpc.aio.AioRpcError) -> bool:
-        if self.error is not None or (self.inner is not None and self.inner.done()):
+        if self.is_inherited or self.error is not None or (self.inner is not None and self.inner.done()):
             return False
         self.error = error
         self._woken.set()
@@ -87,19 +95,46 @@ class CallState(
                     options["timeout"] = max(0.0, timeout - (time.monotonic() - began))
             if self.error is not None:
                 raise self.error
+            if method.kind.startswith("stream"):
+                request = _timed(request, route)
             inner = self.inner = _invoke(self._failover.channel_of(route.subchannel), method, request, options)
-        except BaseException:
+        except BaseException as error:
             self._failover.end(route)
+            if isinstance(error, ValueError) and self.error is not None:
+                # The client was closed meanwhile.
+                raise self.error from None
             raise
+        if method.kind == "unary_stream":
+            _wake_seldom(inner)
 
         def on_done(_: object) -> None:
-            self._failover.report(route, inner)
-            self._failover.end(route)
+            try:
+                self._failover.report(route, inner)
+                self._failover.end(route)
+            finally:
+                self.ended.set()
 
         inner.add_done_callback(on_done)
         if self.error is not None:
             inner.cancel()
         return inner
+
+
+def _timed(messages: Iterator[Any], route: Route) -> Iterator[Any]:
+    for message in messages:
+        since = time.monotonic()
+        yield message
+        route.sent(since)
+
+
+def _wake_seldom(call: Any) -> None:
+    """In gRPC each reader wakes ten times a second, so 2,000 idle watches would take a processor from the renewals.
+
+    Each message notifies this private condition anyway. If a version of gRPC lacks it, only that time is lost.
+    """
+    condition: Any = getattr(getattr(call, "_state", None), "condition", None)
+    if wait := getattr(condition, "wait", None):
+        condition.wait = lambda timeout=None: wait(_WAKE_SECONDS)
 
 
 def _invoke(channel: grpc.Channel, method: Method, request: Any, options: dict[str, Any]) -> Any:
@@ -150,7 +185,12 @@ class Call:
         try:
             with self._failing():
                 left = None if timeout is None else max(0.0, timeout - (time.monotonic() - began))
-                return self._state.outer.result().result(left)
+                outer = self._state.outer.result()
+                # Unlike gRPC's own wait, this one does not poll ten times a second.
+                if left is None and outer is self._state.inner:
+                    while not (self._state.ended.wait(_WAKE_SECONDS) or outer.done()):
+                        pass
+                return outer.result(left)
         except grpc.RpcError:
             if self.cancelled():
                 raise grpc.FutureCancelledError from None
@@ -207,6 +247,8 @@ class Call:
 
     @contextlib.contextmanager
     def _failing(self) -> Iterator[None]:
+        if self._state.is_inherited:
+            raise status_of(grpc.StatusCode.UNAVAILABLE, "The call began before this process was forked.")
         try:
             yield
         except (grpc.RpcError, grpc.FutureCancelledError):

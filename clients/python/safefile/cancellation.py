@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import threading
+import weakref
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from typing import Any
 
 
 class Cancellation:
@@ -14,7 +16,7 @@ class Cancellation:
     """
 
     def __init__(self) -> None:
-        self._lock = threading.Lock()
+        # There is no lock, since finalizers and forked children come here. Who pops a callback runs it.
         self._event = threading.Event()
         self._callbacks: dict[object, Callable[[], object]] = {}
 
@@ -23,11 +25,9 @@ class Cancellation:
         return self._event.is_set()
 
     def cancel(self) -> None:
-        with self._lock:
-            self._event.set()
-            callbacks, self._callbacks = self._callbacks, {}
-        for callback in callbacks.values():
-            callback()
+        self._event.set()
+        for key in self._callbacks.copy():
+            self._callbacks.pop(key, bool)()
 
     def wait(self, seconds: float) -> bool:
         """Waits for `seconds`, or until it is cancelled. Returns whether it is cancelled."""
@@ -38,16 +38,12 @@ class Cancellation:
         removes the callback.
         """
         key = object()
-        with self._lock:
-            was_cancelled = self._event.is_set()
-            if not was_cancelled:
-                self._callbacks[key] = callback
-        if was_cancelled:
-            callback()
+        self._callbacks[key] = callback
+        if self._event.is_set():
+            self._callbacks.pop(key, bool)()
 
         def remove() -> None:
-            with self._lock:
-                self._callbacks.pop(key, None)
+            self._callbacks.pop(key, None)
 
         return remove
 
@@ -61,3 +57,18 @@ def ending(cancel: Cancellation | None, callback: Callable[[], object]) -> Itera
     finally:
         if remove is not None:
             remove()
+
+
+def following(*causes: Cancellation | None) -> Cancellation:
+    """A new Cancellation that each of these cancels. They keep neither it nor its callbacks alive."""
+    follower = Cancellation()
+    for cause in causes:
+        bind(cause, follower.cancel)
+    return follower
+
+
+def bind(cancel: Cancellation | None, method: Any) -> None:
+    """Makes `cancel` call a method for as long as its object lives. So a stream that is dropped still ends."""
+    if cancel is not None:
+        weak = weakref.WeakMethod(method)
+        weakref.finalize(method.__self__, cancel.add(lambda: (weak() or bool)())).atexit = False

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 import grpc
 
 from safefile.cancellation import ending
-from safefile.connection import Connection, wait
+from safefile.connection import Connection
 from safefile.options import TreeOptions
 from safefile.own_locks import changed_by
 from safefile.source import Source
@@ -40,7 +40,7 @@ def _run(connection: Connection, state: TreeState[Source], options: TreeOptions)
         try:
             return _Attempt(connection, state).run(options)
         except Exception as failure:
-            wait(state.pause_after(failure), options.get("cancel"))
+            connection.wait(state.pause_after(failure), options.get("cancel"))
 
 
 class _Attempt:

@@ -11,11 +11,17 @@ import grpc
 
 from safefile.errors import Details, SafefileError
 from safefile.follow import Watch
+from safefile.v1 import common_pb2
 from safefile.v1.file_ops_service_pb2 import FileChange, WatchFilesResponse
 
 _GAP = (
     "Changes may be missing, because the watch was too far behind, or the index was rebuilt. "
     "List the files again, then watch from the resume_token in this error's metadata."
+)
+_DELETIONS = (
+    common_pb2.REVISION_KIND_DELETE,
+    common_pb2.REVISION_KIND_EXTERNAL_DELETE,
+    common_pb2.REVISION_KIND_REMOVE_DIRECTORY,
 )
 
 
@@ -42,11 +48,11 @@ class Changes(Iterator[FileChange]):
                 self.close()
                 # The gap stays, so that asking again does not look like an orderly end.
                 self._next = event
-                details = Details(metadata={"resume_token": event.resume_token})
+                details = Details(reason="WATCH_GAP", metadata={"resume_token": event.resume_token})
                 raise SafefileError(grpc.StatusCode.DATA_LOSS, _GAP, details)
             self._next, self.resume_token = None, event.resume_token
             if event.HasField("change"):
-                return event.change
+                return _completed(event.change)
 
     def close(self) -> None:
         self._next = None
@@ -61,3 +67,14 @@ class Changes(Iterator[FileChange]):
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
         self.close()
+
+
+def _completed(change: FileChange) -> FileChange:
+    """A replica before 0.6 sets neither field."""
+    revision = change.revision
+    if not change.HasField("deleted"):
+        is_moved_away = revision.kind == common_pb2.REVISION_KIND_MOVE and not revision.etag
+        change.deleted = is_moved_away or revision.kind in _DELETIONS
+    if not change.HasField("ends_operation"):
+        change.ends_operation = True
+    return change

@@ -5,14 +5,17 @@ from __future__ import annotations
 import contextvars
 import threading
 from collections.abc import Sequence
-from typing import Any, Self
+from typing import Any, Literal, Self
 
 import grpc
 
 from safefile.access import Access
 from safefile.call import OPTION_NAMES, Call, CallState
 from safefile.certificates import Certificates
-from safefile.failover import Failover, Route
+from safefile.errors import ClosedError
+from safefile.failover import Failover
+from safefile.greenlets import adapt_to_gevent, without_plugin_thread
+from safefile.health import CHECK_METHOD
 from safefile.method import Method, Methods
 from safefile.replicas import Endpoint, Replicas
 from safefile.settings import Settings
@@ -22,7 +25,7 @@ _DISCONNECTED = (grpc.ChannelConnectivity.IDLE.value[0], grpc.ChannelConnectivit
 
 class Channel(Methods, grpc.Channel):
     def __init__(self, address: str | Sequence[str], access: Access, settings: Settings) -> None:
-        self.failover = Failover(Replicas(address, access, settings), Certificates(access), _Transport())
+        self.failover = Failover(Replicas(address, access, settings), Certificates(access), _Transport(access))
         self._access = access
         self._interceptors = settings.interceptors
         # Raises TypeError for what is no interceptor.
@@ -62,18 +65,6 @@ class _MultiCallable:
 
     def with_call(self, *arguments: Any, **keywords: Any) -> Any:
         request, options = self._parse(*arguments, **keywords)
-        route = Route(bool, bool)
-        try:
-            # Nothing has to end a call at a single replica early, so it does without the thread that a future costs.
-            if not self._interceptors and self._failover.begin(route):
-                assert route.subchannel is not None
-                if route.subchannel.silence is None:
-                    return self._method.on(self._failover.channel_of(route.subchannel)).with_call(request, **options)
-        except grpc.RpcError as error:
-            self._failover.report(route, error)
-            raise
-        finally:
-            self._failover.end(route)
         state = CallState(self._failover, self._method)
         call = Call(state)
         try:
@@ -103,10 +94,18 @@ class _MultiCallable:
 
 
 class _Transport:
+    def __init__(self, access: Access) -> None:
+        self._may_have_plugins = access.credentials is not None
+
     def open(self, endpoint: Endpoint) -> grpc.Channel:
+        adapt_to_gevent()
         if endpoint.credentials is None:
-            return grpc.insecure_channel(endpoint.target, endpoint.options)
-        return grpc.secure_channel(endpoint.target, endpoint.credentials, endpoint.options)
+            channel = grpc.insecure_channel(endpoint.target, endpoint.options)
+        else:
+            channel = grpc.secure_channel(endpoint.target, endpoint.credentials, endpoint.options)
+        if not self._may_have_plugins:
+            without_plugin_thread(channel)
+        return channel
 
     def is_disconnected(self, channel: Any) -> bool:
         # The public `subscribe` polls in a thread, which delays `close` and can raise after it. If a version of gRPC
@@ -115,9 +114,33 @@ class _Transport:
             channel = getattr(channel, "_channel", None)
         return channel is not None and channel.check_connectivity_state(False) in _DISCONNECTED
 
+    def check(self, channel: Any) -> _Check:
+        # Instrumentation wraps the channel.
+        while isinstance(getattr(channel, "_channel", None), grpc.Channel):
+            channel = channel._channel
+        return _Check(channel)
+
+    def has_stopped(self) -> bool:
+        return False
+
     def discard(self, channel: grpc.Channel) -> None:
         # `close` waits for the thread that runs the callbacks of calls, which may be this one.
         threading.Thread(target=channel.close, name="safefile-close", daemon=True).start()
 
     def closed_error(self) -> Exception:
-        return ValueError("Cannot invoke RPC on closed channel!")
+        return _ClosedError.made()
+
+
+class _ClosedError(ClosedError, ValueError):
+    pass
+
+
+class _Check:
+    def __init__(self, channel: Any) -> None:
+        self._call = channel.unary_unary(CHECK_METHOD).future(b"")
+
+    def poll(self) -> Literal["answered", "waiting"]:
+        return "answered" if self._call.done() else "waiting"
+
+    def close(self) -> None:
+        self._call.cancel()

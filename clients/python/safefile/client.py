@@ -20,6 +20,7 @@ from safefile.captures import Captures
 from safefile.changes import Changes
 from safefile.connection import Connection, Incoming, metadata
 from safefile.content import Data, data_of
+from safefile.elections import Elections
 from safefile.environment import options_of
 from safefile.errors import SafefileError
 from safefile.files import open_file
@@ -34,7 +35,6 @@ from safefile.retry import RetryPolicy
 from safefile.settings import PAGE_SIZE, Settings
 from safefile.transaction import Transaction
 from safefile.tree_jobs import TreeJobs
-from safefile.updates import Updates
 from safefile.v1.common_pb2 import FileInfo, Incident, MutationResult
 from safefile.v1.file_ops_service_pb2 import (
     AppendFileResponse,
@@ -54,7 +54,7 @@ Q = TypeVar("Q")
 
 
 @checks_keywords
-class Client(Updates):
+class Client(Elections):
     """Safe file changes over gRPC, on one connection.
 
     with safefile.Client("127.0.0.1:7420") as client:
@@ -129,7 +129,7 @@ class Client(Updates):
     open = open_file
 
     def close(self) -> None:
-        """Closes the connection and ends the calls that use it."""
+        """Closes the connection and ends its calls, watches, waits and renewals."""
         self._connection.close()
 
     def __enter__(self) -> Self:
@@ -358,7 +358,7 @@ class Client(Updates):
         volume: str | None = None,
         cancel: Cancellation | None = None,
     ) -> Changes:
-        """Like `watch`, but yields only changes. Where some may be missing, it raises DATA_LOSS.
+        """Like `watch`, but yields only changes. Where some may be missing, it raises WATCH_GAP (DATA_LOSS).
 
         with client.changes("conf", recursive=True) as changes:
             for change in changes:

@@ -2,22 +2,28 @@
 
 from __future__ import annotations
 
+import contextvars
+import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager
 from typing import Protocol, TypeVar
 
 import grpc
 
 from safefile.access import Access
-from safefile.cancellation import Cancellation, ending
+from safefile.cancellation import Cancellation, ending, following
 from safefile.channel import Channel
 from safefile.errors import SafefileError, cancelled, failed_change
+from safefile.identity import Identity
 from safefile.idle_timer import Watchdog
+from safefile.lock_wait import LockWait
 from safefile.options import CallOptions, Change, ChangeOptions, Page, PageRequest, Plan, TransactionOptions, plan_of
 from safefile.own_locks import OwnLocks
 from safefile.retry import Retry
 from safefile.settings import Settings
 from safefile.trace_context import trace_metadata
+from safefile.update_queue import UpdateQueue
 
 Q = TypeVar("Q")
 A = TypeVar("A")
@@ -41,15 +47,33 @@ class Connection:
     def __init__(self, address: str | Sequence[str], access: Access, settings: Settings) -> None:
         self.settings = settings
         self.watchdog = Watchdog()
-        self.own_locks = OwnLocks()
+        self.own_locks = OwnLocks(Identity(address, access))
+        self.updates = UpdateQueue()
+        self.closing = Cancellation()
+        """Cancelled when the client is closed."""
         self._access = access
         channel = Channel(address, access, settings)
         self.channel: grpc.Channel = channel
         self.failover = channel.failover
 
     def close(self) -> None:
+        self.closing.cancel()
         self.channel.close()
         self.watchdog.close()
+
+    def wait(self, seconds: float, *cancels: Cancellation | None) -> bool:
+        """Returns False when one of `cancels`, or closing the client, has ended the wait."""
+        return wait(seconds, self.closing, *cancels)
+
+    def after(self, seconds: float, callback: Callable[[], object]) -> AbstractContextManager[None]:
+        """Calls `callback`, which must not block, when the block has lasted so long."""
+        return self.watchdog.timer(seconds, callback).during()
+
+    def spawn(self, work: Callable[[], None]) -> None:
+        """Runs `work` in the background. It must end when the client is closed."""
+        threading.Thread(
+            target=contextvars.copy_context().run, args=(work,), name="safefile-watch", daemon=True
+        ).start()
 
     def retry(self) -> Retry:
         return Retry(
@@ -59,7 +83,9 @@ class Connection:
             failovers=self.failover,
         )
 
-    def unary(self, method: grpc.UnaryUnaryMultiCallable[Q, A], request: Q, plan: Plan) -> A:
+    def unary(
+        self, method: grpc.UnaryUnaryMultiCallable[Q, A], request: Q, plan: Plan, lock_wait: LockWait | None = None
+    ) -> A:
         """Makes a call with one answer, and repeats it while the service is UNAVAILABLE."""
         end = time.monotonic() + plan.timeout
         retry = self.retry()
@@ -67,9 +93,13 @@ class Connection:
             try:
                 return self._once(method, request, plan, end)
             except SafefileError as failure:
+                if lock_wait is not None:
+                    lock_wait.failed(failure, retry)
                 pause = retry.pause_after(failed_change(failure, plan.request_id), end)
-                if not wait(pause, plan.cancel):
+                if not self.wait(pause, plan.cancel):
                     raise retry.settle(cancelled(plan.request_id, failure.outcome)) from failure
+            if lock_wait is not None:
+                lock_wait.again()
 
     def change(
         self, method: grpc.UnaryUnaryMultiCallable[C, A], request: C, options: ChangeOptions | TransactionOptions
@@ -77,7 +107,7 @@ class Connection:
         """Makes a unary call that changes a file. Its errors have an outcome."""
         plan = plan_of(self.settings, options, request.options.request_id, options.get("lock_wait"))
         with self.own_locks.claim(request):
-            return self.unary(method, request, plan)
+            return self.unary(method, request, plan, LockWait(request.options, plan.timeout))
 
     def pages(self, method: grpc.UnaryUnaryMultiCallable[G, P], request: G, options: CallOptions) -> Iterator[P]:
         """Yields all pages of a listing."""
@@ -95,7 +125,7 @@ class Connection:
             try:
                 return attempt()
             except SafefileError as failure:
-                if not wait(retry.pause_after(failure), cancel):
+                if not self.wait(retry.pause_after(failure), cancel):
                     raise cancelled(None, None) from failure
 
     def _once(self, method: grpc.UnaryUnaryMultiCallable[Q, A], request: Q, plan: Plan, end: float) -> A:
@@ -120,9 +150,6 @@ def metadata() -> tuple[tuple[str, str], ...]:
     return tuple(trace_metadata())
 
 
-def wait(seconds: float, cancel: Cancellation | None) -> bool:
-    """Waits before a call is repeated. Returns False when the call was cancelled meanwhile."""
-    if cancel is None:
-        time.sleep(seconds)
-        return True
-    return not cancel.wait(seconds)
+def wait(seconds: float, *cancels: Cancellation | None) -> bool:
+    """Returns False when one of `cancels` has ended the wait."""
+    return not following(*cancels).wait(min(seconds, threading.TIMEOUT_MAX))

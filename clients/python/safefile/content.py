@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import time
 from collections.abc import Iterator
 
 import google_crc32c
@@ -18,6 +19,8 @@ Data = bytes | bytearray | memoryview
 Part = ReadFileResponse | ReadRevisionResponse | ExportTreeResponse | ReadPastResponse
 
 CHUNK_BYTES = 256 * 1024
+# The service takes a stream without chunks for idle, however steady its source is.
+_GATHER_SECONDS_MAX = 1.0
 # Behind the end of any content: the largest integer that all languages hold exactly.
 OFFSET_MAX = 2**53 - 1
 
@@ -33,13 +36,22 @@ def crc32c(data: bytes) -> int:
 
 
 class Chunker:
-    """Cuts pieces of any size into chunks of equal size; only the last may be smaller. Joins small pieces."""
+    """Cuts pieces of any size into chunks of equal size. Only the last, and those of a slow source, are smaller."""
 
     def __init__(self, chunk_bytes: int = CHUNK_BYTES) -> None:
         self._chunk_bytes = chunk_bytes
         self._held = bytearray()
+        self._flushed = time.monotonic()
 
     def feed(self, piece: Data) -> Iterator[bytes]:
+        for chunk in self._whole(piece):
+            yield chunk
+            self._flushed = time.monotonic()
+        if self._held and time.monotonic() - self._flushed >= _GATHER_SECONDS_MAX:
+            yield from self.rest()
+            self._flushed = time.monotonic()
+
+    def _whole(self, piece: Data) -> Iterator[bytes]:
         if not isinstance(piece, bytes | bytearray | memoryview):
             raise TypeError(f"an upload is made of bytes, not of {type(piece).__name__}")
         if isinstance(piece, bytes) and len(piece) == self._chunk_bytes and not self._held:

@@ -12,6 +12,7 @@ from typing import Unpack
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from safefile import requests
+from safefile.cancellation import following
 from safefile.connection import metadata
 from safefile.content import Data, data_of
 from safefile.download import Download
@@ -95,7 +96,7 @@ class Contents(Trees):
         """Creates or replaces a file of any size, from bytes, a path, a binary file, or a function that opens one.
 
         No more of the source is read than the server takes. When the connection breaks it goes on from what the server
-        holds; an iterable or a file that cannot seek cannot be read again, and is sent once. With `size_bytes` and
+        holds; of an iterable or a file that cannot seek, it keeps up to 16 MiB for that. With `size_bytes` and
         `sha256` of the whole the server refuses anything else.
 
         `upload_id` is the name under which the service keeps the bytes when the stream breaks: give one to go on with
@@ -122,7 +123,7 @@ class Contents(Trees):
                 self._files.UploadFile,
                 opened,
                 state,
-                cancel=plan.cancel,
+                cancel=following(plan.cancel, self._connection.closing),
                 idle_timeout=self._settings.idle_timeout,
                 answer_timeout=plan.timeout,
             )

@@ -8,8 +8,8 @@ from typing import Protocol, Self
 
 import grpc
 
-from safefile.cancellation import Cancellation
-from safefile.connection import Connection, Incoming, wait
+from safefile.cancellation import Cancellation, bind
+from safefile.connection import Connection, Incoming
 from safefile.content import Part, ReceivedContent
 from safefile.errors import Details, SafefileError, cancelled
 from safefile.path import StrPath, path_of
@@ -41,9 +41,10 @@ class Download(Iterator[bytes]):
         self._path = path
         self._cancel = cancel
         self._idle_timeout = connection.settings.idle_timeout
+        self._wait = connection.wait
         self._call = start()
         self._idle = connection.watchdog.timer(self._idle_timeout, self._call.cancel)
-        self._forget = cancel.add(self._call.cancel) if cancel is not None else lambda: None
+        bind(cancel, self._call.cancel)
         self._ended = False
         self._complete = False
         self._failure: SafefileError | None = None
@@ -157,7 +158,6 @@ class Download(Iterator[bytes]):
 
     def close(self) -> None:
         """Ends the download early; a later read raises. After the end of the content it has no effect."""
-        self._forget()
         self._left = b""
         if not self._ended:
             self._ended = True
@@ -176,7 +176,7 @@ class Download(Iterator[bytes]):
             except SafefileError as failure:
                 if self._reopen is None or self._content.has_ended:
                     raise
-                if not wait(self._retry.pause_after(failure), self._cancel):
+                if not self._wait(self._retry.pause_after(failure), self._cancel):
                     raise cancelled(None, None) from failure
             else:
                 self._retry.reset()
@@ -185,8 +185,7 @@ class Download(Iterator[bytes]):
             if self._ended:
                 rest.close()
                 raise was_closed(self._path)
-            self._forget()
-            self._call, self._idle, self._forget = rest._call, rest._idle, rest._forget
+            self._call, self._idle = rest._call, rest._idle
 
     def part(self, offset: int, limit: int) -> Download:
         """Opens a part of the same content, also when the file has been replaced since.

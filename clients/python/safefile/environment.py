@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import os
 import re
 from collections.abc import Mapping
@@ -62,11 +63,20 @@ def _filled(upper: Profile, lower: Profile) -> Profile:
     return upper | {setting: lower[setting] for setting in lacking if setting in lower}
 
 
+@dataclasses.dataclass(frozen=True)
+class _TokenFile:
+    """Two are equal when they name one file, so that their clients have one identity."""
+
+    file: Path
+
+    def __call__(self) -> str:
+        return text_in(self.file).strip()
+
+
 def _token_of(settings: Profile) -> Token | None:
     if "tokenFile" in settings:
         # Absolute, because the program may change its directory. Read for each call, because such files are replaced.
-        file = Path(settings["tokenFile"]).absolute()
-        return lambda: text_in(file).strip()
+        return _TokenFile(Path(settings["tokenFile"]).absolute())
     if "tokenCommand" not in settings:
         return None
     command = TokenCommand(settings["tokenCommand"])

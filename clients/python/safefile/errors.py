@@ -161,7 +161,8 @@ class SafefileError(Exception):
             outcome=outcome or self.outcome,
             metadata={**(metadata or {}), **self.metadata},
         )
-        same = error_of(self.code, self.message, details)
+        make = type(self) if isinstance(self, ClosedError) else error_of
+        same = make(self.code, self.message, details)
         same.__cause__ = self.__cause__
         return same
 
@@ -192,6 +193,14 @@ class SafefileError(Exception):
         found = error_of(code, message, details)
         found.__cause__ = call
         return found
+
+
+class ClosedError(SafefileError):
+    """A call on a closed client. Each client adds the class that gRPC raises for a closed channel."""
+
+    @classmethod
+    def made(cls) -> ClosedError:
+        return cls(grpc.StatusCode.CANCELLED, "The client was closed.", Details(outcome="NOT_COMMITTED"))
 
 
 class SafefileOSError(SafefileError, OSError):

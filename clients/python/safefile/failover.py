@@ -8,17 +8,24 @@ from __future__ import annotations
 
 import dataclasses
 import threading
+import time
 from collections.abc import Callable
 from typing import Any, Protocol
 
 import grpc
 import grpc.aio
 
+from safefile import forks
 from safefile.certificates import Certificates
 from safefile.errors import SafefileError
 from safefile.probe import Probe, first_accepting
 from safefile.replicas import Endpoint, Replicas
-from safefile.silence import SILENT_SECONDS, SilenceDetector
+from safefile.silence import Check, ConnectionExamination, Examination, Patience, ReplicaExamination, SilenceDetector
+
+# The transport takes a message at once while it has room. After a wait, it is the replica that has made room.
+_WAITED_SECONDS = 0.05
+# The subchannels of the parent process. To free one would wait for calls that no thread here will finish.
+_inherited: list[Subchannel] = []
 
 
 class Transport(Protocol):
@@ -27,6 +34,12 @@ class Transport(Protocol):
     def open(self, endpoint: Endpoint) -> Any: ...
 
     def is_disconnected(self, channel: Any) -> bool: ...
+
+    def check(self, channel: Any) -> Check:
+        """Begins a health check, which no interceptor sees."""
+
+    def has_stopped(self) -> bool:
+        """Whether the event loop is gone, and with it all calls."""
 
     def discard(self, channel: Any) -> None: ...
 
@@ -53,6 +66,13 @@ class Route:
     on_ready: Callable[[], object]
     abort: Callable[[grpc.aio.AioRpcError], object]
     subchannel: Subchannel | None = None
+    is_inherited: bool = False
+    """Whether the call belongs to the parent of this process."""
+
+    def sent(self, since: float) -> None:
+        """The transport has taken a message that it got at this monotonic time."""
+        if time.monotonic() - since > _WAITED_SECONDS:
+            self.heard()
 
     def heard(self) -> None:
         if self.subchannel is not None:
@@ -71,20 +91,34 @@ class Failover:
 
     def __init__(self, replicas: Replicas, certificates: Certificates, transport: Transport) -> None:
         self.count = 0
-        """How often the client has left one of several replicas."""
+        """How often the client has left a connection."""
         self._replicas = replicas
         self._certificates = certificates
         self._transport = transport
+        self._preferred: str | None = None
+        self._failed: list[str] = []
+        self._patience = Patience()
+        self._is_closed = False
+        self._begin_idle()
+        forks.register(self)
+
+    def _begin_idle(self) -> None:
         # Reentrant, because the garbage collector ends calls.
         self._lock = threading.RLock()
         self._current: Subchannel | None = None
         self._observed: Subchannel | None = None
         self._subchannels: set[Subchannel] = set()
         self._waiting: set[Route] = set()
-        self._preferred: str | None = None
-        self._failed: list[str] = []
         self._is_choosing = False
-        self._is_closed = False
+
+    def after_fork(self) -> None:
+        _inherited.extend(self._subchannels)
+        for route in self._routes():
+            route.is_inherited = True
+        self._begin_idle()
+
+    def _routes(self) -> set[Route]:
+        return self._waiting.union(*[each.routes for each in self._subchannels.copy()])
 
     @property
     def replica_count(self) -> int:
@@ -113,10 +147,15 @@ class Failover:
             if current := self.current():
                 self._assign(route, current)
                 return True
-            if not self._is_choosing:
-                threading.Thread(target=self._choose, name="safefile-failover", daemon=True).start()
-                self._is_choosing = True
             self._waiting.add(route)
+            if not self._is_choosing:
+                # Set first, because under gevent `start` lets other callers in.
+                self._is_choosing = True
+                try:
+                    threading.Thread(target=self._choose, name="safefile-failover", daemon=True).start()
+                except RuntimeError:
+                    self._is_choosing = False
+                    raise
             return False
 
     def channel_of(self, subchannel: Subchannel | None) -> Any:
@@ -154,18 +193,22 @@ class Failover:
                 route.subchannel.routes.discard(route)
                 self._discard_if_unused(route.subchannel)
 
-    def close(self) -> list[Any]:
+    def close(self, *, spares_calls: bool = False) -> list[Any]:
         """Returns the channels that the caller must close."""
         with self._lock:
             self._is_closed = True
-            waiting, self._waiting = self._waiting, set()
+            ended, self._waiting = self._waiting if spares_calls else self._routes(), set()
             subchannels, self._subchannels = self._subchannels, set()
-        for route in waiting:
+            self._current = self._observed = None
+        for route in ended:
             route.abort(status_of(grpc.StatusCode.CANCELLED, "The client was closed."))
         for each in subchannels:
             if each.silence is not None:
                 each.silence.reset()
-        return [each.channel for each in subchannels if each.channel is not None]
+        channels = [each.channel for each in subchannels if each.channel is not None]
+        for each in subchannels:
+            each.channel = None
+        return channels
 
     def _choose(self) -> None:
         addresses: list[str] = []
@@ -195,16 +238,25 @@ class Failover:
             return self._replicas.endpoint(addresses, self._certificates.current())
 
     def _add(self, addresses: list[str]) -> Subchannel:
-        added = Subchannel(self._endpoint(addresses))
-        if len(addresses) == 1:
-            added.address = addresses[0]
-            added.silence = SilenceDetector(
-                lambda: bool(added.routes) and not self._is_closed,
-                lambda: Probe(self._endpoint(addresses)),
-                lambda: self._abandon(added),
-            )
+        added = Subchannel(self._endpoint(addresses), addresses[0] if len(addresses) == 1 else None)
+        added.silence = SilenceDetector(
+            lambda: bool(added.routes) and not self._is_closed and not self._transport.has_stopped(),
+            lambda: self._examine(added, addresses),
+            lambda seconds: self._abandon(added, seconds),
+        )
         self._subchannels.add(added)
         return added
+
+    def _examine(self, quiet: Subchannel, addresses: list[str]) -> Examination | None:
+        def connect() -> Probe:
+            return Probe(self._endpoint(addresses))
+
+        if quiet.address is not None:
+            return ReplicaExamination(connect())
+        with self._lock:
+            if quiet.channel is None or quiet not in self._subchannels:
+                return None
+            return ConnectionExamination(self._transport.check(quiet.channel), connect, self._patience)
 
     def _assign(self, route: Route, subchannel: Subchannel) -> None:
         route.subchannel = subchannel
@@ -214,19 +266,19 @@ class Failover:
 
     def _leave(self, old: Subchannel, *, has_failed: bool) -> None:
         with self._lock:
-            if old is not self._current or not self._replicas.may_be_several:
+            if old is not self._current:
                 return
             self._current = None
             self._preferred = None if has_failed else old.address
+            self.count += 1
             if old.address is not None:
-                self.count += 1
                 earlier = [each for each in self._failed if each != old.address and each in self._replicas.known]
                 self._failed = [*earlier, old.address]
             self._discard_if_unused(old)
 
-    def _abandon(self, silent: Subchannel) -> None:
+    def _abandon(self, silent: Subchannel, seconds: float) -> None:
         self._leave(silent, has_failed=True)
-        message = f"The replica at {silent.address} was silent for {SILENT_SECONDS:g} s."
+        message = f"The replica at {silent.address or silent.endpoint.target} was silent for {seconds:g} s."
         for route in silent.routes.copy():
             route.abort(status_of(grpc.StatusCode.UNAVAILABLE, message))
             self.end(route)

@@ -9,7 +9,7 @@ from typing import Generic, Self, TypeVar
 
 import grpc
 
-from safefile.cancellation import Cancellation
+from safefile.cancellation import Cancellation, following
 from safefile.connection import Connection, Incoming
 from safefile.errors import SafefileError, cancelled
 
@@ -29,7 +29,7 @@ class Watch(Iterator[A], Generic[A]):
         connection: Connection,
         start: Callable[[str], Incoming[A]],
         position_of: Callable[[A], str | None],
-        position: str,
+        position: str | None,
         cancel: Cancellation | None,
         *,
         is_endless: bool = False,
@@ -37,22 +37,23 @@ class Watch(Iterator[A], Generic[A]):
         """`start` opens the stream after a position; `position_of` returns that of a message, or None for none.
 
         An endless stream has heartbeats, so it also resumes when it falls silent, and never gives up once it has begun.
+        Without a first `position`, the stream is opened only once.
         """
         self._is_endless = is_endless
         self._idle_timeout = connection.settings.idle_timeout
         self._watchdog = connection.watchdog
         self._start = start
         self._position_of = position_of
-        self._position = position
-        self._can_resume = True
+        self._position = position or ""
+        self._can_resume = position is not None
         self._cancel = cancel
         self._retry = connection.retry()
         self._call: Incoming[A] | None = None
         self._forget_call: Callable[[], object] = lambda: None
         self._ended = False
         # Ends a wait for messages, or a pause between attempts.
-        self._stop = Cancellation()
-        self._forget = cancel.add(self._stop.cancel) if cancel is not None else lambda: None
+        self._stop = following(cancel)
+        self._wait = connection.wait
 
     def __iter__(self) -> Self:
         return self
@@ -72,7 +73,6 @@ class Watch(Iterator[A], Generic[A]):
 
     def close(self) -> None:
         self._ended = True
-        self._forget()
         self._stop.cancel()
 
     def __enter__(self) -> Self:
@@ -111,7 +111,7 @@ class Watch(Iterator[A], Generic[A]):
             except SafefileError:
                 self.close()
                 raise
-            self._stop.wait(pause)
+            self._wait(pause, self._stop)
         if self._stop.cancelled:
             self._ended = True
 

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import threading
 from collections.abc import Callable
 from types import TracebackType
 from typing import Self
 
 from safefile.cancellation import Cancellation
+from safefile.connection import wait
 from safefile.errors import SafefileError
 from safefile.own_locks import OwnLocks, fencing_token_of
-from safefile.renewal import Renewal
+from safefile.renewal import Renewal, abandoned
 from safefile.v1.lock_service_pb2 import AcquireLockRequest, Lock
 
 
@@ -30,6 +32,7 @@ class HeldLock:
         release: Callable[[], bool],
         own_locks: OwnLocks | None = None,
         request: AcquireLockRequest | None = None,
+        closing: Cancellation | None = None,
     ) -> None:
         """`renew` is called with the seconds that it may take, and with a Cancellation that ends it."""
         self.lock = lock
@@ -37,6 +40,8 @@ class HeldLock:
         """Cancelled when the lock is lost, or may be."""
         self._request = request or AcquireLockRequest()
         self._scope = (own_locks or OwnLocks()).scope_of(lock, self._request.session)
+        self._closing = closing
+        self._pid = os.getpid()
         self._renewal = renewal
         self._renew_once = renew
         self._release = release
@@ -62,9 +67,17 @@ class HeldLock:
         self._look()
         return self._loss
 
+    def is_cause_of(self, error: BaseException) -> bool:
+        """Whether the block that has raised this error had lost the lock. A library may have wrapped LOCK_LOST."""
+        return self._scope.is_lost or (
+            isinstance(error, SafefileError)
+            and error.reason == "LOCK_LOST"
+            and error.metadata.get("lock_id") == self.lock_id
+        )
+
     def release(self) -> bool:
         """Releases the lock. Returns False when it had ended before."""
-        if self._ending.cancelled:
+        if self._is_over:
             return False
         self._look()
         self._scope.is_released = True
@@ -84,9 +97,17 @@ class HeldLock:
         if error is None and self._loss is not None:
             raise self._loss
 
+    @property
+    def _is_over(self) -> bool:
+        """The lock belongs to the process that took it. A forked child is fenced by it, and leaves it alone."""
+        return self._ending.cancelled or self._pid != os.getpid()
+
     def _renew(self) -> None:
-        while self._loss is None and not self._ending.wait(self._renewal.pause):
-            loss = self._renewal.begin()
+        while self._loss is None:
+            is_due = wait(self._renewal.pause, self._ending, self._closing)
+            if self._is_over:
+                return
+            loss = self._renewal.begin() if is_due else abandoned()
             if loss is None:
                 try:
                     self._renew_once(self._renewal.timeout, self._ending)
@@ -102,7 +123,7 @@ class HeldLock:
         """Compares the clock. If the process was stopped for long, the thread that renews the lock had no chance to
         run.
         """
-        if self._loss is None and not self._ending.cancelled:
+        if self._loss is None and not self._is_over:
             self._lose(self._renewal.ran_out())
 
     def _lose(self, loss: SafefileError | None) -> None:

@@ -9,7 +9,7 @@ from typing import TypeVar, Unpack
 import grpc
 
 from safefile import past_requests, requests
-from safefile.cancellation import Cancellation
+from safefile.cancellation import Cancellation, following
 from safefile.connection import Connection, Incoming, metadata
 from safefile.content import Part
 from safefile.download import Download
@@ -335,7 +335,8 @@ class History:
         self._connection.own_locks.fence(header.volume, header)
         attempt = ImportAttempt(header)
         plan, idle_timeout = plan_of(self._settings, options), self._settings.idle_timeout
-        return send(self._recovery.ImportTree, Source(archive), attempt, plan.cancel, idle_timeout, plan.timeout)
+        cancel = following(plan.cancel, self._connection.closing)
+        return send(self._recovery.ImportTree, Source(archive), attempt, cancel, idle_timeout, plan.timeout)
 
     def _start(self, request: v1.StartRestoreRequest, options: CallOptions) -> v1.StartRestoreResponse:
         plan = plan_of(self._settings, options, request.request_id)

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import time
 from collections.abc import Iterable, Iterator
 from typing import Unpack
@@ -11,10 +12,12 @@ from typing import Unpack
 from safefile import requests
 from safefile.cancellation import Cancellation
 from safefile.connection import Connection, Incoming, metadata
+from safefile.errors import SafefileError
 from safefile.follow import Watch
 from safefile.held_lock import HeldLock
 from safefile.keywords import checks_keywords
-from safefile.options import CallOptions, LockOptions, plan_of, request_id_of
+from safefile.lock_wait import LockWait
+from safefile.options import CallOptions, LockOptions, duration_of, plan_of, request_id_of
 from safefile.path import StrPath, path_of
 from safefile.renewal import Renewal
 from safefile.settings import PAGE_SIZE
@@ -34,6 +37,12 @@ from safefile.v1.lock_service_pb2 import (
 )
 from safefile.v1.lock_service_pb2_grpc import LockServiceStub
 
+# A lock whose caller was cancelled while the answer was on its way ends after this time.
+_FIRST_TTL_SECONDS = 3.0
+# How often a lock is acquired when its first term keeps ending before the renewal. Each term is twice as long.
+_ACQUISITIONS_MAX = 5
+_GIVE_BACK_SECONDS_MAX = 5.0
+
 
 @checks_keywords
 class Locks:
@@ -51,17 +60,50 @@ class Locks:
         **options: Unpack[LockOptions],
     ) -> Lock:
         """Locks all of the paths or none. The lock expires after `ttl` seconds unless it is renewed, as `hold` does."""
-        request = self._request(targets, options)
+        return (self._acquire(self._request(targets, options), options, is_held=False))[0]
+
+    def _acquire(self, request: AcquireLockRequest, options: LockOptions, *, is_held: bool) -> tuple[Lock, Renewal]:
         plan = plan_of(self._settings, options, lock_wait=options.get("lock_wait"))
-        with self._own.naming(request.volume, [target.path for target in request.targets]):
-            return self._own.note(self._connection.unary(self._stub.AcquireLock, request, plan).lock)
+        lock_wait, end, lapses = LockWait(request, plan.timeout), time.monotonic() + plan.timeout, 0
+        while True:
+            request.first_ttl.CopyFrom(duration_of(_FIRST_TTL_SECONDS * 2**lapses))
+            with self._own.naming(request.volume, [target.path for target in request.targets]):
+                answer = self._connection.unary(self._stub.AcquireLock, request, plan, lock_wait)
+            # A replica before 0.6 has granted the whole time at once.
+            seconds = (answer.ttl if answer.HasField("ttl") else answer.lock.remaining).ToNanoseconds() / 1e9
+            # The answer does not say how long it was under way, so when the lock ends is not known. After a renewal it
+            # is: the lock lasts for `ttl` from the request on.
+            renewal, lock_id = Renewal(seconds, time.monotonic()), answer.lock.lock_id
+            if not is_held and not answer.HasField("ttl"):
+                return self._own.note(answer.lock), renewal
+            try:
+                return self._confirm(lock_id, seconds, options, lock_wait), renewal
+            except BaseException as failure:
+                # No other code knows the id, so without this the lock would stay until it expires.
+                give_back(self._connection, lock_id)
+                lapses += 1
+                if (
+                    not isinstance(failure, SafefileError)
+                    or failure.reason != "LOCK_LOST"
+                    or lapses == _ACQUISITIONS_MAX
+                ):
+                    raise
+            lock_wait.again()
+            plan = dataclasses.replace(plan, timeout=end - time.monotonic())
+
+    def _confirm(self, lock_id: str, ttl: float, options: LockOptions, lock_wait: LockWait) -> Lock:
+        """The first renewal is part of the wait, and so outlasts a restart, too."""
+        plan = plan_of(self._settings, options, lock_wait=options.get("lock_wait"))
+        lock_wait.was_reached = True
+        answer = self._connection.unary(self._stub.RenewLock, requests.renew(lock_id, ttl), plan, lock_wait)
+        return self._own.note(answer.lock)
 
     def _request(
         self, targets: StrPath | LockTarget | Iterable[StrPath | LockTarget], options: LockOptions
     ) -> AcquireLockRequest:
         request = requests.acquire(options.get("volume", self._settings.volume), targets, options)
         if options.get("session") is None:
-            request.session = next((each.session for each in self._own.enclosing()), request.request_id)
+            request.session = self._own.session_of(request)
         return request
 
     def renew(self, lock_id: str, *, ttl: float | None = None, **options: Unpack[CallOptions]) -> Lock:
@@ -96,26 +138,13 @@ class Locks:
 
         def hold() -> HeldLock:
             request = self._request(targets, options)
-            same: LockOptions = {**options, "request_id": request.request_id, "session": request.session}
-            lock = self.acquire(request.targets, **same)
-            kept: CallOptions = {"timeout": options.get("timeout"), "cancel": options.get("cancel")}
-            seconds = lock.remaining.ToNanoseconds() / 1e9
-            # The answer does not say how long it was under way, so when the lock ends is not known. After a renewal it
-            # is: the lock lasts for `ttl` from the request on.
-            asked = time.monotonic()
-            try:
-                lock = self.renew(lock.lock_id, ttl=seconds, **kept)
-            except BaseException:
-                # No other code knows the id, so without this the lock would stay until it expires.
-                with contextlib.suppress(Exception):
-                    self.release(lock.lock_id, timeout=options.get("timeout"))
-                raise
+            lock, renewal = self._acquire(request, options, is_held=True)
 
             def renew(timeout: float, cancel: Cancellation | None = None) -> object:
-                return self.renew(lock.lock_id, ttl=seconds, timeout=timeout, cancel=cancel)
+                return self.renew(lock.lock_id, ttl=renewal.ttl, timeout=timeout, cancel=cancel)
 
             return HeldLock(
-                lock, Renewal(seconds, asked), renew, lambda: self.release(lock.lock_id), self._own, request
+                lock, renewal, renew, lambda: self.release(lock.lock_id), self._own, request, self._connection.closing
             )
 
         return hold()
@@ -173,3 +202,10 @@ class Locks:
             return self._stub.WatchLocks(request, metadata=metadata())
 
         return Watch(self._connection, start, lambda event: event.resume_token, resume_token, cancel, is_endless=True)
+
+
+def give_back(connection: Connection, lock_id: str) -> None:
+    """Releases a lock that the caller never saw. If that fails, the lock expires."""
+    plan = plan_of(connection.settings, {"timeout": _GIVE_BACK_SECONDS_MAX})
+    with contextlib.suppress(Exception):
+        connection.unary(LockServiceStub(connection.channel).ReleaseLock, ReleaseLockRequest(lock_id=lock_id), plan)

@@ -5,17 +5,20 @@ from __future__ import annotations
 import dataclasses
 import threading
 import time
+import warnings
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
 from weakref import WeakValueDictionary
 
+from safefile import forks
 from safefile.errors import SafefileError
+from safefile.identity import Identity
 from safefile.options import Change
 from safefile.v1 import file_ops_service_pb2 as files
 from safefile.v1 import tree_service_pb2 as trees
 from safefile.v1.common_pb2 import MutationOptions
-from safefile.v1.lock_service_pb2 import LOCK_MODE_SHARED, LOCK_SCOPE_SUBTREE, Lock, LockTarget
+from safefile.v1.lock_service_pb2 import LOCK_MODE_SHARED, LOCK_SCOPE_SUBTREE, AcquireLockRequest, Lock, LockTarget
 from safefile.v1.recovery_service_pb2 import ImportHeader, PinRevisionRequest, StartRestoreRequest
 
 # The innermost lock comes first.
@@ -56,13 +59,20 @@ class Scope:
 class OwnLocks:
     """The locks of one client."""
 
-    def __init__(self) -> None:
+    def __init__(self, identity: Identity | None = None) -> None:
+        self._identity = identity
+        self.adopts = False
+        """Whether the locks of other clients with the same identity fence this one, too."""
         self._guard = threading.Lock()
         self._locks: dict[str, tuple[Lock, float]] = {}
         """By id, each with the monotonic time at which it ends."""
         self._count_max = 0
         self._scopes: WeakValueDictionary[str, Scope] = WeakValueDictionary()
         """Those of held locks that are not released, by id."""
+        forks.register(self)
+
+    def after_fork(self) -> None:
+        self._guard = threading.Lock()
 
     def note(self, lock: Lock) -> Lock:
         """Notes a lock that was acquired or renewed, and returns it."""
@@ -93,7 +103,26 @@ class OwnLocks:
     def enclosing(self, volume: str = "") -> list[Scope]:
         """The locks of this client that fence the running code, the innermost first."""
         scopes = _SCOPES.get()
-        return [each for each in scopes if each.owner is self and each.fences and volume in ("", each.lock.volume)]
+        return [each for each in scopes if self._has(each) and each.fences and volume in ("", each.lock.volume)]
+
+    def _has(self, scope: Scope) -> bool:
+        own, other = self._identity, scope.owner._identity
+        return scope.owner is self or (self.adopts and own is not None and other is not None and own.matches(other))
+
+    def warn_of_foreign(self) -> None:
+        if any(each.fences and not self._has(each) for each in _SCOPES.get()):
+            message = (
+                "The enclosing lock does not fence this change, because its client has another address or other "
+                "credentials. Give the file system those of that client, or take the lock by fs.client."
+            )
+            warnings.warn(message, RuntimeWarning, stacklevel=4)
+
+    def covers(self, volume: str, path: str) -> bool:
+        """Whether an enclosing lock, even a shared one, is in the way of a new lock of this path."""
+        return any(_meets(target, path) for each in self.enclosing(volume) for target in _targets_of(each.lock, volume))
+
+    def session_of(self, request: AcquireLockRequest) -> str:
+        return next((each.session for each in self.enclosing()), request.request_id)
 
     def in_scope(self, volume: str, paths: Sequence[str]) -> str:
         """The id of the lock that a change of these paths passes here. "" for none."""
@@ -151,6 +180,16 @@ class OwnLocks:
                 if any(_meets(target, path) for path in paths):
                     return lock.lock_id, target
         return None
+
+
+@contextmanager
+def within(scopes: Sequence[Scope]) -> Iterator[None]:
+    """Adds locks from another thread's block to those that enclose the running code."""
+    token = _SCOPES.set(tuple(dict.fromkeys((*_SCOPES.get(), *scopes))))
+    try:
+        yield
+    finally:
+        _SCOPES.reset(token)
 
 
 def fencing_token_of(lock: Lock, named: Sequence[LockTarget]) -> int:

@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 import grpc
 
 from safefile.errors import SafefileError, was_never_sent
+from safefile.greenlets import adapt_to_gevent
 from safefile.health import CHECK_METHOD
 from safefile.replicas import Endpoint
 
@@ -26,6 +27,7 @@ class Probe:
     """One health check. It has its own connection, so that it does not queue behind an upload on a slow link."""
 
     def __init__(self, endpoint: Endpoint, on_done: Callable[[], object] = bool) -> None:
+        adapt_to_gevent()
         # Without instrumentation, which would record a trace every two seconds for each idle watch.
         if endpoint.credentials is None:
             channel = inspect.unwrap(grpc.insecure_channel)(endpoint.target, endpoint.options)
@@ -42,6 +44,11 @@ class Probe:
     @property
     def was_accepted(self) -> bool:
         return self.is_done and not was_never_sent(SafefileError.from_call(self._call))
+
+    @property
+    def was_answered(self) -> bool:
+        """A balancer that accepts the connection and then drops it has not answered."""
+        return self.is_done and SafefileError.from_call(self._call).code is not grpc.StatusCode.UNAVAILABLE
 
     @property
     def shows_life(self) -> bool:

@@ -71,3 +71,8 @@ class Renewal:
         self._failure = failure
         self._next = self._now() + _RETRY
         return None
+
+
+def abandoned() -> SafefileError:
+    message = "The client was closed, so the lock is no longer renewed. Release a lock before you close its client."
+    return SafefileError(grpc.StatusCode.ABORTED, message, Details(reason="LOCK_LOST"))

@@ -14,8 +14,8 @@ from typing import Any
 import grpc
 
 from safefile.access import Access
-from safefile.address import host_of, name_in
-from safefile.settings import Settings, channel_options, server_name_of, target_of
+from safefile.address import host_of, name_in, stays_local
+from safefile.settings import Settings, channel_options, look_up, server_name_of, target_of
 
 # After this time gRPC gets the name, and reports why its lookup fails.
 _FIRST_LOOKUP_SECONDS_MAX = 5.0
@@ -40,19 +40,21 @@ class Replicas:
         own = channel_options(settings.retry, self._target, server_name_of(address, access, self._target))
         self._options: dict[str, Any] = dict([*own, *settings.channel_options])
         self._name = name_in(self._target)
-        scheme, _, listed = self._target.partition(":")
-        self.known = list(dict.fromkeys(listed.lstrip("/").split(","))) if scheme in ("ipv4", "ipv6") else []
+        self._listed = [] if isinstance(address, str) or not any(map(name_in, address)) else list(address)
+        """A list that has names, in the order of the IP addresses in the target."""
+        self._must_stay_local = access.token is not None and not access.is_encrypted
+        self.known = list(dict.fromkeys(_addresses_in(self._target)))
         """The IP addresses with their ports."""
         if any(_is_proxied(host_of(each), self._options) for each in ([self._name] if self._name else self.known)):
-            self._name, self.known = None, []
-        self.may_be_several = self._name is not None or len(self.known) > 1
+            self._name, self.known, self._listed = None, [], []
+        self.may_be_several = self._name is not None or bool(self._listed) or len(self.known) > 1
         self._lookup: threading.Thread | None = None
 
     def ordered(self, preferred: str | None, failed: Sequence[str]) -> list[str]:
-        """Looks the name up again, which blocks. The replicas in `failed` come last, in that order."""
-        if self._name is not None:
+        """Looks the names up again, which blocks. The replicas in `failed` come last, in that order."""
+        if self._name is not None or self._listed:
             if self._lookup is None or not self._lookup.is_alive():
-                self._lookup = threading.Thread(target=self._refresh, args=(self._name,), daemon=True)
+                self._lookup = threading.Thread(target=self._refresh, name="safefile-lookup", daemon=True)
                 self._lookup.start()
             self._lookup.join(_LOOKUP_SECONDS_MAX if self.known else _FIRST_LOOKUP_SECONDS_MAX)
         return sorted(self.known, key=lambda each: (each != preferred, failed.index(each) if each in failed else -1))
@@ -68,12 +70,32 @@ class Replicas:
         authority = {"grpc.default_authority": self._name} if self._name else {}
         return Endpoint(target, credentials, list({**authority, **self._options, "grpc.enable_http_proxy": 0}.items()))
 
-    def _refresh(self, name: str) -> None:
+    def _refresh(self) -> None:
+        if self._name is not None:
+            self._refresh_name(self._name)
+            return
+        found = _addresses_in(self._target)
+        for index, each in enumerate(self._listed):
+            # A name that cannot be found keeps its last address.
+            with contextlib.suppress(OSError, UnicodeError):
+                ip, port = look_up(each)
+                address = f"[{ip}]:{port}" if ip.version == 6 else f"{ip}:{port}"
+                if stays_local(address) or not self._must_stay_local:
+                    found[index] = address
+                    self._target = target_of(found)
+                    self.known = list(dict.fromkeys(_addresses_in(self._target)))
+
+    def _refresh_name(self, name: str) -> None:
         with contextlib.suppress(OSError, UnicodeError):
             port = name.partition(":")[2] or "443"
             found = socket.getaddrinfo(host_of(name), int(port), type=socket.SOCK_STREAM)
             hosts = dict.fromkeys(str(each[4][0]) for each in found)
             self.known = [f"[{host}]:{port}" if ":" in host else f"{host}:{port}" for host in hosts]
+
+
+def _addresses_in(target: str) -> list[str]:
+    scheme, _, listed = target.partition(":")
+    return listed.lstrip("/").split(",") if scheme in ("ipv4", "ipv6") else []
 
 
 def _is_proxied(host: str, options: Mapping[str, Any]) -> bool:

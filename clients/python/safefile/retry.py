@@ -21,6 +21,12 @@ _BEFORE_REQUEST_ID = (
     grpc.StatusCode.PERMISSION_DENIED,
     grpc.StatusCode.RESOURCE_EXHAUSTED,
 )
+_TRANSIENT = (
+    grpc.StatusCode.UNAVAILABLE,
+    grpc.StatusCode.DEADLINE_EXCEEDED,
+    grpc.StatusCode.RESOURCE_EXHAUSTED,
+    grpc.StatusCode.ABORTED,
+)
 # Keeps the power from overflowing in a watch that tries for hours.
 _DOUBLINGS_MAX = 64
 
@@ -72,6 +78,7 @@ class Retry:
         self._has_new_token = False
         self._attempts = 1
         self._failed: float | None = None
+        self._persists_until = -math.inf
         self.unsettled: SafefileError | None = None
         """The last failure of an attempt that may have committed. None when there was none."""
 
@@ -90,8 +97,8 @@ class Retry:
         if self._failed is None:
             self._failed = now
         resume = now + pause
-        too_late = resume - self._failed > self._policy.time_max or resume >= end
-        if self._attempts >= self._policy.attempts_max or too_late:
+        is_spent = self._attempts >= self._policy.attempts_max or resume - self._failed > self._policy.time_max
+        if (is_spent and now >= self._persists_until) or resume >= end:
             raise error
         self._attempts += 1
         return pause
@@ -110,6 +117,11 @@ class Retry:
         if self._policy.attempts_max > 1:
             time_max = math.inf if is_endless else self._policy.time_max
             self._policy = dataclasses.replace(self._policy, attempts_max=sys.maxsize, time_max=time_max)
+
+    def persist_until(self, end: float) -> None:
+        """Like `persist`, for a wait that ends at this monotonic time."""
+        if self._policy.attempts_max > 1:
+            self._persists_until = end
 
     def settle(self, failure: BaseException) -> BaseException:
         """Returns the error to report.
@@ -134,7 +146,30 @@ class Retry:
         return self._failover_count > before and self._attempts < self._failovers.replica_count
 
     def _backoff(self) -> float:
-        longest = min(
-            self._policy.backoff_max, self._policy.backoff_min * 2.0 ** min(self._attempts - 1, _DOUBLINGS_MAX)
-        )
-        return longest * (1 - self._chance() / 2)
+        return _backoff_of(self._policy, self._attempts, self._chance())
+
+
+class Backoff:
+    """The pauses of a loop that outlasts every transient error."""
+
+    def __init__(self, policy: RetryPolicy) -> None:
+        self._policy = policy
+        self._failures = 0
+
+    def reset(self) -> None:
+        self._failures = 0
+
+    def pause(self) -> float:
+        self._failures += 1
+        return _backoff_of(self._policy, self._failures, random.random())
+
+    def pause_after(self, failure: SafefileError) -> float:
+        """Raises an error that will not pass by itself. A deadlock lasts while the caller keeps its other locks."""
+        if failure.code not in _TRANSIENT or failure.reason == "LOCK_DEADLOCK":
+            raise failure
+        return max(self.pause(), failure.retry_after or 0.0)
+
+
+def _backoff_of(policy: RetryPolicy, failures: int, chance: float) -> float:
+    longest = min(policy.backoff_max, policy.backoff_min * 2.0 ** min(failures - 1, _DOUBLINGS_MAX))
+    return longest * (1 - chance / 2)

@@ -14,8 +14,8 @@ from safefile.retry import RetryPolicy
 
 # A page of 1,000 long paths fits. A larger message does not come from this service.
 _MESSAGE_BYTES_MAX = 16 * 1024 * 1024
-# How many bytes of a stream the server may send ahead of the reader.
-_RECEIVE_BYTES = 4 * 1024 * 1024
+# How many bytes of a stream the server may send ahead of the reader. With a chunk, a paused download holds 2 MiB.
+_RECEIVE_BYTES = 1536 * 1024
 # A dead connection is noticed after the sum of both times, even by a stream on which the client only listens.
 _KEEPALIVE_MS = 30_000
 _KEEPALIVE_ANSWER_MS_MAX = 15_000
@@ -50,7 +50,7 @@ def target_of(address: str | Sequence[str], *, encrypted: bool = False) -> str:
         return addresses[0]
     if not addresses:
         raise ValueError("a client needs at least one address")
-    found = [_look_up(each) for each in addresses]
+    found = [look_up(each) for each in addresses]
     if all(ip.version == 4 for ip, _ in found):
         return "ipv4:" + ",".join(f"{ip}:{port}" for ip, port in found)
     return "ipv6:" + ",".join(f"[{'::ffff:' if ip.version == 4 else ''}{ip}]:{port}" for ip, port in found)
@@ -96,7 +96,7 @@ def channel_options(retry: RetryPolicy, target: str, server_name: str | None = N
     ]
 
 
-def _look_up(address: str) -> tuple[ipaddress.IPv4Address | ipaddress.IPv6Address, int]:
+def look_up(address: str) -> tuple[ipaddress.IPv4Address | ipaddress.IPv6Address, int]:
     host, colon, port = address.rpartition(":")
     if not colon or not port.isdigit():
         raise ValueError(f"an address has the form host:port, not {address!r}")

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import io
 import os
 from collections.abc import Callable, Generator, Iterable, Iterator
 from pathlib import Path
 from typing import Any, Protocol, TypeAlias, runtime_checkable
 
 from safefile.content import CHUNK_BYTES, Data
+
+# The `read` of a stream may wait until it has all that was asked for. With this size, 1 kB a second is not idle.
+_STREAM_READ_BYTES = 16 * 1024
 
 
 @runtime_checkable
@@ -80,8 +84,12 @@ def _opened(opened: Any) -> Iterator[Data]:
 
 
 def _read(file: Readable) -> Iterator[Data]:
+    size = CHUNK_BYTES if _can_seek(file) else _STREAM_READ_BYTES
+    # A pipe or a socket. A subclass or a wrapper may count or change what passes its `read`.
+    pipe: Any = file if type(file) is io.BufferedReader and size < CHUNK_BYTES else None
     while True:
-        data = read_bytes(file.read(CHUNK_BYTES))
+        # `read1` returns what has come, but does not tell the end from a non-blocking file without bytes.
+        data = read_bytes(file.read(size) if pipe is None else pipe.read1(CHUNK_BYTES) or pipe.read(1))
         if len(data) == 0:
             return
         yield data

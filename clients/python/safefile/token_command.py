@@ -7,6 +7,8 @@ import threading
 import time
 from collections.abc import Sequence
 
+from safefile import forks
+
 # A person may have to log in meanwhile.
 _SECONDS_MAX = 600
 
@@ -15,10 +17,14 @@ class TokenCommand:
     """Returns what the program prints. A token is kept until the service refuses it."""
 
     def __init__(self, command: Sequence[str]) -> None:
-        self._command = command
+        self.command = command
         self._running = threading.Lock()
         self._token: str | None = None
         self._printed = 0.0
+        forks.register(self)
+
+    def after_fork(self) -> None:
+        self._running = threading.Lock()
 
     def __call__(self) -> str:
         with self._running:
@@ -36,7 +42,7 @@ class TokenCommand:
     def _run(self) -> str:
         try:
             # Standard input may hold the content of a file.
-            done = subprocess.run(self._command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, timeout=_SECONDS_MAX)
+            done = subprocess.run(self.command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, timeout=_SECONDS_MAX)
         except OSError as error:
             problem = str(error)
         except subprocess.TimeoutExpired:
@@ -45,4 +51,4 @@ class TokenCommand:
             if done.returncode == 0:
                 return done.stdout.decode(errors="replace").strip()
             problem = "it was ended by a signal" if done.returncode < 0 else f"it ended with code {done.returncode}"
-        raise ValueError(f"The tokenCommand {self._command[0]} gave no token: {problem}.")
+        raise ValueError(f"The tokenCommand {self.command[0]} gave no token: {problem}.")

@@ -5,17 +5,16 @@ from __future__ import annotations
 import dataclasses
 import math
 import random
-import threading
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from typing import Generic, TypeVar, cast
 
 import grpc
 
 from safefile.cancellation import Cancellation, ending
 from safefile.errors import Details, SafefileError
-from safefile.options import CallOptions, ChangeOptions, UpdateOptions
+from safefile.options import CallOptions, ChangeOptions, LockOptions, UpdateOptions
 from safefile.settings import WHOLE_BYTES_MAX
 from safefile.v1.common_pb2 import FileInfo, MutationResult
 
@@ -26,6 +25,11 @@ _BACKOFF_SECONDS_MIN = 0.01
 _BACKOFF_SECONDS_MAX = 1.0
 # The file was changed, created or deleted since it was read.
 _CONFLICTS = ("PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND")
+# The lock of a turn is never renewed. It lasts for some times the round before, within these bounds.
+_TURN_ROUNDS = 4
+_TURN_SECONDS_MIN = 2.0
+_TURN_SECONDS_MAX = 10.0
+_OF_THE_TURN = ("volume", "cancel", "lock_wait", "priority")
 _OF_THE_WRITE = ("volume", "cancel", "lock_wait", "priority", "lock_id", "labels")
 
 
@@ -47,7 +51,7 @@ class Updated(Generic[T]):
 class UpdateState:
     """What is known of an update between its rounds."""
 
-    def __init__(self, path: str, options: UpdateOptions) -> None:
+    def __init__(self, path: str, options: UpdateOptions, *, may_lock: bool) -> None:
         # A condition or a request id of the caller would not hold for a second round.
         if unknown := options.keys() - UpdateOptions.__optional_keys__:
             raise TypeError(f"an update takes no {min(unknown)}")
@@ -60,26 +64,45 @@ class UpdateState:
         self._end = math.inf if timeout is None else time.monotonic() + timeout
         self._backoff = _BACKOFF_SECONDS_MIN
         self.bytes_max = options.get("bytes_max", WHOLE_BYTES_MAX)
+        self.may_lock = may_lock
+        self._conflicts = 0
+        self._round_began = self._round_seconds = 0.0
+
+    @property
+    def queue_seconds_max(self) -> float:
+        """The head of the queue may be waiting for a lock, so the caller's limit for that holds here, too."""
+        lock_wait = self._options.get("lock_wait")
+        return min(self._left(), math.inf if lock_wait is None else max(0.0, lock_wait))
+
+    @property
+    def needs_turn(self) -> bool:
+        """Whether the next round locks the path. Otherwise winners that begin again at once would starve this one."""
+        return self.may_lock and self._conflicts >= (1 if self._attempts_left == 1 else 2)
+
+    def locking(self) -> LockOptions:
+        options = cast(LockOptions, {key: value for key, value in self._options.items() if key in _OF_THE_TURN})
+        options["ttl"] = min(max(_TURN_ROUNDS * self._round_seconds, _TURN_SECONDS_MIN), _TURN_SECONDS_MAX)
+        if (left := self._left()) < math.inf:
+            options["timeout"] = left
+        return options
 
     @contextmanager
-    def reading(self) -> Iterator[CallOptions]:
+    def reading(
+        self, after: Callable[[float, Callable[[], object]], AbstractContextManager[None]]
+    ) -> Iterator[CallOptions]:
         """The options of the read. A stream has no deadline, so a timer ends it."""
         stop, left = Cancellation(), self._left()
         options: CallOptions = {"cancel": stop}
         if "volume" in self._options:
             options["volume"] = self._options["volume"]
-        timer = threading.Timer(min(left, threading.TIMEOUT_MAX), stop.cancel)
+        self._round_began = time.monotonic()
         try:
-            if left < math.inf:
-                timer.start()
-            with ending(self._options.get("cancel"), stop.cancel):
+            with after(left, stop.cancel), ending(self._options.get("cancel"), stop.cancel):
                 yield options
         except SafefileError as error:
             if error.code is grpc.StatusCode.CANCELLED:
                 self._left()
             raise
-        finally:
-            timer.cancel()
 
     def writing(self, file: FileInfo | None) -> ChangeOptions:
         """The options of the write. Unlike a revision, an etag also names what another program has written."""
@@ -93,6 +116,10 @@ class UpdateState:
         self._attempts_left -= 1
         if failure.reason not in _CONFLICTS or failure.outcome != "NOT_COMMITTED" or self._attempts_left == 0:
             raise failure
+        self._conflicts += 1
+        self._round_seconds = time.monotonic() - self._round_began
+        if self.needs_turn:
+            return 0.0
         pause = self._backoff * (1 - random.random() / 2)
         self._backoff = min(2 * self._backoff, _BACKOFF_SECONDS_MAX)
         return min(pause, self._left())

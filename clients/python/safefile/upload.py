@@ -5,7 +5,7 @@ from __future__ import annotations
 import collections
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from typing import TypeAlias
 
 import grpc
@@ -15,6 +15,8 @@ from safefile.cancellation import Cancellation, ending
 from safefile.connection import wait
 from safefile.content import Chunker, Data
 from safefile.errors import SafefileError
+from safefile.replay import Replay
+from safefile.replay_window import PROBE_SECONDS_MAX
 from safefile.source import Source
 from safefile.trace_context import trace_metadata
 from safefile.upload_state import UploadState
@@ -43,10 +45,15 @@ def upload(
     answer_timeout: float,
 ) -> MutationResult:
     """Uploads the source. When the service is UNAVAILABLE, the upload resumes at the last byte that it holds."""
+
+    def probe() -> None:
+        send(method, source, state.probe(), cancel, PROBE_SECONDS_MAX, PROBE_SECONDS_MAX)
+
+    feed = source if state.window is None else Replay(_chunks(source.pieces(0)), state.window, probe)
     while True:
         attempt = state.attempt()
         try:
-            return send(method, source, attempt, cancel, idle_timeout, answer_timeout)
+            return send(method, feed, attempt, cancel, idle_timeout, answer_timeout)
         except SafefileError as failure:
             pause = state.pause_after(failure, attempt)
             if pause > 0 and not wait(pause, cancel):
@@ -60,7 +67,7 @@ def upload(
 
 def send(
     method: grpc.StreamUnaryMultiCallable[Q, A],
-    source: Source,
+    source: Source | Replay,
     attempt: Attempt[Q, A, R],
     cancel: Cancellation | None,
     idle_timeout: float,
@@ -89,12 +96,16 @@ def send(
         outbox.close()
 
 
-def _put_all(outbox: Outbox[Q], source: Source, attempt: Attempt[Q, A, R]) -> None:
+def _put_all(outbox: Outbox[Q], source: Source | Replay, attempt: Attempt[Q, A, R]) -> None:
     """Reads the source in the caller's thread. Returns early when the service has answered."""
     if not outbox.put(attempt.header()):
         return
     if attempt.reads:
-        chunks = _chunks(source.pieces(attempt.read_from(source.can_seek)))
+        if isinstance(source, Replay):
+            attempt.read_from(can_seek=True)
+            chunks = source.chunks(lambda: outbox.is_closed)
+        else:
+            chunks = _chunks(source.pieces(attempt.read_from(source.can_seek)))
         while (chunk := _next_of(chunks, outbox)) is not None:
             message = attempt.chunk(chunk)
             if message is None:
@@ -115,7 +126,7 @@ def _next_of(chunks: Iterator[bytes], outbox: Outbox[Q]) -> bytes | None:
         raise
 
 
-def _chunks(pieces: Iterator[Data]) -> Iterator[bytes]:
+def _chunks(pieces: Iterator[Data]) -> Generator[bytes, None, None]:
     chunker = Chunker()
     for piece in pieces:
         yield from chunker.feed(piece)

@@ -4,20 +4,24 @@ sending.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 
 import grpc
 
 from safefile.attempt import Attempt
 from safefile.content import OFFSET_MAX, SentContent, crc32c
-from safefile.errors import SafefileError, cancelled
+from safefile.errors import SafefileError, cancelled, was_never_sent
 from safefile.options import new_id
+from safefile.replay_window import REPLAY_BYTES, ReplayWindow
 from safefile.retry import Retry
 from safefile.v1.common_pb2 import ContentChunk, MutationResult
 from safefile.v1.file_ops_service_pb2 import UploadFileRequest, UploadFileResponse, UploadHeader
 
 # How often the service may name another offset without holding more bytes than before.
 _OFFSETS_WITHOUT_PROGRESS_MAX = 3
+# A stream that has taken chunks for so long was working.
+_PROGRESS_SECONDS = 1.0
 
 
 class UploadState:
@@ -34,10 +38,13 @@ class UploadState:
         on_resumed: Callable[[int], object] | None,
     ) -> None:
         """`can_repeat`: the source can be read again."""
-        self._can_repeat = can_repeat
+        self.window = None if can_repeat else ReplayWindow()
         self._header = UploadHeader()
         self._header.CopyFrom(header)
-        self._header.upload_id = upload_id or (new_id() if can_repeat else "")
+        self._header.upload_id = upload_id or new_id()
+        # With replay_bytes the service keeps a broken upload for minutes only. A caller with an id may come back later.
+        if not can_repeat and not upload_id:
+            self._header.replay_bytes = REPLAY_BYTES
         self._retry = retry
         self._on_progress = on_progress
         self._on_resumed = on_resumed
@@ -62,15 +69,20 @@ class UploadState:
         return self._header.size_bytes if self._header.HasField("size_bytes") else OFFSET_MAX
 
     def attempt(self) -> UploadAttempt:
+        if self.window is not None:
+            self.window.begin(may_probe=self._header.replay_bytes > 0)
         return UploadAttempt(self._header, self._offset, self._end, self._content, self._on_progress)
+
+    def probe(self) -> UploadAttempt:
+        """A stream that only asks how much the service holds."""
+        return UploadAttempt(self._header, OFFSET_MAX, OFFSET_MAX, SentContent(is_declared=True), None)
 
     def pause_after(self, failure: SafefileError, attempt: UploadAttempt) -> float:
         """Returns how many seconds to wait before the next attempt. Raises the error to report when there is none."""
-        if not self._can_repeat and attempt.began:
-            raise failure
+        if self.window is not None:
+            return self._replay_after(failure, attempt, self.window)
         named = _offset_in(failure)
-        resumable = self._can_repeat and self._header.upload_id != ""
-        if resumable and named is not None and self._fruitless < _OFFSETS_WITHOUT_PROGRESS_MAX:
+        if named is not None and self._fruitless < _OFFSETS_WITHOUT_PROGRESS_MAX:
             progressed = named > self._held_bytes
             self._fruitless = 0 if progressed else self._fruitless + 1
             # The service holds more than before, so the attempts are counted from one again.
@@ -84,7 +96,28 @@ class UploadState:
             return 0.0
         pause = self._retry.pause_after(attempt.failed(failure))
         # This offset is a guess. If the service holds less than was handed to the connection, it names its own.
-        self._offset = attempt.sent_bytes if self._header.upload_id else 0
+        self._offset = attempt.sent_bytes
+        return pause
+
+    def _replay_after(self, failure: SafefileError, attempt: UploadAttempt, window: ReplayWindow) -> float:
+        if window.source_failed:
+            raise self._retry.settle(failure)
+        if (named := _offset_in(failure)) is not None and named < self._offset:
+            message = (
+                f"The upload of {self._header.path} broke, and the service holds only {named} bytes of it. The client "
+                f"has kept those from {self._offset} on, and cannot read its source again. Upload it again."
+            )
+            raise self._retry.settle(attempt.error(grpc.StatusCode.UNAVAILABLE, message, "NOT_COMMITTED")) from failure
+        has_worked = window.was_confirmed or (
+            attempt.sending_seconds > _PROGRESS_SECONDS and not was_never_sent(failure)
+        )
+        if has_worked and attempt.sent_bytes > self._held_bytes:
+            self._retry.reset()
+        self._held_bytes = max(self._held_bytes, attempt.sent_bytes)
+        pause = self._retry.pause_after(attempt.failed(failure))
+        self._offset = window.start
+        if self._offset > 0 and self._on_resumed is not None:
+            self._on_resumed(self._offset)
         return pause
 
     def cancelled_after(self, failure: SafefileError) -> BaseException:
@@ -113,6 +146,9 @@ class UploadAttempt(Attempt[UploadFileRequest, UploadFileResponse, MutationResul
         self.reads = not (start > 0 and start == end)
         self.began = False
         """Whether the source has been read."""
+        self._opened = time.monotonic()
+        self.sending_seconds = 0.0
+        """How long after its beginning the stream last took a chunk."""
         self.sent_bytes = start
         """How far the source was handed to the connection, or was already held by the service."""
 
@@ -146,6 +182,7 @@ class UploadAttempt(Attempt[UploadFileRequest, UploadFileResponse, MutationResul
 
     def sent(self) -> None:
         """Notes that the connection has taken the last message."""
+        self.sending_seconds = time.monotonic() - self._opened
         self.sent_bytes = max(self.sent_bytes, self._read_bytes)
         if self._on_progress is not None:
             self._on_progress(self._read_bytes)

@@ -286,7 +286,7 @@ def test_cancelling_waits_for_no_source_that_blocks() -> None:
         file.going.set()
 
     asyncio.run(main(lambda: file))
-    assert file.closed.is_set()
+    assert file.closed.wait(PATIENCE)
     file = Blocking()
     asyncio.run(main(pieces))
 

@@ -36,4 +36,5 @@ def test_a_gap_is_an_error() -> None:
             with pytest.raises(SafefileError) as raised:
                 next(changes)
             assert (raised.value.code, raised.value.metadata["resume_token"]) == (grpc.StatusCode.DATA_LOSS, "behind")
+            assert raised.value.reason == "WATCH_GAP"
         assert changes.resume_token == "1"  # noqa: S105

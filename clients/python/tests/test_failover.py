@@ -145,6 +145,14 @@ def test_a_dropped_watch_ends(kind: Any) -> None:
         using(kind([a.address, b.address]), work)
 
 
+def test_the_names_of_a_list_are_looked_up_again(hosts: list[str]) -> None:
+    replicas = Replicas([f"{NAME}:1", "127.0.0.9:2"], Access(token="secret"), Settings())
+    # A token in plain text stays on this machine, and a failed lookup keeps the last address.
+    for found in (["127.0.0.4"], ["192.0.2.1"], []):
+        hosts[:] = found
+        assert replicas.ordered(None, []) == ["127.0.0.4:1", "127.0.0.9:2"]
+
+
 def test_a_name_behind_a_proxy_is_left_to_the_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("grpc_proxy", "http://proxy.example:1")
     for exempt, is_direct in (("other.example", False), ("other.example, files.example", True)):

@@ -1,15 +1,19 @@
 import asyncio
 import threading
 import time
+from typing import Any
 
 import grpc
 import pytest
 
 from safefile import Cancellation, Client, HeldLock, SafefileError, aio
+from safefile.aio.connection import awaited
 from safefile.errors import Details
 from safefile.renewal import Renewal
 from safefile.v1.lock_service_pb2 import HeldTarget, Lock
+from tests.conftest import Replica
 from tests.service import PATIENCE
+from tests.test_failover import both_clients, using
 from tests.test_retry import Clock
 
 LOCK = Lock(lock_id="l", targets=[HeldTarget(fencing_token=7)])
@@ -128,40 +132,26 @@ def test_it_is_lost_when_its_time_runs_out_while_the_loop_stands_still() -> None
     assert raised.value.reason == "LOCK_LOST"
 
 
-def lose(*_: object, **__: object) -> None:
-    raise LOST
+@both_clients
+def test_the_first_renewal(kind: Any, real: Client, replica: Replica, folder: str) -> None:
+    """A lock that has ended before it is acquired again, and a cancellation releases it."""
+    cancel, seen = Cancellation(), []
 
+    def before_each_call() -> str:
+        for entry in real.locks.list(folder):
+            seen.append(entry.lock.lock_id)
+            if len(seen) == 1:
+                real.locks.break_(entry.lock.lock_id, "a test")
+            else:
+                cancel.cancel()
+        return "token"
 
-def test_a_lock_whose_first_renewal_fails_is_released(monkeypatch: pytest.MonkeyPatch) -> None:
-    with Client("127.0.0.1:9") as client:
-        given_back: list[str] = []
-        monkeypatch.setattr(client.locks, "acquire", lambda *_, **__: LOCK)
-        monkeypatch.setattr(client.locks, "renew", lose)
-        monkeypatch.setattr(client.locks, "release", lambda lock_id, **_: given_back.append(lock_id))
-        with pytest.raises(SafefileError) as raised:
-            client.locks.hold("a")
-        assert (raised.value, given_back) == (LOST, ["l"])
+    async def work(client: Any) -> None:
+        with pytest.raises(SafefileError, match="cancelled"):
+            await awaited(client.locks.hold(folder, ttl=300, cancel=cancel))
 
-
-def test_a_lock_whose_first_renewal_fails_is_released_asynchronously(monkeypatch: pytest.MonkeyPatch) -> None:
-    given_back: list[str] = []
-
-    async def acquire(*_: object, **__: object) -> Lock:
-        return LOCK
-
-    async def release(lock_id: str, **_: object) -> None:
-        given_back.append(lock_id)
-
-    async def main() -> None:
-        async with aio.Client("127.0.0.1:9") as client:
-            monkeypatch.setattr(client.locks, "acquire", acquire)
-            monkeypatch.setattr(client.locks, "renew", lose)
-            monkeypatch.setattr(client.locks, "release", release)
-            await client.locks.hold("a")
-
-    with pytest.raises(SafefileError) as raised:
-        asyncio.run(main())
-    assert (raised.value, given_back) == (LOST, ["l"])
+    using(kind(replica.address, token=before_each_call), work)
+    assert (len(set(seen)), list(real.locks.list(folder))) == (2, [])
 
 
 def test_a_loss_is_told_asynchronously() -> None:

@@ -1,4 +1,5 @@
 import asyncio
+import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import PurePosixPath
@@ -10,16 +11,63 @@ import pytest
 from safefile import Cancellation, Client, RetryPolicy, SafefileError, aio
 from safefile.errors import failed_change
 from tests.conftest import Replica
-from tests.service import serving
+from tests.service import PATIENCE, serving
 
 
 def count(text: str) -> str:
     return str(int(text) + 1)
 
 
+@pytest.fixture
+def short_turns(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A function that writes its own file waits until the turn has run out."""
+    monkeypatch.setattr("safefile.update_state._TURN_SECONDS_MAX", 1.0)
+
+
+def test_a_loser_gets_its_turn(real: Client, folder: str) -> None:
+    def against_a_rival(old: bytes) -> bytes:
+        if not any(real.locks.list(folder, client_locks_only=True)):
+            real.append(folder, b"r")
+        return old + b"!"
+
+    assert real.update(folder, against_a_rival, initial=b"").content == b"rr!"
+    assert real.update(folder, against_a_rival, attempts=2).content == b"rr!r!"
+    assert not any(real.locks.list(folder, client_locks_only=True))
+
+
+@pytest.mark.parametrize("is_enclosing", [False, True])
+def test_only_a_lost_enclosing_lock_ends_an_update(real: Client, folder: str, is_enclosing: bool) -> None:
+    def function(old: bytes) -> bytes:
+        if turn := next(real.locks.list(folder, client_locks_only=True), None):
+            real.locks.break_(held.lock_id if is_enclosing else turn.lock.lock_id, "a test")
+        else:
+            real.append(folder, b"r")
+        return old + b"!"
+
+    with real.locks.hold(f"{folder}-leader", ttl=300) as held:
+        if is_enclosing:
+            with pytest.raises(SafefileError, match=held.lock_id):
+                real.update(folder, function, initial=b"")
+        else:
+            assert real.update(folder, function, initial=b"").content == b"rr!"
+
+
+def test_functions_may_wait_for_each_other(real: Client, folder: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("safefile.updates._FUNCTION_SECONDS_MAX", 0.05)
+    both = threading.Barrier(2)
+
+    def meet(old: bytes) -> bytes:
+        if not old:
+            both.wait(PATIENCE)
+        return old + b"x"
+
+    with ThreadPoolExecutor(2) as pool:
+        assert set(pool.map(lambda _: real.update(folder, meet, initial=b"").content, range(2))) == {b"x", b"xx"}
+
+
 def test_no_count_is_lost(real: Client, folder: str) -> None:
     with ThreadPoolExecutor(4) as pool:
-        done = list(pool.map(lambda _: real.update_text(folder, count, initial="0", attempts=100), range(16)))
+        done = list(pool.map(lambda _: real.update_text(folder, count, initial="0", attempts=1), range(16)))
     assert sorted(int(each.content) for each in done) == list(range(1, 17))
     assert real.read(folder)[0] == b"16"
 
@@ -38,6 +86,7 @@ def test_no_count_is_lost_with_asyncio(replica: Replica, folder: str) -> None:
     assert asyncio.run(main()) == b"6"
 
 
+@pytest.mark.usefixtures("short_turns")
 def test_changes_from_outside_and_a_deletion_begin_new_rounds(real: Client, replica: Replica, folder: str) -> None:
     live, seen = replica.volume / folder, []
     live.write_bytes(b"no history")
@@ -58,6 +107,7 @@ def test_changes_from_outside_and_a_deletion_begin_new_rounds(real: Client, repl
     assert live.read_bytes() == b"new!"
 
 
+@pytest.mark.usefixtures("short_turns")
 def test_rounds_end(real: Client, folder: str) -> None:
     real.write(folder, b"")
     with pytest.raises(SafefileError) as raised:

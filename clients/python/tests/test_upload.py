@@ -3,14 +3,21 @@
 import hashlib
 import io
 import os
+from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
+import grpc
 import pytest
 
-from safefile import Client
+from safefile import Client, SafefileError
+from safefile.aio.connection import awaited
 from safefile.content import CHUNK_BYTES, Chunker
+from safefile.source import Source
+from tests.conftest import Replica
 from tests.service import serving
 from tests.test_client import POLICY
+from tests.test_failover import both_clients, using
 
 
 def test_a_file_is_read_once(real: Client, folder: str) -> None:
@@ -42,3 +49,28 @@ def test_a_file_that_has_changed_is_not_resumed(tmp_path: Path) -> None:
         service.failures, service.upload_messages = 1, 3
         with pytest.raises(OSError, match="has changed since its upload began"):
             client.upload("a", source, on_progress=change)
+
+
+@both_clients
+def test_a_source_that_fails_as_unavailable_is_not_taken_for_ended(kind: Any, replica: Replica, folder: str) -> None:
+    def download() -> Iterator[bytes]:
+        yield bytes(CHUNK_BYTES)
+        raise SafefileError(grpc.StatusCode.UNAVAILABLE, "the source's own")
+
+    async def work(client: Any) -> None:
+        with pytest.raises(SafefileError, match="the source's own"):
+            await awaited(client.upload(folder, download()))
+
+    using(kind(replica.address), work)
+    assert not (replica.volume / folder).exists()
+
+
+def test_a_pipe_gives_what_has_come() -> None:
+    ends = os.pipe()
+    with open(ends[0], "rb") as pipe, open(ends[1], "wb", buffering=0) as writer:
+        writer.write(b"a line")
+        pieces = Source(pipe).pieces(0)
+        assert next(pieces) == b"a line"
+        os.set_blocking(ends[0], False)
+        with pytest.raises(BlockingIOError):
+            next(pieces)

@@ -4,8 +4,9 @@ from typing import Any
 import grpc
 import pytest
 
-from safefile.content import crc32c
+from safefile.content import CHUNK_BYTES, crc32c
 from safefile.errors import Details, SafefileError
+from safefile.replay_window import REPLAY_BYTES
 from safefile.retry import Retry, RetryPolicy
 from safefile.upload_state import UploadAttempt, UploadState
 from safefile.v1.common_pb2 import MutationOptions, MutationResult, Revision
@@ -113,12 +114,21 @@ def test_with_a_given_id_the_service_is_asked_first(size_bytes: int | None, offs
     attempt.result_of(answer(bytes(range(32))))
 
 
-def test_a_source_that_cannot_be_read_again_is_sent_once_and_without_an_id() -> None:
-    upload = state(can_repeat=False)
-    attempt = upload.attempt()
-    assert send(attempt)[0].header.upload_id == ""
-    with pytest.raises(SafefileError):
-        upload.pause_after(broken(), attempt)
+@pytest.mark.parametrize("is_old", [False, True])
+def test_a_one_shot_source_resumes_at_the_first_kept_byte(is_old: bool) -> None:
+    upload, chunk = state(None, can_repeat=False), bytes(CHUNK_BYTES)
+    attempt, window = upload.attempt(), upload.window
+    assert window is not None
+    for end in range(0, 2 * REPLAY_BYTES, CHUNK_BYTES):
+        if window.needs_probe:
+            window.probed(holds(end).having(None, {} if is_old else {"upload_durable_offset": str(end - 1)}))
+        window.add(chunk)
+        assert sum(map(len, window.chunks)) <= (REPLAY_BYTES if is_old else REPLAY_BYTES // 2 + CHUNK_BYTES)
+    upload.pause_after(broken(), attempt)
+    assert upload.attempt().sent_bytes == window.start >= REPLAY_BYTES
+    with pytest.raises(SafefileError, match="holds only 5 bytes") as raised:
+        upload.pause_after(holds(5), upload.attempt())
+    assert (raised.value.code, raised.value.outcome) == (grpc.StatusCode.UNAVAILABLE, "NOT_COMMITTED")
 
 
 def test_an_answer_before_the_end_is_that_of_an_earlier_attempt() -> None:

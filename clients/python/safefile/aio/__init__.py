@@ -10,6 +10,7 @@ from safefile.aio.locks import Locks
 from safefile.aio.past import Past
 from safefile.aio.snapshots import Snapshots
 from safefile.aio.source import UploadSource
+from safefile.aio.states import States
 from safefile.aio.tree_jobs import TreeJobs
 
 __all__ = [
@@ -21,6 +22,7 @@ __all__ = [
     "Locks",
     "Past",
     "Snapshots",
+    "States",
     "TreeJobs",
     "UploadSource",
     "Watch",

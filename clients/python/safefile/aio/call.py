@@ -62,6 +62,9 @@ class _StreamResponse(_Call):
         # Nobody can read the stream any more.
         self._state.drop()
 
+    def cancel_threadsafe(self) -> None:
+        self._state.drop()
+
     async def read(self) -> Any:
         message = await self._state.receive(lambda call: call.read())
         self._state.route.heard()

@@ -10,12 +10,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from typing import Any
 
 import grpc
 import grpc.aio
 
+from safefile.aio.closing import calls_of
 from safefile.failover import Failover, Route, no_replica_in_time, status_of
 from safefile.method import Method
 
@@ -85,7 +87,7 @@ class CallState:
 
     def drop(self) -> None:
         """Cancels the call from any thread."""
-        if not self.is_done:
+        if not self.is_done and not self.route.is_inherited:
             soon(self._loop, self.cancel)
 
     def abort(self, error: grpc.aio.AioRpcError) -> bool:
@@ -148,6 +150,7 @@ class CallState:
     async def send(self, continuation: Any, details: Any, request: Any) -> Any:
         """Makes the call of gRPC, behind all interceptors."""
         inner = self._inner = await continuation(details, request if self._written is None else None)
+        self._calls.add(inner)
         inner.add_done_callback(self._on_status)
         if self._written is not None:
             self.on_done(self._loop.create_task(self._forward(request, inner)).cancel)
@@ -161,6 +164,7 @@ class CallState:
         _STARTING.set(self)
         try:
             channel = self._failover.channel_of(self.route.subchannel)
+            self._calls = calls_of(channel)
             self._outer = method.on(channel)(request, timeout=self.time_remaining(), **options)
         except grpc.aio.UsageError:
             # The client was closed meanwhile.
@@ -181,7 +185,9 @@ class CallState:
         try:
             with contextlib.suppress(asyncio.InvalidStateError, grpc.RpcError, grpc.aio.InternalError):
                 async for message in messages:
+                    since = time.monotonic()
                     await inner.write(message)
+                    self.route.sent(since)
                 await inner.done_writing()
         except Exception as error:
             self._fail(error)
@@ -216,7 +222,8 @@ class CallState:
 
 
 async def _send(_: object, *arguments: Any, **__: Any) -> Any:
-    return await _STARTING.get().send(*arguments)
+    state = _STARTING.get(None)
+    return await (state.send(*arguments) if state else arguments[0](*arguments[1:]))
 
 
 # grpc.aio uses an interceptor for only one kind of call.

@@ -10,7 +10,7 @@ from typing import Any, TypeAlias
 import grpc
 import grpc.aio
 
-from safefile.aio.connection import Connection, ending_in_loop, is_own, metadata, wait
+from safefile.aio.connection import Connection, ending_in_loop, is_own, metadata
 from safefile.aio.source import AsyncSource
 from safefile.aio.upload import ExpiredError, Stream
 from safefile.options import TreeOptions
@@ -43,7 +43,7 @@ async def _run(connection: Connection, state: TreeState[AsyncSource], options: T
         try:
             return await _attempt(connection, state, options)
         except Exception as failure:
-            await wait(state.pause_after(failure), options.get("cancel"))
+            await connection.wait(state.pause_after(failure), options.get("cancel"))
 
 
 async def _attempt(connection: Connection, state: TreeState[AsyncSource], options: TreeOptions) -> TreeResult:

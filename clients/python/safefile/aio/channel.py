@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Sequence
-from typing import Any, Self
+from typing import Any, Literal, Self
 
 import grpc
 import grpc.aio
 
+from safefile import forks
 from safefile.access import Access
 from safefile.aio.call import CALLS
 from safefile.aio.call_state import LAST_INTERCEPTORS, CallState, soon
+from safefile.aio.closing import calls_of, close_channel
 from safefile.certificates import Certificates
+from safefile.errors import ClosedError
 from safefile.failover import Failover
+from safefile.health import CHECK_METHOD
 from safefile.method import Method, Methods
 from safefile.replicas import Endpoint, Replicas
 from safefile.settings import Settings
@@ -30,6 +35,7 @@ class Channel(Methods, grpc.aio.Channel):
 
     def _callable(self, method: Method) -> Any:
         def call(request: Any = None, timeout: float | None = None, metadata: Any = None, **options: Any) -> Any:
+            forks.check_aio()
             request = options.pop("request_iterator", request)
             options["metadata"] = grpc.aio.Metadata(*(metadata or ()), *self._access.headers())
             return CALLS[method.kind](CallState(self.failover, method, request, timeout, options))
@@ -46,8 +52,8 @@ class Channel(Methods, grpc.aio.Channel):
         await self.failover.observed().channel_ready()
 
     async def close(self, grace: float | None = None) -> None:
-        for channel in self.failover.close():
-            await channel.close(grace)
+        for channel in self.failover.close(spares_calls=bool(grace)):
+            await close_channel(channel, grace)
 
     async def __aenter__(self) -> Self:
         return self
@@ -59,8 +65,10 @@ class Channel(Methods, grpc.aio.Channel):
 class _Transport:
     def __init__(self, interceptors: Sequence[Any]) -> None:
         self._interceptors = [*interceptors, *LAST_INTERCEPTORS]
+        self._loop: Any = None
 
     def open(self, endpoint: Endpoint) -> grpc.aio.Channel:
+        forks.check_aio()
         self._loop = asyncio.get_event_loop()
         target, options = endpoint.target, endpoint.options
         if endpoint.credentials is None:
@@ -70,8 +78,50 @@ class _Transport:
     def is_disconnected(self, channel: grpc.aio.Channel) -> bool:
         return channel.get_state() in (grpc.ChannelConnectivity.IDLE, grpc.ChannelConnectivity.TRANSIENT_FAILURE)
 
+    def check(self, channel: grpc.aio.Channel) -> _Check:
+        return _Check(self._loop, channel)
+
+    def has_stopped(self) -> bool:
+        return self._loop is not None and bool(self._loop.is_closed())
+
     def discard(self, channel: grpc.aio.Channel) -> None:
-        soon(self._loop, lambda: self._loop.create_task(channel.close()))
+        soon(self._loop, lambda: self._loop.create_task(close_channel(channel)))
 
     def closed_error(self) -> Exception:
-        return grpc.aio.UsageError("Channel is closed.")
+        return _ClosedError.made()
+
+
+class _ClosedError(ClosedError, grpc.aio.UsageError):
+    pass
+
+
+class _Check:
+    """It runs in the event loop, and another thread polls it."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, channel: Any) -> None:
+        self._loop = loop
+        self._call: Any = None
+        self._found: Literal["answered", "waiting", "paused"] = "paused"
+        soon(loop, lambda: self._send(channel))
+
+    def poll(self) -> Literal["answered", "waiting", "paused"]:
+        found, self._found = self._found, "paused"
+        soon(self._loop, self._look)
+        return found
+
+    def close(self) -> None:
+        soon(self._loop, lambda: self._call and self._call.cancel())
+
+    def _send(self, channel: Any) -> None:
+        # The channel may have been closed meanwhile.
+        with contextlib.suppress(grpc.aio.UsageError):
+            method = channel.unary_unary(CHECK_METHOD)
+            # If a version of gRPC lacks this private list, the interceptors merely see the check.
+            method._interceptors = []
+            self._call = method(b"")
+            calls_of(channel).add(self._call)
+            self._call.add_done_callback(lambda _: self._look())
+        self._look()
+
+    def _look(self) -> None:
+        self._found = "answered" if self._call is None or self._call.done() else "waiting"

@@ -18,11 +18,11 @@ from safefile.access import Access, File, Token
 from safefile.aio.captures import Captures
 from safefile.aio.changes import Changes
 from safefile.aio.connection import Connection, Incoming, metadata
+from safefile.aio.elections import Elections
 from safefile.aio.follow import Watch
 from safefile.aio.locks import Locks
 from safefile.aio.past import Past
 from safefile.aio.tree_jobs import TreeJobs
-from safefile.aio.updates import Updates
 from safefile.cancellation import Cancellation
 from safefile.content import Data, data_of
 from safefile.environment import options_of
@@ -55,7 +55,7 @@ Q = TypeVar("Q")
 
 
 @checks_keywords
-class Client(Updates):
+class Client(Elections):
     """Safe file changes over gRPC, on one connection.
 
     async with safefile.aio.Client("127.0.0.1:7420") as client:
@@ -130,7 +130,7 @@ class Client(Updates):
     # blocking: open = open_file
 
     async def close(self) -> None:
-        """Closes the connection and ends the calls that use it."""
+        """Closes the connection and ends its calls, watches, waits and renewals."""
         await self._connection.close()
 
     async def __aenter__(self) -> Self:
@@ -369,7 +369,7 @@ class Client(Updates):
         volume: str | None = None,
         cancel: Cancellation | None = None,
     ) -> Changes:
-        """Like `watch`, but yields only changes. Where some may be missing, it raises DATA_LOSS.
+        """Like `watch`, but yields only changes. Where some may be missing, it raises WATCH_GAP (DATA_LOSS).
 
         async with client.changes("conf", recursive=True) as changes:
             async for change in changes:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
+import math
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any, Protocol, TypeVar, cast
 
@@ -16,13 +17,16 @@ import grpc.aio
 from safefile.access import Access
 from safefile.aio.call_state import soon
 from safefile.aio.channel import Channel
-from safefile.cancellation import Cancellation, ending
+from safefile.cancellation import Cancellation, bind, ending, following
 from safefile.errors import SafefileError, cancelled, failed_change
+from safefile.identity import Identity
+from safefile.lock_wait import LockWait
 from safefile.options import CallOptions, Change, ChangeOptions, Page, PageRequest, Plan, TransactionOptions, plan_of
 from safefile.own_locks import OwnLocks
 from safefile.retry import Retry
 from safefile.settings import Settings
 from safefile.trace_context import trace_metadata
+from safefile.update_queue import UpdateQueue
 
 Q = TypeVar("Q")
 A = TypeVar("A")
@@ -30,6 +34,9 @@ C = TypeVar("C", bound=Change)
 G = TypeVar("G", bound=PageRequest)
 P = TypeVar("P", bound=Page)
 A_co = TypeVar("A_co", covariant=True)
+
+# The event loop keeps only weak references to its tasks.
+_tasks: set[asyncio.Task[Any]] = set()
 
 
 class Cancellable(Protocol):
@@ -53,14 +60,34 @@ class Connection:
 
     def __init__(self, address: str | Sequence[str], access: Access, settings: Settings) -> None:
         self.settings = settings
-        self.own_locks = OwnLocks()
+        self.own_locks = OwnLocks(Identity(address, access))
+        self.updates = UpdateQueue()
+        self.closing = Cancellation()
+        """Cancelled when the client is closed."""
         self._access = access
         channel = Channel(address, access, settings)
         self.channel: grpc.aio.Channel = channel
         self.failover = channel.failover
 
     async def close(self) -> None:
+        self.closing.cancel()
         await self.channel.close()
+
+    async def wait(self, seconds: float, *cancels: Cancellation | None) -> bool:
+        """Returns False when one of `cancels`, or closing the client, has ended the wait."""
+        return await wait(seconds, self.closing, *cancels)
+
+    @contextmanager
+    def after(self, seconds: float, callback: Callable[[], object]) -> Iterator[None]:
+        """Calls `callback` when the block has lasted so long."""
+        with contextlib.ExitStack() as stack:
+            if seconds < math.inf:
+                stack.callback(asyncio.get_running_loop().call_later(seconds, callback).cancel)
+            yield
+
+    def spawn(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        """Runs `work` in the background. It must end when the client is closed."""
+        _kept(work())
 
     def retry(self) -> Retry:
         return Retry(
@@ -70,7 +97,9 @@ class Connection:
             failovers=self.failover,
         )
 
-    async def unary(self, method: grpc.aio.UnaryUnaryMultiCallable[Q, A], request: Q, plan: Plan) -> A:
+    async def unary(
+        self, method: grpc.aio.UnaryUnaryMultiCallable[Q, A], request: Q, plan: Plan, lock_wait: LockWait | None = None
+    ) -> A:
         """Makes a call with one answer, and repeats it while the service is UNAVAILABLE."""
         end = time.monotonic() + plan.timeout
         retry = self.retry()
@@ -78,9 +107,13 @@ class Connection:
             try:
                 return await self._once(method, request, plan, end)
             except SafefileError as failure:
+                if lock_wait is not None:
+                    lock_wait.failed(failure, retry)
                 pause = retry.pause_after(failed_change(failure, plan.request_id), end)
-                if not await wait(pause, plan.cancel):
+                if not await self.wait(pause, plan.cancel):
                     raise retry.settle(cancelled(plan.request_id, failure.outcome)) from failure
+            if lock_wait is not None:
+                lock_wait.again()
 
     async def change(
         self, method: grpc.aio.UnaryUnaryMultiCallable[C, A], request: C, options: ChangeOptions | TransactionOptions
@@ -88,7 +121,7 @@ class Connection:
         """Makes a unary call that changes a file. Its errors have an outcome."""
         plan = plan_of(self.settings, options, request.options.request_id, options.get("lock_wait"))
         with self.own_locks.claim(request):
-            return await self.unary(method, request, plan)
+            return await self.unary(method, request, plan, LockWait(request.options, plan.timeout))
 
     async def pages(
         self, method: grpc.aio.UnaryUnaryMultiCallable[G, P], request: G, options: CallOptions
@@ -108,7 +141,7 @@ class Connection:
             try:
                 return await attempt()
             except SafefileError as failure:
-                if not await wait(retry.pause_after(failure), cancel):
+                if not await self.wait(retry.pause_after(failure), cancel):
                     raise cancelled(None, None) from failure
 
     async def _once(self, method: grpc.aio.UnaryUnaryMultiCallable[Q, A], request: Q, plan: Plan, end: float) -> A:
@@ -138,16 +171,45 @@ async def awaited(made: A | Awaitable[A]) -> A:
     return cast(A, await made) if inspect.isawaitable(made) else made
 
 
-async def wait(seconds: float, cancel: Cancellation | None) -> bool:
-    """Waits before a call is repeated. Returns False when the call was cancelled meanwhile."""
-    if cancel is None:
-        await asyncio.sleep(seconds)
-        return True
-    event = asyncio.Event()
-    with ending_in_loop(cancel, event.set), contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(seconds):
-            await event.wait()
+async def wait(seconds: float, *cancels: Cancellation | None) -> bool:
+    """Returns False when one of `cancels` has ended the wait."""
+    cancel, event = following(*cancels), asyncio.Event()
+    if not cancel.cancelled:
+        with ending_in_loop(cancel, event.set), contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds if seconds < math.inf else None):
+                await event.wait()
     return not cancel.cancelled
+
+
+async def shielded(work: Coroutine[Any, Any, A]) -> A:
+    """The work goes on when its task is cancelled. Under anyio, a cancelled task is cancelled again at each wait."""
+    return await asyncio.shield(_kept(work))
+
+
+def _kept(work: Coroutine[Any, Any, A]) -> asyncio.Task[A]:
+    _tasks.add(task := asyncio.create_task(work))
+    task.add_done_callback(_tasks.discard)
+    return task
+
+
+class InterruptionError(SafefileError):
+    """A Cancellation has ended the caller's own code."""
+
+
+@contextlib.asynccontextmanager
+async def interrupted(cancel: Cancellation) -> AsyncIterator[None]:
+    """Makes `cancel` cancel whatever the block awaits. The task itself goes on, with InterruptionError."""
+    is_inside = True
+    try:
+        async with asyncio.timeout(None) as timeout:
+            with ending_in_loop(cancel, lambda: timeout.reschedule(0) if is_inside else None):
+                yield
+    except TimeoutError as error:
+        if not timeout.expired():
+            raise
+        raise InterruptionError(grpc.StatusCode.CANCELLED, "The call was cancelled.") from error
+    finally:
+        is_inside = False
 
 
 @contextmanager
@@ -156,6 +218,11 @@ def ending_in_loop(cancel: Cancellation | None, callback: Callable[[], object]) 
     loop = asyncio.get_running_loop()
     with ending(cancel, lambda: soon(loop, callback)):
         yield
+
+
+def bind_call(cancel: Cancellation | None, call: Any) -> None:
+    """Makes `cancel` end a stream, also while nobody reads it."""
+    bind(cancel, call.cancel_threadsafe)
 
 
 def is_own(call: Cancellable | None, cancel: Cancellation | None) -> bool:

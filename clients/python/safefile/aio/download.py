@@ -11,7 +11,7 @@ from typing import Any, Protocol, Self
 import grpc
 import grpc.aio
 
-from safefile.aio.connection import Connection, Incoming, ending_in_loop, is_own, wait
+from safefile.aio.connection import Connection, Incoming, bind_call, is_own
 from safefile.cancellation import Cancellation
 from safefile.content import Part, ReceivedContent
 from safefile.download import came_to_a_halt, too_large, was_closed
@@ -45,7 +45,9 @@ class Download(AsyncIterator[bytes]):
         self._path = path
         self._cancel = cancel
         self._idle_timeout = connection.settings.idle_timeout
+        self._wait = connection.wait
         self._call = start()
+        bind_call(cancel, self._call)
         self._ended = False
         self._complete = False
         self._failure: SafefileError | None = None
@@ -185,7 +187,7 @@ class Download(AsyncIterator[bytes]):
             except SafefileError as failure:
                 if self._reopen is None or self._content.has_ended:
                     raise
-                if not await wait(self._retry.pause_after(failure), self._cancel):
+                if not await self._wait(self._retry.pause_after(failure), self._cancel):
                     raise cancelled(None, None) from failure
             else:
                 self._retry.reset()
@@ -217,9 +219,8 @@ class Download(AsyncIterator[bytes]):
         resets.
         """
         try:
-            with ending_in_loop(self._cancel, self._call.cancel):
-                async with asyncio.timeout(self._idle_timeout):
-                    part: Any = await self._call.read()
+            async with asyncio.timeout(self._idle_timeout):
+                part: Any = await self._call.read()
         except TimeoutError as error:
             raise came_to_a_halt(self._path, self._idle_timeout) from error
         except asyncio.CancelledError as error:

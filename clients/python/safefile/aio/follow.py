@@ -10,8 +10,8 @@ from typing import Generic, Self, TypeVar
 import grpc
 import grpc.aio
 
-from safefile.aio.connection import Connection, Incoming, ending_in_loop, is_own, wait
-from safefile.cancellation import Cancellation
+from safefile.aio.connection import Connection, Incoming, bind_call, is_own
+from safefile.cancellation import Cancellation, following
 from safefile.errors import SafefileError, cancelled
 from safefile.follow import silent
 
@@ -32,7 +32,7 @@ class Watch(AsyncIterator[A], Generic[A]):
         connection: Connection,
         start: Callable[[str], Incoming[A]],
         position_of: Callable[[A], str | None],
-        position: str,
+        position: str | None,
         cancel: Cancellation | None,
         *,
         is_endless: bool = False,
@@ -40,20 +40,21 @@ class Watch(AsyncIterator[A], Generic[A]):
         """`start` opens the stream after a position; `position_of` returns that of a message, or None for none.
 
         An endless stream has heartbeats, so it also resumes when it falls silent, and never gives up once it has begun.
+        Without a first `position`, the stream is opened only once.
         """
         self._is_endless = is_endless
         self._idle_timeout = connection.settings.idle_timeout
         self._start = start
         self._position_of = position_of
-        self._position = position
-        self._can_resume = True
+        self._position = position or ""
+        self._can_resume = position is not None
         self._cancel = cancel
         self._retry = connection.retry()
         self._call: Incoming[A] | None = None
         self._ended = False
         # Ends a wait for messages, or a pause between attempts.
-        self._stop = Cancellation()
-        self._forget = cancel.add(self._stop.cancel) if cancel is not None else lambda: None
+        self._stop = following(cancel)
+        self._wait = connection.wait
 
     def __aiter__(self) -> Self:
         return self
@@ -80,7 +81,6 @@ class Watch(AsyncIterator[A], Generic[A]):
         raise StopAsyncIteration
 
     async def aclose(self) -> None:
-        self._forget()
         self._stop.cancel()
         self._end()
 
@@ -101,9 +101,9 @@ class Watch(AsyncIterator[A], Generic[A]):
         try:
             if self._call is None:
                 self._call = self._start(self._position)
-            with ending_in_loop(self._stop, self._call.cancel):
-                async with asyncio.timeout(self._idle_timeout if self._is_endless else None):
-                    message: A = await self._call.read()
+                bind_call(self._stop, self._call)
+            async with asyncio.timeout(self._idle_timeout if self._is_endless else None):
+                message: A = await self._call.read()
         except TimeoutError as error:
             # The timeout has cancelled the call.
             raise silent(self._idle_timeout) from error
@@ -129,6 +129,6 @@ class Watch(AsyncIterator[A], Generic[A]):
             except SafefileError:
                 await self.aclose()
                 raise
-            await wait(pause, self._stop)
+            await self._wait(pause, self._stop)
         if self._stop.cancelled:
             self._ended = True

@@ -8,10 +8,11 @@ from collections.abc import Awaitable, Callable, Generator
 from types import TracebackType
 from typing import Any, Self
 
+from safefile.aio.connection import wait
 from safefile.cancellation import Cancellation
 from safefile.errors import SafefileError
 from safefile.own_locks import OwnLocks, fencing_token_of
-from safefile.renewal import Renewal
+from safefile.renewal import Renewal, abandoned
 from safefile.v1.lock_service_pb2 import AcquireLockRequest, Lock
 
 
@@ -30,6 +31,7 @@ class HeldLock:
         release: Callable[[], Awaitable[bool]],
         own_locks: OwnLocks | None = None,
         request: AcquireLockRequest | None = None,
+        closing: Cancellation | None = None,
     ) -> None:
         """`renew` is called with the seconds that it may take."""
         self.lock = lock
@@ -37,6 +39,7 @@ class HeldLock:
         """Cancelled when the lock is lost, or may be."""
         self._request = request or AcquireLockRequest()
         self._scope = (own_locks or OwnLocks()).scope_of(lock, self._request.session)
+        self._closing = closing
         self._renewal = renewal
         self._renew_once = renew
         self._release = release
@@ -60,6 +63,14 @@ class HeldLock:
         """Why the lock is lost. None while it is held."""
         self._look()
         return self._loss
+
+    def is_cause_of(self, error: BaseException) -> bool:
+        """Whether the block that has raised this error had lost the lock. A library may have wrapped LOCK_LOST."""
+        return self._scope.is_lost or (
+            isinstance(error, SafefileError)
+            and error.reason == "LOCK_LOST"
+            and error.metadata.get("lock_id") == self.lock_id
+        )
 
     async def release(self) -> bool:
         """Releases the lock. Returns False when it had ended before."""
@@ -93,8 +104,7 @@ class HeldLock:
 
     async def _renew(self) -> None:
         while self._loss is None:
-            await asyncio.sleep(self._renewal.pause)
-            loss = self._renewal.begin()
+            loss = self._renewal.begin() if await wait(self._renewal.pause, self._closing) else abandoned()
             if loss is None:
                 try:
                     await self._renew_once(self._renewal.timeout)

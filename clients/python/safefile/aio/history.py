@@ -14,7 +14,7 @@ from safefile.aio.follow import Watch
 from safefile.aio.snapshots import Snapshots
 from safefile.aio.source import AsyncSource, UploadSource
 from safefile.aio.upload import send
-from safefile.cancellation import Cancellation
+from safefile.cancellation import Cancellation, following
 from safefile.content import Part
 from safefile.import_attempt import ImportAttempt
 from safefile.keywords import checks_keywords
@@ -338,9 +338,8 @@ class History:
         self._connection.own_locks.fence(header.volume, header)
         attempt = ImportAttempt(header)
         plan, idle_timeout = plan_of(self._settings, options), self._settings.idle_timeout
-        return await send(
-            self._recovery.ImportTree, AsyncSource(archive), attempt, plan.cancel, idle_timeout, plan.timeout
-        )
+        cancel = following(plan.cancel, self._connection.closing)
+        return await send(self._recovery.ImportTree, AsyncSource(archive), attempt, cancel, idle_timeout, plan.timeout)
 
     async def _start(self, request: v1.StartRestoreRequest, options: CallOptions) -> v1.StartRestoreResponse:
         plan = plan_of(self._settings, options, request.request_id)

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import inspect
 import threading
 from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Awaitable, Callable, Generator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Protocol, TypeAlias, cast, runtime_checkable
 
 from safefile.content import CHUNK_BYTES, Data
@@ -82,10 +84,15 @@ async def _in_threads(source: Source, start: int, close: Callable[[], object] | 
             yield piece
         return
     reader = _Reader(pieces, close)
+    # A stream may block for long. In the loop's small pool it would hold up all other uploads.
+    own = None if source.can_seek else ThreadPoolExecutor(1, "safefile-source")
+    loop, context = asyncio.get_running_loop(), contextvars.copy_context()
     try:
-        while (piece := await asyncio.to_thread(reader.next)) is not _END:
+        while (piece := await loop.run_in_executor(own, context.run, reader.next)) is not _END:
             yield piece
     finally:
+        if own is not None:
+            own.shutdown(wait=False)
         await reader.close()
 
 

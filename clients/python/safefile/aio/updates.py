@@ -5,15 +5,22 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import Unpack
 
-from safefile.aio.connection import awaited, wait
+from safefile import requests
+from safefile.aio.connection import awaited, shielded
 from safefile.aio.contents import Contents
+from safefile.aio.locks import give_back
 from safefile.content import Data
 from safefile.errors import SafefileError
 from safefile.keywords import checks_keywords
-from safefile.options import UpdateOptions
+from safefile.lock_wait import LockWait
+from safefile.options import UpdateOptions, plan_of
 from safefile.path import StrPath, path_of
 from safefile.update_state import Updated, UpdateState, bytes_of, decoded, encoded
-from safefile.v1.common_pb2 import FileInfo
+from safefile.v1.common_pb2 import FileInfo, MutationResult
+from safefile.v1.lock_service_pb2_grpc import LockServiceStub
+
+# A function that runs for longer lets the next update begin, since it may be waiting for that one.
+_FUNCTION_SECONDS_MAX = 2.0
 
 
 @checks_keywords
@@ -34,21 +41,61 @@ class Updates(Contents):
         rounds it raises the last conflict. Any other error ends it at once, also one whose outcome is UNKNOWN. When the
         function raises, or returns what the file holds, nothing is written.
 
+        The updates of one client queue. One that keeps losing to other clients locks the path for its next round.
+
         A missing file raises FileNotFoundError. With `initial`, the function gets that, and the file is created.
         """
-        state = UpdateState(path_of(path), options)
-        while True:
-            old, file = await self._present(path, initial, state)
-            new = bytes_of(await awaited(function(old)))
-            if file is not None and new == old:
-                return Updated(old, file, None)
+        connection, volume, path = self._connection, self._volume(options), path_of(path)
+        own, lock_id, cancel = connection.own_locks, options.get("lock_id"), options.get("cancel")
+        state = UpdateState(path, options, may_lock=not lock_id and not own.covers(volume, path))
+        scope = lock_id or next((each.lock.lock_id for each in own.enclosing(volume)), "")
+        with connection.updates.place(volume, path, scope) as place:
+            await connection.wait(state.queue_seconds_max, place.at_head, cancel)
+            while True:
+                turn = await self._turn(volume, path, state) if state.needs_turn else None
+                try:
+                    old, file = await self._present(path, initial, state)
+                    with connection.after(_FUNCTION_SECONDS_MAX, lambda: connection.updates.leave(place)):
+                        new = bytes_of(await awaited(function(old)))
+                    if file is not None and new == old:
+                        return Updated(old, file, None)
+                    try:
+                        result = await self._replace(path, new, options.get("mode"), file, state, turn)
+                        return Updated(new, result.file, result)
+                    except SafefileError as failure:
+                        pause = state.pause_after(failure)
+                finally:
+                    if turn is not None:
+                        await shielded(give_back(connection, turn))
+                await connection.wait(pause, cancel)
+
+    async def _turn(self, volume: str, path: str, state: UpdateState) -> str | None:
+        """Returns the id of a short lock of the path. A caller that gets none goes on without."""
+        options, stub = state.locking(), LockServiceStub(self._connection.channel)
+        request = requests.acquire(volume, path, options)
+        request.session = self._connection.own_locks.session_of(request)
+        plan = plan_of(self._settings, options, lock_wait=options.get("lock_wait"))
+        try:
+            answer = await self._connection.unary(stub.AcquireLock, request, plan, LockWait(request, plan.timeout))
+        except SafefileError:
+            state.may_lock = False
+            return None
+        return answer.lock.lock_id
+
+    async def _replace(
+        self, path: str, data: bytes, mode: int | None, file: FileInfo | None, state: UpdateState, turn: str | None
+    ) -> MutationResult:
+        if turn is not None:
             writing = state.writing(file)
+            writing["lock_id"] = turn
             try:
-                result = await self.write(path, new, mode=options.get("mode"), **writing)
+                return await self.write(path, data, mode=mode, **writing)
             except SafefileError as failure:
-                await wait(state.pause_after(failure), options.get("cancel"))
-            else:
-                return Updated(new, result.file, result)
+                # If the turn has run out, the etag still guards the write. A lost enclosing lock fails it again.
+                if failure.reason not in ("LOCK_LOST", "LOCK_FENCED") or failure.outcome != "NOT_COMMITTED":
+                    raise
+            await give_back(self._connection, turn)
+        return await self.write(path, data, mode=mode, **state.writing(file))
 
     async def update_text(
         self,
@@ -68,7 +115,7 @@ class Updates(Contents):
 
     async def _present(self, path: StrPath, initial: Data | None, state: UpdateState) -> tuple[bytes, FileInfo | None]:
         try:
-            with state.reading() as options:
+            with state.reading(self._connection.after) as options:
                 return await self.read(path, bytes_max=state.bytes_max, **options)
         except SafefileError as failure:
             if initial is None or failure.reason != "PATH_NOT_FOUND":

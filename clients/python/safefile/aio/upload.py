@@ -11,12 +11,14 @@ import grpc
 import grpc.aio
 
 from safefile.aio.call_state import SEND_FAILED, broken_stream, final_status
-from safefile.aio.connection import ending_in_loop, is_own, metadata, wait
+from safefile.aio.connection import InterruptionError, interrupted, is_own, metadata, wait
+from safefile.aio.replay import Replay
 from safefile.aio.source import AsyncSource
 from safefile.attempt import A, Attempt, Q, R
 from safefile.cancellation import Cancellation
 from safefile.content import Chunker, Data
 from safefile.errors import SafefileError
+from safefile.replay_window import PROBE_SECONDS_MAX
 from safefile.upload_state import UploadState
 from safefile.v1.common_pb2 import MutationResult
 from safefile.v1.file_ops_service_pb2 import UploadFileRequest, UploadFileResponse
@@ -32,10 +34,15 @@ async def upload(
     answer_timeout: float,
 ) -> MutationResult:
     """Uploads the source. When the service is UNAVAILABLE, the upload resumes at the last byte that it holds."""
+
+    async def probe() -> None:
+        await send(method, source, state.probe(), cancel, PROBE_SECONDS_MAX, PROBE_SECONDS_MAX)
+
+    feed = source if state.window is None else Replay(_chunks(source.pieces(0)), state.window, probe)
     while True:
         attempt = state.attempt()
         try:
-            return await send(method, source, attempt, cancel, idle_timeout, answer_timeout)
+            return await send(method, feed, attempt, cancel, idle_timeout, answer_timeout)
         except SafefileError as failure:
             pause = state.pause_after(failure, attempt)
             if pause > 0 and not await wait(pause, cancel):
@@ -49,7 +56,7 @@ async def upload(
 
 async def send(
     method: grpc.aio.StreamUnaryMultiCallable[Q, A],
-    source: AsyncSource,
+    source: AsyncSource | Replay,
     attempt: Attempt[Q, A, R],
     cancel: Cancellation | None,
     idle_timeout: float,
@@ -61,11 +68,14 @@ async def send(
     call = method(metadata=metadata())
     stream = Stream(call, idle_timeout)
     try:
-        with ending_in_loop(cancel, call.cancel):
+        # It also ends a wait for the source.
+        async with interrupted(cancel or Cancellation()):
             if await _write_all(stream, source, attempt):
                 await stream.end()
             # An answer before the last byte is final: the server has not been asked to commit.
             return attempt.result_of(await stream.answer(answer_timeout))
+    except InterruptionError as error:
+        raise attempt.cancelled() from error
     except ExpiredError as error:
         raise attempt.expired() from error
     except asyncio.CancelledError as error:
@@ -78,13 +88,17 @@ async def send(
         call.cancel()
 
 
-async def _write_all(stream: Stream[Q, A], source: AsyncSource, attempt: Attempt[Q, A, R]) -> bool:
+async def _write_all(stream: Stream[Q, A], source: AsyncSource | Replay, attempt: Attempt[Q, A, R]) -> bool:
     """Sends the header and the source. Returns False when the call has ended meanwhile."""
     if not await stream.write(attempt.header()):
         return False
     if attempt.reads:
-        pieces = source.pieces(attempt.read_from(source.can_seek))
-        async with contextlib.aclosing(_chunks(pieces)) as chunks:
+        if isinstance(source, Replay):
+            attempt.read_from(can_seek=True)
+            chunks = source.chunks(lambda: stream.is_answered)
+        else:
+            chunks = _chunks(source.pieces(attempt.read_from(source.can_seek)))
+        async with contextlib.aclosing(chunks):
             async for chunk in chunks:
                 message = attempt.chunk(chunk)
                 if message is None:

@@ -96,7 +96,7 @@ class SafefileFileSystem(ReadingFileSystem):
                 self.transaction.write(path, content, options)
             callback.absolute_update(size_bytes)
         else:
-            self.client.upload(
+            self._fenced().upload(
                 path, Path(lpath), size_bytes=size_bytes, on_progress=callback.absolute_update, **options
             )
 
@@ -109,7 +109,7 @@ class SafefileFileSystem(ReadingFileSystem):
             self.transaction.check_untouched(path)
             self.transaction.add(path, lambda steps: steps.attributes(path, update_time=now, **options))
         else:
-            self.client.set_attributes(path, update_time=now, **options)
+            self._fenced().set_attributes(path, update_time=now, **options)
 
     def mkdir(self, path: str, create_parents: bool = True, **options: Any) -> None:
         parent = self._parent(path)
@@ -131,7 +131,7 @@ class SafefileFileSystem(ReadingFileSystem):
         if self._intrans:
             self.transaction.add(path, lambda steps: steps.make_directory(path, **options), "directory")
         else:
-            self.client.make_directory(path, allow_existing=exist_ok, **options)
+            self._fenced().make_directory(path, allow_existing=exist_ok, **options)
 
     def rmdir(self, path: str) -> None:
         path = self._live(path)
@@ -141,7 +141,7 @@ class SafefileFileSystem(ReadingFileSystem):
             self.transaction.remove(path, recursive=False)
         else:
             # Only a large transaction removes a directory on the condition that it is empty.
-            self.client.change_tree(TreeTransaction().remove(path), keep_format=True)
+            self._fenced().change_tree(TreeTransaction().remove(path), keep_format=True)
 
     def rm_file(self, path: str) -> None:
         self._remove(self._live(path), recursive=False)
@@ -170,7 +170,7 @@ class SafefileFileSystem(ReadingFileSystem):
         elif self._intrans:
             self.transaction.add(target, lambda steps: steps.copy(source, target, **copy))
         else:
-            self.client.copy(source, target, **copy)
+            self._fenced().copy(source, target, **copy)
 
     def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **options: Any) -> None:
         """Moves each file or directory atomically, with its history. A directory is never merged into another.
@@ -201,11 +201,11 @@ class SafefileFileSystem(ReadingFileSystem):
         if self._intrans:
             self.transaction.move(source, target, options)
         else:
-            self.client.move(source, target, overwrite=True, **options)
+            self._fenced().move(source, target, overwrite=True, **options)
 
     def _remove(self, path: str, recursive: bool) -> None:
         if not self._intrans:
-            self.client.remove(path, recursive=recursive)
+            self._fenced().remove(path, recursive=recursive)
         elif not recursive and self.isdir(path):
             raise refusal(path, "PATH_INVALID", "is a directory", what="directory")
         else:
@@ -218,18 +218,19 @@ class SafefileFileSystem(ReadingFileSystem):
             raise ValueError("to commit a file later, write it inside `with fs.transaction:`")
         if compression is not None and mode not in ("wb", "xb"):
             raise ValueError("a compressed file can only be read, or written anew")
+        client = self._fenced()
         transaction = self.transaction if self._intrans and not autocommit else None
         if transaction is not None and mode not in ("wb", "w+b"):
             transaction.check_untouched(path)
 
         def write(content: IO[bytes], options: ChangeOptions) -> MutationResult | None:
             if transaction is None:
-                return write_whole(self.client, path, content, options)
+                return write_whole(client, path, content, options)
             transaction.write(path, content, options)
             return None
 
         own = write if transaction is not None else None
-        draft = draft_of(self.client, path, mode, options, compressing(write, compression) if compression else own)
+        draft = draft_of(client, path, mode, options, compressing(write, compression) if compression else own)
         if transaction is not None:
             transaction.files.append(draft)
         return draft

@@ -14,6 +14,8 @@ Options = dict[str, Any]
 
 # fsspec and its users hand these to every file system. Nothing is cached here, so they have no effect.
 _CACHE = ("use_listings_cache", "listings_expiry_time", "max_paths")
+# zarr gives these to every file system. It runs a blocking one in threads, and a write makes its directories anyway.
+_OF_FSSPEC = ("asynchronous", "loop", "auto_mkdir")
 _TUNING = ("block_size", "cache_type", "cache_options", "fill_cache", "refresh", "size", "batch_size")
 _OF_FILES = ("etag", "if_revision", "update_time")
 
@@ -25,7 +27,7 @@ def for_client(options: Options) -> Options:
         if isinstance(first, SafefileError) and isinstance(first, PermissionError):
             raise first
         raise ValueError("Safefile has no anon=True. To send no credentials, give an address and none of them.")
-    return {name: value for name, value in options.items() if name not in (*_CACHE, "anon")}
+    return {name: value for name, value in options.items() if name not in (*_CACHE, *_OF_FSSPEC, "anon")}
 
 
 def without_tuning(options: Options) -> Options:

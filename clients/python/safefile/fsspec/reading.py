@@ -11,7 +11,6 @@ from collections.abc import Sequence
 from glob import has_magic
 from typing import Any, cast
 
-from fsspec import AbstractFileSystem
 from fsspec.callbacks import DEFAULT_CALLBACK
 from fsspec.utils import isfilelike
 
@@ -20,6 +19,7 @@ from safefile.errors import SafefileError
 from safefile.files import refusal
 from safefile.fsspec import options as given
 from safefile.fsspec.entries import MISSING, Entry, entry_of, raise_unless_missing, type_behind, version_of, warn_of
+from safefile.fsspec.fencing import FencedFileSystem
 from safefile.fsspec.local_file import replacing
 from safefile.fsspec.parquet_cleanup import spare_local_files
 from safefile.fsspec.past_tree import PastTree, point_from
@@ -28,7 +28,7 @@ from safefile.path import path_of
 _VERSIONED = re.compile(r"(.+)\?version_id=([0-9]+)", re.DOTALL)
 
 
-class ReadingFileSystem(AbstractFileSystem):  # type: ignore[misc]
+class ReadingFileSystem(FencedFileSystem):
     """Describes, lists and fetches the files of a volume, as they are or as they were."""
 
     def __init__(
@@ -55,6 +55,7 @@ class ReadingFileSystem(AbstractFileSystem):  # type: ignore[misc]
         self.version_aware = version_aware
         self.client = Client.from_environment(profile, **options) if address is None else Client(address, **options)
         """For all other calls, such as `update` and `locks.hold`."""
+        self._own_locks.adopts = True
         self.past = None if point is None else PastTree(self.client, point)
 
     @classmethod

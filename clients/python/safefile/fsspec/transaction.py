@@ -111,7 +111,7 @@ class SafefileTransaction(Transaction):  # type: ignore[misc]
                 )
             if commit and (steps := self._steps()).steps:
                 # Writing a few files must not change the format of an old volume for good.
-                self.result = fs.client.change_tree(steps, keep_format=True)
+                self.result = fs._fenced().change_tree(steps, keep_format=True)
         finally:
             fs._intrans, fs._transaction, self.fs = False, None, None
             for file in unclosed:

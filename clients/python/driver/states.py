@@ -1,0 +1,42 @@
+"""The verbs about states and leaders."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from driver.arguments import Arguments
+from driver.calls import Call
+from driver.contents import received
+from driver.values import message
+from safefile import State
+from safefile.v1.file_ops_service_pb2 import FileChange
+
+
+def state_value(state: State) -> dict[str, Any]:
+    found = [
+        {"path": path, "file": message(file), "content": received(data)}
+        for path, (data, file) in sorted(state.files.items())
+    ]
+    return {"found": found, "missing": state.missing, "resumeToken": state.resume_token}
+
+
+def change_value(change: FileChange) -> dict[str, Any]:
+    return {"path": change.revision.path, "deleted": change.deleted, "endsOperation": change.ends_operation}
+
+
+def read_files(args: Arguments) -> Call:
+    paths, given, options = args.needed("paths"), args.given(without_contents="withoutContents"), args.call()
+    return Call(lambda client: client.read_files(paths, **given, **options), state_value)
+
+
+def read_tree(args: Arguments) -> Call:
+    path, given, options = args.take("path", ""), args.given(without_contents="withoutContents"), args.call()
+    return Call(lambda client: client.read_tree(path, **given, **options), state_value)
+
+
+def leader(args: Arguments) -> Call:
+    path, options = args.needed("path"), args.call()
+    return Call(lambda client: client.leader(path, **options), lambda lock: {"lock": message(lock)} if lock else {})
+
+
+CALLS = {"readFiles": read_files, "readTree": read_tree, "leader": leader}

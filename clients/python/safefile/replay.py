@@ -1,0 +1,45 @@
+# Generated from aio/replay.py by `dev.sh blocking`. Do not edit.
+"""Makes a source that can be read only once fit for several attempts."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator, Iterator
+
+from safefile.connection import wait
+from safefile.errors import SafefileError
+from safefile.replay_window import PROBE_PAUSE_SECONDS, ReplayWindow
+
+
+class Replay:
+    """Yields the kept chunks again, and then reads on."""
+
+    def __init__(self, fresh: Iterator[bytes], window: ReplayWindow, probe: Callable[[], object]) -> None:
+        """`probe` asks the service how much is durable, and raises its answer."""
+        self._fresh = fresh
+        self._window = window
+        self._probe = probe
+
+    def chunks(self, has_ended: Callable[[], bool]) -> Generator[bytes, None, None]:
+        """Begins at the start of the window. Stops early when the attempt's stream has ended."""
+        yield from self._window.chunks
+        while not has_ended():
+            if self._window.needs_probe:
+                self._confirm()
+                continue
+            self._window.source_failed = True
+            chunk = next(self._fresh, None)
+            self._window.source_failed = False
+            if chunk is None:
+                return
+            self._window.add(chunk)
+            yield chunk
+
+    def _confirm(self) -> None:
+        try:
+            self._probe()
+        except SafefileError as answer:
+            self._window.probed(answer)
+        else:
+            self._window.probed(None)
+        if self._window.needs_probe:
+            wait(PROBE_PAUSE_SECONDS)

@@ -1,0 +1,82 @@
+"""Several files as they were at one moment. This module does no input or output."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Mapping
+from types import MappingProxyType
+from typing import NamedTuple
+
+import grpc
+
+from safefile.content import crc32c
+from safefile.errors import SafefileError
+from safefile.v1.common_pb2 import FILE_TYPE_FILE, FileInfo
+from safefile.v1.file_ops_service_pb2 import ReadFilesRequest, ReadFilesResponse, StateTrailer
+
+
+class StateFile(NamedTuple):
+    """An entry of a state, in the form that `read` returns."""
+
+    data: bytes
+    """Empty for a directory or a link, and with `without_contents`."""
+    file: FileInfo
+
+
+@dataclasses.dataclass(frozen=True)
+class State:
+    """It has all of a transaction or deploy, or none of it."""
+
+    files: Mapping[str, StateFile]
+    """By path. A path that was named is spelled as it was given."""
+    missing: tuple[str, ...]
+    """The named paths that hold nothing."""
+    resume_token: str = dataclasses.field(compare=False)
+    """A watch with this token misses no later change."""
+
+
+class ReceivedState:
+    """Checks and joins the messages of one ReadFiles."""
+
+    def __init__(self, request: ReadFilesRequest) -> None:
+        self._request = request
+        self._entries: list[tuple[str, FileInfo | None, list[bytes]]] = []
+        self._trailer: StateTrailer | None = None
+
+    def take(self, message: ReadFilesResponse) -> None:
+        if self._trailer is not None:
+            raise _broken("went on after its end")
+        for entry in message.entries:
+            if not entry.continued:
+                # A copy, because a part of a message keeps all of that in memory.
+                file = FileInfo.FromString(entry.file.SerializeToString()) if entry.HasField("file") else None
+                self._entries.append((entry.path, file, []))
+            if crc32c(data := entry.data) != entry.crc32c or not self._entries:
+                raise _broken("was damaged on the way")
+            self._entries[-1][2].append(data)
+        if message.HasField("trailer"):
+            self._trailer = message.trailer
+
+    def state(self, before: State | None) -> State:
+        """`before` is the state that the request has named in `changed_since`."""
+        named = self._request.paths
+        if self._trailer is None or (named and len(named) != len(self._entries)):
+            raise _broken("was cut short")
+        files = dict(before.files) if before is not None and self._trailer.delta else {}
+        for index, (path, file, parts) in enumerate(self._entries):
+            if file is None:
+                files.pop(path, None)
+                continue
+            data = b"".join(parts)
+            parts.clear()
+            if file.type == FILE_TYPE_FILE and not self._request.without_contents and len(data) != file.size_bytes:
+                raise _broken(f"came with {len(data)} of the {file.size_bytes} bytes of {path}")
+            files[named[index] if named else path] = StateFile(data, file)
+        if not named:
+            files = {path: files[path] for path in sorted(files)}
+        missing = tuple(path for path in dict.fromkeys(named) if path not in files)
+        return State(MappingProxyType(files), missing, self._trailer.resume_token)
+
+
+def _broken(what: str) -> SafefileError:
+    return SafefileError(grpc.StatusCode.DATA_LOSS, f"The state {what}. Read it again.")
