@@ -34,7 +34,7 @@ func (c *Client) ExportTree(ctx context.Context, request *safefilev1.ExportTreeR
 
 // ImportTree sends a tar archive. It returns once the service has checked all of it and has started the job that writes
 // the files; [Client.WatchRestore] follows that job. The archive is sent once: after a failure, call again with the
-// same request id.
+// same request id. It is read in another goroutine, so one Read may be pending after a failure.
 func (c *Client) ImportTree(
 	ctx context.Context, header *safefilev1.ImportHeader, archive io.Reader,
 ) (*safefilev1.ImportTreeResponse, error) {
@@ -47,20 +47,19 @@ func (c *Client) ImportTree(
 		sender.stream, err = c.recovery.ImportTree(ctx)
 		return err
 	})
+	answer := &safefilev1.ImportTreeResponse{}
 	if err == nil {
-		err = sender.sendAll(header, archive)
+		unanswered, awaitAnswer := receiveMeanwhile(ctx, sender.stream, answer)
+		if err = sender.sendAll(unanswered, header, archive); err == nil {
+			err = sender.stream.CloseSend()
+		}
+		// A send returns io.EOF itself when the server has answered.
+		if err == nil || err == io.EOF || err == errAnswered {
+			err = sender.idle.during(c.conn.deadline, awaitAnswer)
+		}
 	}
-	var ofSource *sourceError
-	if errors.As(err, &ofSource) {
+	if _, ok := errors.AsType[*sourceError](err); ok {
 		return nil, err
-	}
-	var answer *safefilev1.ImportTreeResponse
-	// io.EOF says that the server has answered.
-	if err == nil || errors.Is(err, io.EOF) {
-		err = sender.idle.during(c.conn.deadline, func() (err error) {
-			answer, err = sender.stream.CloseAndRecv()
-			return err
-		})
 	}
 	if err == nil {
 		return answer, nil
@@ -82,16 +81,20 @@ type importSender struct {
 	unanswered Outcome
 }
 
-func (s *importSender) sendAll(header *safefilev1.ImportHeader, archive io.Reader) error {
+func (s *importSender) sendAll(unanswered context.Context, header *safefilev1.ImportHeader, archive io.Reader) error {
 	type request = safefilev1.ImportTreeRequest
 	if err := s.send(&request{Part: &safefilev1.ImportTreeRequest_Header{Header: header}}); err != nil {
 		return err
 	}
-	digest, buffer := sha256.New(), make([]byte, chunkBytes)
-	for offset := int64(0); ; buffer = s.conn.reusable(buffer) {
-		data, last, err := fill(archive, buffer, header.GetPath())
+	digest, chunks := sha256.New(), &chunkReader{reader: archive, path: header.GetPath()}
+	defer chunks.stop()
+	for offset := int64(0); ; {
+		data, last, err := chunks.next(unanswered)
 		if err != nil {
 			return err
+		}
+		if len(data) == 0 && !last {
+			continue
 		}
 		digest.Write(data)
 		chunk := &safefilev1.ContentChunk{Data: data, Offset: offset}

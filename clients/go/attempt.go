@@ -16,8 +16,6 @@ import (
 // attempt is one stream of an upload.
 type attempt struct {
 	*upload
-	// Whether the source has been read.
-	began bool
 	// How far the source was handed to the connection, or was already held by the service.
 	sent int64
 	// Whether the empty last chunk was sent, which asks for the commit. Until then a broken stream changes nothing.
@@ -25,9 +23,6 @@ type attempt struct {
 	stream grpc.ClientStreamingClient[safefilev1.UploadFileRequest, safefilev1.UploadFileResponse]
 	idle   idleTimer
 }
-
-// A reader that returns neither bytes nor an error this often in a row is broken. bufio has the same limit.
-const emptyReadsMax = 100
 
 // errAnswered ends the sending, because the server has answered or the stream is broken. The answer tells which.
 var errAnswered = errors.New("the server has answered")
@@ -69,7 +64,9 @@ func (a *attempt) exchange(ctx context.Context, start int64) (*safefilev1.Mutati
 	if err != nil {
 		return nil, err
 	}
-	err = a.send(start)
+	answer := &safefilev1.UploadFileResponse{}
+	unanswered, awaitAnswer := receiveMeanwhile(ctx, a.stream, answer)
+	err = a.send(unanswered, start)
 	switch {
 	case err == nil:
 		a.ended = true
@@ -79,8 +76,7 @@ func (a *attempt) exchange(ctx context.Context, start int64) (*safefilev1.Mutati
 	case !errors.Is(err, errAnswered):
 		return nil, err
 	}
-	answer := &safefilev1.UploadFileResponse{}
-	err = a.idle.during(a.answerMax, func() error { return a.stream.RecvMsg(answer) })
+	err = a.idle.during(a.answerMax, awaitAnswer)
 	if err != nil {
 		return nil, err
 	}
@@ -95,14 +91,31 @@ func (a *attempt) exchange(ctx context.Context, start int64) (*safefilev1.Mutati
 	return result, a.compare(result)
 }
 
+// receiveMeanwhile receives the answer of a stream beside the sending, so that a sender that waits for its source
+// notices a broken stream. The context ends with the answer, and the function waits for it.
+func receiveMeanwhile(ctx context.Context, stream grpc.ClientStream, answer any) (context.Context, func() error) {
+	unanswered, cancel := context.WithCancel(ctx)
+	received := make(chan error, 1)
+	go func() {
+		defer cancel()
+		received <- stream.RecvMsg(answer)
+	}()
+	return unanswered, func() error { return <-received }
+}
+
 // send sends the header, the source, and the empty chunk that ends the upload.
-func (a *attempt) send(start int64) error {
+func (a *attempt) send(unanswered context.Context, start int64) error {
 	header := &safefilev1.UploadFileRequest_Header{Header: a.header}
 	if err := a.write(&safefilev1.UploadFileRequest{Part: header}); err != nil {
 		return err
 	}
 	end := start
-	if start > 0 && start == a.size {
+	if a.window != nil {
+		if err := a.sendOneShot(unanswered); err != nil {
+			return err
+		}
+		end = a.window.end
+	} else if start > 0 && start == a.size {
 		// The service may hold the whole content, so the source is not read yet.
 		a.content.unread = a.content.unread || a.content.hashed < start
 	} else {
@@ -117,7 +130,6 @@ func (a *attempt) send(start int64) error {
 // sendSource sends the chunks behind start. It returns where the last one ended, or start when there was none.
 func (a *attempt) sendSource(start int64) (end int64, err error) {
 	at := a.content.readFrom(start)
-	a.began = true
 	reader, err := a.source.open(at)
 	if err != nil {
 		return start, &sourceError{a.path, err}
@@ -147,15 +159,10 @@ func (a *attempt) sendSource(start int64) (end int64, err error) {
 			break
 		}
 		a.content.add(data, end)
-		sum := crc32.Checksum(data, castagnoli)
-		if err := a.writeChunk(&safefilev1.ContentChunk{Data: data, Offset: end, Crc32C: &sum}); err != nil {
+		if err := a.writeData(data, end); err != nil {
 			return end, err
 		}
 		end += int64(len(data))
-		a.sent = max(a.sent, end)
-		if a.told.onProgress != nil {
-			a.told.onProgress(end)
-		}
 		if !last {
 			buffer = a.conn.reusable(buffer)
 		}
@@ -163,28 +170,17 @@ func (a *attempt) sendSource(start int64) (end int64, err error) {
 	return end, nil
 }
 
-// fill reads until data is full, or to the end of the source.
-func fill(reader io.Reader, data []byte, path string) (piece []byte, last bool, err error) {
-	filled := 0
-	for empty := 0; filled < len(data); {
-		n, err := reader.Read(data[filled:])
-		filled += n
-		switch {
-		// Only io.EOF itself is the end. io.ErrUnexpectedEOF, or an error that wraps io.EOF, comes from a truncated
-		// source, which must not become a shorter file.
-		case err == io.EOF:
-			return data[:filled], true, nil
-		case err != nil:
-			return nil, true, &sourceError{path, err}
-		case n > 0:
-			empty = 0
-		default:
-			if empty++; empty == emptyReadsMax {
-				return nil, true, &sourceError{path, io.ErrNoProgress}
-			}
-		}
+func (a *attempt) writeData(data []byte, offset int64) error {
+	sum := crc32.Checksum(data, castagnoli)
+	if err := a.writeChunk(&safefilev1.ContentChunk{Data: data, Offset: offset, Crc32C: &sum}); err != nil {
+		return err
 	}
-	return data, false, nil
+	end := offset + int64(len(data))
+	a.sent = max(a.sent, end)
+	if a.told.onProgress != nil && len(data) > 0 {
+		a.told.onProgress(end)
+	}
+	return nil
 }
 
 func (a *attempt) writeChunk(chunk *safefilev1.ContentChunk) error {

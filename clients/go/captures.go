@@ -65,7 +65,7 @@ func (c *Captures) Watch(ctx context.Context, captureID string) iter.Seq2[*safef
 	}
 	anywhere := func(*safefilev1.WatchCaptureResponse) string { return "" }
 	return func(yield func(*safefilev1.Capture, error) bool) {
-		for event, err := range follow(ctx, c.client.conn, "", start, anywhere, false) {
+		for event, err := range resumed(ctx, c.client.conn, "", start, anywhere, false) {
 			if !yield(event.GetCapture(), err) {
 				return
 			}
@@ -84,7 +84,7 @@ func (c *Captures) Cancel(ctx context.Context, captureID string) (*safefilev1.Ca
 func (c *Captures) Status(
 	ctx context.Context, request *safefilev1.GetStatusRequest,
 ) iter.Seq2[*safefilev1.GetStatusResponse, error] {
-	return followOnce(ctx, c.client.conn, c.stub.GetStatus, inVolume(c.client, request))
+	return streamOnce(ctx, c.client.conn, c.stub.GetStatus, inVolume(c.client, request))
 }
 
 // Schedule has a path captured at an interval, in place of any earlier schedule for it.

@@ -13,8 +13,8 @@ import (
 	"github.com/safefile/safefile/clients/go/safefilev1"
 )
 
-// ErrGap is the cause of the error of [Client.Changes] when changes may be missing. The metadata of that [*Error] has a
-// resume_token for the changes behind the gap.
+// ErrGap is the cause of the error of [Client.Changes] when changes may be missing. That [*Error] has the reason
+// WATCH_GAP, and in its metadata a resume_token for the changes behind the gap.
 var ErrGap = errors.New("safefile: changes may be missing")
 
 // Change is a committed change.
@@ -25,6 +25,10 @@ type Change struct {
 	Time time.Time
 	// ResumeToken is the argument of [ResumeAfter] for the changes behind this one.
 	ResumeToken string
+	// Deleted is true when the path holds nothing after this change: it was deleted or moved away.
+	Deleted bool
+	// EndsOperation is false when more changes of the same transaction follow. A replica before 0.6 does not say so.
+	EndsOperation bool
 }
 
 // Changes is [Client.Watch] without heartbeats. It yields every change that is committed after Changes has returned: at
@@ -49,9 +53,7 @@ func (c *Client) Changes(ctx context.Context, path string, options ...WatchOptio
 				yield(nil, err)
 				return false
 			}
-			change := event.GetChange()
-			return change == nil ||
-				yield(&Change{change.GetRevision(), change.GetEventTime().AsTime(), event.GetResumeToken()}, nil)
+			return event.GetChange() == nil || yield(changeIn(event), nil)
 		}
 		if take(first, failure) {
 			c.Watch(ctx, path, options...)(take)
@@ -59,9 +61,29 @@ func (c *Client) Changes(ctx context.Context, path string, options ...WatchOptio
 	}
 }
 
+func changeIn(event *safefilev1.WatchFilesResponse) *Change {
+	change := event.GetChange()
+	return &Change{
+		Revision: change.GetRevision(), Time: change.GetEventTime().AsTime(), ResumeToken: event.GetResumeToken(),
+		Deleted:       change.GetDeleted() || change.Deleted == nil && leavesNothing(change.GetRevision()),
+		EndsOperation: change.GetEndsOperation() || change.EndsOperation == nil,
+	}
+}
+
+func leavesNothing(revision *safefilev1.Revision) bool {
+	switch revision.GetKind() {
+	case safefilev1.RevisionKind_REVISION_KIND_DELETE, safefilev1.RevisionKind_REVISION_KIND_EXTERNAL_DELETE,
+		safefilev1.RevisionKind_REVISION_KIND_REMOVE_DIRECTORY:
+		return true
+	case safefilev1.RevisionKind_REVISION_KIND_MOVE:
+		return revision.GetEtag() == ""
+	}
+	return false
+}
+
 func gap(path, resumeToken string) *Error {
 	return &Error{
-		Code: codes.DataLoss,
+		Code: codes.DataLoss, Reason: "WATCH_GAP", hasOwnReason: true,
 		Message: fmt.Sprintf("Changes of %q may be missing, because the watch was too far behind, "+
 			"or the index was rebuilt. Read the files again, then resume after the resume_token of this error.", path),
 		Metadata: map[string]string{"path": path, "resume_token": resumeToken},

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"net"
+	"runtime"
 	"time"
 
 	"google.golang.org/grpc"
@@ -54,12 +55,12 @@ type Client struct {
 	// History reads files and trees as they were, what is gone, and what changed.
 	History *History
 
-	grpc     *grpc.ClientConn
 	conn     *conn
 	files    safefilev1.FileOpsServiceClient
 	recovery safefilev1.RecoveryServiceClient
 	trees    safefilev1.TreeServiceClient
 	volume   string
+	updates  updateQueues
 }
 
 type clientSettings struct {
@@ -209,8 +210,11 @@ func connect(address string, settings clientSettings) (*Client, error) {
 		renews: settings.token != nil && !settings.fixedToken, onRefused: settings.onRefused,
 		locks: newOwnLocks(), failover: failover, mayKeepMessages: hasOwnDialOptions,
 	}
+	shared.closeDropped = runtime.AddCleanup(shared, func(connection *grpc.ClientConn) {
+		failover.close()
+		go connection.Close()
+	}, connection)
 	client := &Client{
-		grpc:     connection,
 		conn:     shared,
 		files:    safefilev1.NewFileOpsServiceClient(shared),
 		recovery: safefilev1.NewRecoveryServiceClient(shared),
@@ -247,10 +251,11 @@ func (s *clientSettings) check(address string, local bool) error {
 	return nil
 }
 
-// Close closes the connection and ends the calls that use it.
+// Close closes the connection, and ends all calls, watches and renewals. Held locks count as lost, and expire.
 func (c *Client) Close() error {
-	c.conn.failover.silence.close()
-	return c.grpc.Close()
+	c.conn.closeDropped.Stop()
+	c.conn.failover.close()
+	return c.conn.grpc.Close()
 }
 
 // Conn is the connection for the generated stubs: safefilev1.NewAdminServiceClient(client.Conn()). Unary calls have the
@@ -338,7 +343,7 @@ func (c *Client) Watch(
 			Volume: s.volume, Path: path, Recursive: s.recursive, ResumeToken: token, FollowReleases: s.releases,
 		})
 	}
-	events := follow(ctx, c.conn, s.resumeToken, start, (*safefilev1.WatchFilesResponse).GetResumeToken, true)
+	events := resumed(ctx, c.conn, s.resumeToken, start, (*safefilev1.WatchFilesResponse).GetResumeToken, true)
 	return func(yield func(*safefilev1.WatchFilesResponse, error) bool) {
 		events(func(event *safefilev1.WatchFilesResponse, err error) bool {
 			if err != nil || !s.releases || event.GetFollowsReleases() {

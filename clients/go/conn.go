@@ -7,10 +7,12 @@ import (
 	"encoding/hex"
 	"errors"
 	"io"
+	"runtime"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/stats"
 	"google.golang.org/protobuf/proto"
@@ -34,6 +36,8 @@ type conn struct {
 	locks     *ownLocks
 	// Whether the caller's dial options may have added an interceptor, a stats handler or a codec.
 	mayKeepMessages bool
+	// Closes the connection when no client, stub or stream refers to this conn any more.
+	closeDropped runtime.Cleanup
 }
 
 // reusable returns a buffer like one whose message SendMsg has taken. gRPC has encoded the message by then, so the same
@@ -71,17 +75,22 @@ func (c *conn) invoke(ctx context.Context, method string, request, answer any, o
 		ctx, cancel = context.WithTimeout(ctx, c.deadlineOf(request))
 		defer cancel()
 	}
-	retry := c.newRetry()
+	retry, wait := c.newRetry(), beginLockWait(request)
 	for {
 		var sent sentMark
+		began := time.Now()
 		err := c.grpc.Invoke(context.WithValue(ctx, sentKey{}, &sent), method, request, answer, options...)
 		if err == nil {
 			return nil
 		}
 		failure := errorFrom(ctx, err).settle(requestID, sent.Load(), Unknown)
+		if sent.Load() && failure.Code == codes.Unavailable {
+			retry.persistUntil(wait.end, began)
+		}
 		if err := retry.after(ctx, failure, requestID); err != nil {
 			return err
 		}
+		request = wait.withRest(request)
 	}
 }
 
@@ -93,7 +102,7 @@ func (c *conn) NewStream(
 	if err != nil {
 		return nil, errorFrom(ctx, err)
 	}
-	return &errorStream{stream}, nil
+	return &errorStream{stream, c}, nil
 }
 
 // treeDeadline is the default of a call that may move or delete a directory with 250,000 entries.
@@ -106,15 +115,8 @@ func (c *conn) deadlineOf(request any) time.Duration {
 	if (isMove || removal.GetRecursive()) && c.deadline == deadlineDefault {
 		return treeDeadline
 	}
-	var wait *durationpb.Duration
-	switch request := request.(type) {
-	case interface {
-		GetOptions() *safefilev1.MutationOptions
-	}:
-		wait = request.GetOptions().GetLockWait()
-	case interface{ GetLockWait() *durationpb.Duration }:
-		wait = request.GetLockWait()
-	case interface{ GetDrainWait() *durationpb.Duration }:
+	wait := lockWaitOf(request)
+	if request, ok := request.(interface{ GetDrainWait() *durationpb.Duration }); ok {
 		wait = request.GetDrainWait()
 	}
 	return c.deadline + max(0, wait.AsDuration())
@@ -174,7 +176,11 @@ func newID() string {
 }
 
 // errorStream converts errors to *Error, except io.EOF.
-type errorStream struct{ grpc.ClientStream }
+type errorStream struct {
+	grpc.ClientStream
+	// Keeps the connection of a dropped client open.
+	conn *conn
+}
 
 func (s *errorStream) Header() (metadata.MD, error) {
 	found, err := s.ClientStream.Header()
@@ -186,6 +192,7 @@ func (s *errorStream) SendMsg(message any) error { return s.typed(s.ClientStream
 func (s *errorStream) RecvMsg(message any) error { return s.typed(s.ClientStream.RecvMsg(message)) }
 
 func (s *errorStream) typed(err error) error {
+	runtime.KeepAlive(s.conn)
 	if err == nil || errors.Is(err, io.EOF) {
 		return err
 	}

@@ -29,7 +29,7 @@ func TestAnUploadHasOneBufferUnlessAHandlerMayKeepMessages(t *testing.T) {
 	defer handled.Close()
 	for client, buffers := range map[*Client]int{p.Client: 1, handled: 9} {
 		source := watchedReader{bytes.NewReader(content), map[*byte]bool{}}
-		must(client.Upload(t.Context(), p.at("a"), source))
+		must(client.UploadFrom(t.Context(), p.at("a"), func() (io.ReadCloser, error) { return io.NopCloser(source), nil }))
 		if p.expect("a", string(content)); len(source.buffers) != buffers {
 			t.Errorf("%d buffers, not %d", len(source.buffers), buffers)
 		}

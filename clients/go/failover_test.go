@@ -53,6 +53,12 @@ func (c *cluster) start(t *testing.T, address string) *member {
 	return serveMember(t, address, listener)
 }
 
+// route sends new connections to another member, as a balancer does.
+func (c *cluster) route(address, to string) {
+	listener, _ := c.listeners.Load(to)
+	c.listeners.Store(address, listener)
+}
+
 func (c *cluster) client(t *testing.T, address string, options ...ClientOption) *Client {
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		if listener, ok := c.listeners.Load(address); ok {
@@ -164,6 +170,29 @@ func TestRollingRestartsCauseNoPause(t *testing.T) {
 	})
 }
 
+func TestASingleReplicaReturnsAtAnotherAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c cluster
+		c.start(t, "127.0.0.2:1").isSilent.Store(true)
+		c.start(t, "127.0.0.3:1")
+		old := []string{"127.0.0.2"}
+		expectMember(t, c.client(t, "dns:///replica:1", lookups(old, old, old, []string{"127.0.0.3"})), "127.0.0.3:1")
+	})
+}
+
+func TestAConnectionToASilentReplicaIsBegunAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c cluster
+		c.listeners.Store("balancer:1", bufconn.Listen(1))
+		c.start(t, "b:1")
+		time.AfterFunc(time.Second, func() { c.route("balancer:1", "b:1") })
+		began := time.Now()
+		if expectMember(t, c.client(t, "balancer:1"), "b:1"); time.Since(began) != connectPatience {
+			t.Errorf("the call took %s", time.Since(began))
+		}
+	})
+}
+
 func TestSilence(t *testing.T) {
 	for name, each := range map[string]struct {
 		address string
@@ -174,6 +203,7 @@ func TestSilence(t *testing.T) {
 		"unreachable": {"a:1,b:1", func(c *cluster, _ *member) { c.listeners.Delete("a:1") }, silentAfter},
 		"draining":    {"a:1,b:1", func(_ *cluster, a *member) { go a.GracefulStop() }, deadlineDefault},
 		"slow call":   {"a:1,b:1", func(_ *cluster, a *member) { a.isSilent.Store(false) }, deadlineDefault},
+		"balancer":    {"a:1", func(c *cluster, _ *member) { c.route("a:1", "b:1") }, silentAfter},
 		"one replica": {"a:1", func(*cluster, *member) {}, deadlineDefault},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -184,7 +214,7 @@ func TestSilence(t *testing.T) {
 			time.AfterFunc(time.Second, func() { each.fault(&c, a) })
 			began := time.Now()
 			_, err := c.client(t, each.address).Stat(t.Context(), "")
-			if time.Since(began) != each.takes || each.takes == silentAfter && err != nil {
+			if time.Since(began).Truncate(silenceTick) != each.takes || each.takes == silentAfter && err != nil {
 				t.Errorf("%s: the call took %s (%v)", name, time.Since(began), err)
 			}
 		})

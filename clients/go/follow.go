@@ -1,117 +1,76 @@
 package safefile
 
 import (
+	"bytes"
 	"context"
-	"errors"
-	"fmt"
-	"io"
 	"iter"
-	"math"
-	"time"
+	"maps"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
 )
 
-// follow yields the messages of a stream until it ends or ctx ends. When the service is UNAVAILABLE, for example
-// because its replica drains, the stream resumes after the last message seen, on another replica if the address names
-// several. Without positionOf, a stream that has begun is not repeated. An endless stream has heartbeats, so it also
-// resumes when it falls silent, and it never gives up once it has begun.
-func follow[M any](
-	ctx context.Context,
-	conn *conn,
-	from string,
-	start func(ctx context.Context, position string) (grpc.ServerStreamingClient[M], error),
-	positionOf func(*M) string,
-	endless bool,
-) iter.Seq2[*M, error] {
-	return followAtMost(ctx, conn, from, start, positionOf, endless, math.MaxInt)
-}
-
-// followOnce yields the messages of a stream that is repeated only before its first message.
-func followOnce[R, M any](
-	ctx context.Context,
-	conn *conn,
-	method func(context.Context, R, ...grpc.CallOption) (grpc.ServerStreamingClient[M], error),
-	request R,
-) iter.Seq2[*M, error] {
-	start := func(ctx context.Context, _ string) (grpc.ServerStreamingClient[M], error) {
-		return method(ctx, request)
+// Follow yields the state of a tree, and a new one after each change, until ctx ends. No state has half a transaction.
+// A slow loop skips to the newest one. Follow reads only what has changed, so states share the Info and Data of other
+// files: do not alter them. After the first state it outlasts gaps, failovers and outages.
+func (c *Client) Follow(ctx context.Context, tree string, options ...StateOption) iter.Seq2[*State, error] {
+	return func(yield func(*State, error) bool) {
+		take := func(state *State) bool {
+			return yield(&State{Files: maps.Clone(state.Files), ResumeToken: state.ResumeToken}, nil)
+		}
+		if err := c.follow(ctx, tree, settingsOf(c, options), take); err != nil {
+			yield(nil, err)
+		}
 	}
-	return follow(ctx, conn, "", start, nil, false)
 }
 
-// followAtMost is follow for a stream that resumes at most breaksMax times after a message.
-func followAtMost[M any](
-	ctx context.Context,
-	conn *conn,
-	from string,
-	start func(ctx context.Context, position string) (grpc.ServerStreamingClient[M], error),
-	positionOf func(*M) string,
-	endless bool,
-	breaksMax int,
-) iter.Seq2[*M, error] {
-	return func(yield func(*M, error) bool) {
-		retry := conn.newRetry()
-		position, canResume, begun := from, true, 0
-		// Returns true when the stream has ended, or the caller wants no more messages.
-		attempt := func() (bool, error) {
-			ctx, cancel := context.WithCancelCause(ctx)
-			defer cancel(nil)
-			idle := idleTimer{cancel: func() { cancel(silenceError(conn.idle)) }}
-			stream, err := start(ctx, position)
+// follow uses the watch only to learn when to read. Each state comes from a read, which the service keeps consistent.
+func (c *Client) follow(ctx context.Context, tree string, s *settings, take func(*State) bool) error {
+	last, err := c.readTreeSince(ctx, tree, s, &State{})
+	if err != nil || !take(last) {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	changed, ended, token := make(chan struct{}, 1), make(chan error, 1), last.ResumeToken
+	go func() { ended <- c.notifyOfChanges(ctx, tree, s.volume, token, changed) }()
+	for {
+		select {
+		case err := <-ended:
+			return err
+		case <-changed:
+		}
+		next, err := c.readTreeSince(ctx, tree, s, last)
+		for retry := c.conn.newRetry(); err != nil; next, err = c.readTreeSince(ctx, tree, s, last) {
+			if err := retry.afterTransient(ctx, err); err != nil {
+				return err
+			}
+		}
+		if !maps.EqualFunc(last.Files, next.Files, isSameFile) && !take(next) {
+			return nil
+		}
+		last = next
+	}
+}
+
+// notifyOfChanges notifies after each operation and each gap, until ctx ends or the watch fails for good.
+func (c *Client) notifyOfChanges(ctx context.Context, tree, volume, token string, changed chan<- struct{}) error {
+	for retry := c.conn.newRetry(); ; {
+		var failure error = broken("The replica has ended the watch.")
+		for event, err := range c.Watch(ctx, tree, InVolume(volume), Recursive(), FollowReleases(), ResumeAfter(token)) {
 			if err != nil {
-				return false, err
+				failure = err
+				break
 			}
-			for breaks := begun; ; {
-				var message *M
-				receive := func() (err error) {
-					message, err = stream.Recv()
-					return err
-				}
-				if endless {
-					err = idle.during(conn.idle, receive)
-				} else {
-					err = receive()
-				}
-				if err != nil && idle.expired.Load() {
-					return false, silent(conn.idle)
-				}
-				if errors.Is(err, io.EOF) {
-					return true, nil
-				}
-				if err != nil {
-					return false, err
-				}
-				begun = breaks + 1
-				if canResume = positionOf != nil && breaks < breaksMax; canResume {
-					position = positionOf(message)
-				}
-				retry.persist(endless)
-				retry.reset()
-				if !yield(message, nil) {
-					return true, nil
-				}
+			token = event.GetResumeToken()
+			retry.reset()
+			if event.GetGap() != nil || event.GetChange() != nil && changeIn(event).EndsOperation {
+				notify(changed)
 			}
 		}
-		for {
-			done, err := attempt()
-			if done {
-				return
-			}
-			if !canResume {
-				yield(nil, errorFrom(ctx, err))
-				return
-			}
-			if err := retry.after(ctx, errorFrom(ctx, err), ""); err != nil {
-				yield(nil, err)
-				return
-			}
+		if err := retry.afterTransient(ctx, failure); err != nil {
+			return err
 		}
 	}
 }
 
-func silent(idle time.Duration) *Error {
-	message := fmt.Sprintf("The replica sent nothing for %s, not even a heartbeat.", idle)
-	return &Error{Code: codes.Unavailable, Message: message, Metadata: map[string]string{}}
-}
+func isSameFile(a, b File) bool { return proto.Equal(a.Info, b.Info) && bytes.Equal(a.Data, b.Data) }

@@ -155,6 +155,9 @@ func (h *HeldLock) renew() {
 			return
 		case <-h.lost.Done():
 			return
+		case <-h.locks.client.conn.failover.closed.Done():
+			h.lose(lockLost(h.ID(), fmt.Sprintf("The lock %s is not renewed, because its client is closed.", h.ID()), nil))
+			return
 		case <-timer.C:
 		}
 		asked := time.Now()

@@ -123,5 +123,5 @@ func (c *Client) Purge(
 func (c *Client) VerifyStore(
 	ctx context.Context, request *safefilev1.VerifyStoreRequest,
 ) iter.Seq2[*safefilev1.VerifyStoreResponse, error] {
-	return followOnce(ctx, c.conn, c.recovery.VerifyStore, inVolume(c, request))
+	return streamOnce(ctx, c.conn, c.recovery.VerifyStore, inVolume(c, request))
 }

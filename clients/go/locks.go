@@ -1,12 +1,10 @@
 package safefile
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"iter"
 	"slices"
-	"time"
 
 	"github.com/safefile/safefile/clients/go/safefilev1"
 )
@@ -41,29 +39,8 @@ func Paths(paths ...string) []LockTarget {
 func (l *Locks) Acquire(
 	ctx context.Context, targets []LockTarget, options ...LockOption,
 ) (*safefilev1.Lock, error) {
-	return l.acquire(ctx, targets, settingsOf(l.client, options))
-}
-
-// acquire leaves the session that it has chosen in s.
-func (l *Locks) acquire(ctx context.Context, targets []LockTarget, s *settings) (*safefilev1.Lock, error) {
-	if err := s.checkGuards(); err != nil {
-		return nil, err
-	}
-	requestID := s.mutation().GetRequestId()
-	if scope := l.client.conn.locks.scope(ctx); len(scope) > 0 {
-		s.lock.session = cmp.Or(s.lock.session, scope[0].session)
-	}
-	s.lock.session = cmp.Or(s.lock.session, requestID)
-	request := &safefilev1.AcquireLockRequest{
-		Volume: s.volume, Ttl: durationOf(s.lock.ttl), LockWait: durationOf(s.lockWait), Priority: s.priority,
-		RequestId: requestID, OwnerName: s.lock.owner, ProcessName: ownerName(),
-		Session: s.lock.session, Labels: s.labels,
-	}
-	for _, target := range targets {
-		request.Targets = append(request.Targets, target.message())
-	}
-	answer, err := l.stub.AcquireLock(ctx, request)
-	return l.lockOf(answer, err)
+	granted, err := l.acquire(ctx, targets, settingsOf(l.client, options), false)
+	return granted.lock, err
 }
 
 // Renew extends a lock to its [TTL] from now. It fails with LOCK_LOST when the lock has ended.
@@ -121,21 +98,15 @@ func (l *Locks) Break(
 // Hold acquires a lock and renews it until it is released. ctx limits only the acquiring. Changes use
 // the lock through [HeldLock.Context] or [UnderLock].
 func (l *Locks) Hold(ctx context.Context, targets []LockTarget, options ...LockOption) (*HeldLock, error) {
-	s := settingsOf(l.client, options)
-	acquired, err := l.acquire(ctx, targets, s)
+	return l.hold(ctx, targets, settingsOf(l.client, options))
+}
+
+func (l *Locks) hold(ctx context.Context, targets []LockTarget, s *settings) (*HeldLock, error) {
+	granted, err := l.acquire(ctx, targets, s, true)
 	if err != nil {
 		return nil, err
 	}
-	ttl := acquired.GetRemaining().AsDuration()
-	// The answer does not say how long it was under way, so when the lock ends is not known. After a renewal it is: the
-	// lock lasts for ttl from the request on.
-	asked := time.Now()
-	lock, err := l.Renew(ctx, acquired.GetLockId(), TTL(ttl))
-	if err != nil {
-		l.leave(ctx, acquired.GetLockId())
-		return nil, err
-	}
-	held := newHeldLock(l, lock, ttl, asked)
+	held := newHeldLock(l, granted.lock, granted.ttl, granted.renewed)
 	held.session = s.lock.session
 	if at := slices.IndexFunc(targets, func(target LockTarget) bool { return !target.Shared }); at >= 0 {
 		held.firstPath = targets[at].Path

@@ -28,7 +28,7 @@ func (c *Client) WaitForMirror(ctx context.Context, options ...CallOption) (*saf
 func (c *Client) VerifyMirror(
 	ctx context.Context, request *safefilev1.VerifyMirrorRequest,
 ) iter.Seq2[*safefilev1.VerifyMirrorResponse, error] {
-	return followOnce(ctx, c.conn, c.recovery.VerifyMirror, inVolume(c, request))
+	return streamOnce(ctx, c.conn, c.recovery.VerifyMirror, inVolume(c, request))
 }
 
 // PruneMirror removes all states but the present one from the mirror, for good. Without a deadline in ctx it may take

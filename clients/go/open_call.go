@@ -5,13 +5,18 @@ import (
 	"errors"
 	"io"
 	"net"
+	"runtime"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
+
+// A send that takes this long has waited for the replica to take earlier messages.
+const blockedAfter = 20 * time.Millisecond
 
 // openCall is one attempt of a call. The innermost interceptors make it, and report its messages and end to failover.
 type openCall struct {
@@ -54,7 +59,10 @@ func (f *failover) interceptStream(
 	if err != nil {
 		return nil, call.end(err)
 	}
-	return &openStream{stream, call}, nil
+	open := &openStream{stream, call}
+	// A download that is dropped without Close would keep its stream for as long as the server waits.
+	runtime.AddCleanup(open, func(cancel context.CancelCauseFunc) { cancel(nil) }, call.cancel)
+	return open, nil
 }
 
 func (c *openCall) setPeer(address net.Addr) {
@@ -90,7 +98,14 @@ type openStream struct {
 	call *openCall
 }
 
-func (s *openStream) SendMsg(message any) error { return s.checked(s.ClientStream.SendMsg(message)) }
+func (s *openStream) SendMsg(message any) error {
+	began := time.Now()
+	err := s.ClientStream.SendMsg(message)
+	if err == nil && time.Since(began) > blockedAfter {
+		s.call.failover.silence.heard(s.call.at.Load())
+	}
+	return s.checked(err)
+}
 
 func (s *openStream) RecvMsg(message any) error {
 	err := s.ClientStream.RecvMsg(message)

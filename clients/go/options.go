@@ -24,6 +24,8 @@ type VolumeOption struct {
 	inOperations
 	inUpdate
 	inFS
+	inState
+	inLead
 }
 
 // InVolume names the volume. Default: that of the client.
@@ -104,6 +106,7 @@ type WorkOption struct {
 	inLock
 	inChangeTree
 	inUpdate
+	inLead
 }
 
 // Priority is the order among waiting operations: -100 to 100, higher first.

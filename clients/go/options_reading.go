@@ -108,10 +108,9 @@ func Size(bytes int64) TransferOption {
 	return TransferOption{option: func(s *settings) { s.upload.size = &bytes }}
 }
 
-// UploadID is the name under which the service keeps the bytes when the stream breaks. Default: a random one, or none
-// for a source that cannot be read again. Give a name to resume an upload of an earlier process: the client then first
-// asks how much the service holds. A name stands for one content; uploads that use the same name at once end each
-// other.
+// UploadID is the name under which the service keeps the bytes when the stream breaks. Default: a random one. Give a
+// name to resume an upload of an earlier process: if the source can be read again, the client then first asks how much
+// the service holds. A name stands for one content; uploads that use the same name at once end each other.
 func UploadID(id string) TransferOption {
 	return TransferOption{option: func(s *settings) { s.upload.uploadID = id }}
 }
@@ -203,6 +202,7 @@ func DryRun() ScopeOption {
 type HoldOption struct {
 	option
 	inLock
+	inLead
 }
 
 // Owner is a name of the caller, shown to people who list locks. Default: PROGRAM@HOST:PID.
@@ -221,6 +221,7 @@ type TTLOption struct {
 	option
 	inLock
 	inRenew
+	inLead
 }
 
 // TTL is how long the lock lasts unless it is renewed. Default: the server's own.

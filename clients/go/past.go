@@ -116,13 +116,13 @@ func (h *History) Operations(
 func (h *History) Diff(
 	ctx context.Context, request *safefilev1.DiffTreeRequest,
 ) iter.Seq2[*safefilev1.DiffTreeResponse, error] {
-	return followOnce(ctx, h.client.conn, h.stub.DiffTree, inVolume(h.client, request))
+	return streamOnce(ctx, h.client.conn, h.stub.DiffTree, inVolume(h.client, request))
 }
 
 // Usage returns what live files and history take at and below a path. The first row is the path itself.
 func (h *History) Usage(ctx context.Context, request *safefilev1.GetUsageRequest) (*safefilev1.GetUsageResponse, error) {
 	var whole *safefilev1.GetUsageResponse
-	for part, err := range followOnce(ctx, h.client.conn, h.stub.GetUsage, inVolume(h.client, request)) {
+	for part, err := range streamOnce(ctx, h.client.conn, h.stub.GetUsage, inVolume(h.client, request)) {
 		if err != nil {
 			return nil, err
 		}

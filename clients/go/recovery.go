@@ -129,7 +129,7 @@ func (c *Client) watchRestore(
 			RestoreId: restoreID, Cursor: cursor, NotableOnly: notableOnly,
 		})
 	}
-	return follow(ctx, c.conn, from, start, (*safefilev1.WatchRestoreResponse).GetCursor, false)
+	return resumed(ctx, c.conn, from, start, (*safefilev1.WatchRestoreResponse).GetCursor, false)
 }
 
 // Undo starts a job that takes back a restore, an import, an operation, or all changes with some labels, at and below

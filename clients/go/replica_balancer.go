@@ -2,9 +2,11 @@ package safefile
 
 import (
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/balancer"
 	"google.golang.org/grpc/balancer/pickfirst"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/resolver"
 )
 
@@ -51,11 +53,29 @@ func (c *balancerConn) NewSubConn(
 ) (balancer.SubConn, error) {
 	address := addresses[0]
 	address.Addr = strings.TrimPrefix(address.Addr, opaquePrefix)
+	if failover, ok := address.Attributes.Value(failoverKey{}).(*failover); ok {
+		generation := address.Attributes.Value(generationKey{}).(int)
+		options.StateListener = timingConnections(options.StateListener, func() { failover.onSlowConnection(generation) })
+	}
 	made, err := c.ClientConn.NewSubConn([]resolver.Address{address}, options)
 	if err != nil {
 		return nil, err
 	}
 	return &subchannel{SubConn: made, channel: c.ClientConn, address: address, hasOwnDialer: c.hasOwnDialer}, nil
+}
+
+// timingConnections returns a listener that also calls onSlow when a connection takes longer than connectPatience.
+func timingConnections(listener func(balancer.SubConnState), onSlow func()) func(balancer.SubConnState) {
+	var timer *time.Timer
+	return func(state balancer.SubConnState) {
+		if timer != nil {
+			timer.Stop()
+		}
+		if state.ConnectivityState == connectivity.Connecting {
+			timer = time.AfterFunc(connectPatience, onSlow)
+		}
+		listener(state)
+	}
 }
 
 func (c *balancerConn) UpdateState(state balancer.State) {

@@ -19,6 +19,9 @@ const lookupPause = 250 * time.Millisecond
 // addresses for new ones: it drains its connection, forgets its backoff, and connects in the order of the list.
 type generationKey struct{}
 
+// failoverKey is the attribute of an address that holds the *failover of its client.
+type failoverKey struct{}
+
 // resolverBuilder makes the resolver of one client, again each time that its channel has been idle.
 type resolverBuilder struct {
 	endpoint   endpoint
@@ -65,7 +68,7 @@ type replicaResolver struct {
 	cancel context.CancelFunc
 }
 
-func (r *replicaResolver) ResolveNow(resolver.ResolveNowOptions) { notify(r.failover.lookups) }
+func (r *replicaResolver) ResolveNow(resolver.ResolveNowOptions) { r.failover.lookUpAgain() }
 func (r *replicaResolver) Close()                                { r.cancel() }
 
 // publish does not wait for lookups, because a failover must work while DNS does not.
@@ -73,8 +76,9 @@ func (r *replicaResolver) publish(ctx context.Context, changed <-chan struct{}) 
 	for await(ctx, changed) {
 		var state resolver.State
 		replicas, generation := r.failover.order()
+		marks := attributes.New(generationKey{}, generation).WithValue(failoverKey{}, r.failover)
 		for _, replica := range replicas {
-			address := resolver.Address{Addr: replica, Attributes: attributes.New(generationKey{}, generation)}
+			address := resolver.Address{Addr: replica, Attributes: marks}
 			if len(r.endpoint.list) > 1 {
 				// A TLS certificate must be for this name. The default is the authority.
 				address.ServerName = replica

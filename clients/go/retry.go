@@ -45,6 +45,8 @@ var beforeRequestID = []codes.Code{
 	codes.Unavailable, codes.Unauthenticated, codes.PermissionDenied, codes.ResourceExhausted,
 }
 
+var transient = []codes.Code{codes.Unavailable, codes.DeadlineExceeded, codes.ResourceExhausted, codes.Aborted}
+
 // A stream that fails again within this time has not recovered. Otherwise replicas that each send one message and then
 // fail would be tried in turn without any pause.
 const recoveredAfter = time.Second
@@ -70,6 +72,8 @@ type retry struct {
 	// How many replicas have failed this call in a row, and when the last one did.
 	tried     int
 	triedLast time.Time
+	// Until then the limits of the policy do not apply.
+	waitEnd time.Time
 }
 
 func newRetry(policy RetryPolicy) *retry {
@@ -91,12 +95,35 @@ func (r *retry) after(ctx context.Context, failure *Error, requestID string) err
 		return failure
 	}
 	r.attempts++
-	if sleep(ctx, pause) {
+	if r.sleep(ctx, pause) {
 		r.noteMoves()
 		return nil
 	}
 	// No attempt is running, so only the earlier ones can leave the outcome open.
 	return r.note(endedBy(ctx).settle(requestID, false, NotCommitted))
+}
+
+// sleep also ends when the client is closed. The next attempt then fails.
+func (r *retry) sleep(ctx context.Context, pause time.Duration) bool {
+	limited, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if r.failover != nil {
+		defer context.AfterFunc(r.failover.closed, cancel)()
+	}
+	return sleep(limited, pause) || ctx.Err() == nil
+}
+
+// afterTransient is after for a loop that runs until ctx ends. It repeats every error that may pass by itself.
+func (r *retry) afterTransient(ctx context.Context, err error) error {
+	failure := errorFrom(ctx, err)
+	if ctx.Err() == nil && !slices.Contains(transient, failure.Code) {
+		return err
+	}
+	if !r.sleep(ctx, r.backoffAfter(failure)) || ctx.Err() != nil {
+		return endedBy(ctx)
+	}
+	r.attempts++
+	return nil
 }
 
 // sleep returns false when ctx ends first.
@@ -113,14 +140,12 @@ func sleep(ctx context.Context, pause time.Duration) bool {
 
 // pause returns how long to wait before the next attempt, or false when there is none.
 func (r *retry) pause(ctx context.Context, failure *Error) (time.Duration, bool) {
-	if failure.Code != codes.Unavailable || ctx.Err() != nil || r.attempts >= r.policy.AttemptsMax {
+	now := r.now()
+	isLimited := !now.Before(r.waitEnd)
+	if failure.Code != codes.Unavailable || ctx.Err() != nil || isLimited && r.attempts >= r.policy.AttemptsMax {
 		return 0, false
 	}
-	pause := r.backoff()
-	if failure.RetryAfter != nil {
-		pause = max(pause, *failure.RetryAfter)
-	}
-	now := r.now()
+	pause := r.backoffAfter(failure)
 	if r.reachesUntriedReplica(now) {
 		pause = 0
 	}
@@ -128,7 +153,7 @@ func (r *retry) pause(ctx context.Context, failure *Error) (time.Duration, bool)
 		r.failed = now
 	}
 	resume := now.Add(pause)
-	if resume.Sub(r.failed) > r.policy.TimeMax {
+	if isLimited && resume.Sub(r.failed) > r.policy.TimeMax {
 		return 0, false
 	}
 	if end, ok := ctx.Deadline(); ok && !resume.Before(end) {
@@ -174,6 +199,24 @@ func (r *retry) persist(endless bool) {
 	if endless {
 		r.policy.TimeMax = math.MaxInt64
 	}
+}
+
+// persistUntil is for a wait for a lock whose last attempt, from began on, has reached a replica.
+func (r *retry) persistUntil(waitEnd, began time.Time) {
+	if r.policy.AttemptsMax == 1 || !began.Before(waitEnd) {
+		return
+	}
+	r.waitEnd = waitEnd
+	if r.now().Sub(began) > recoveredAfter {
+		r.reset()
+	}
+}
+
+func (r *retry) backoffAfter(failure *Error) time.Duration {
+	if failure.RetryAfter != nil {
+		return max(r.backoff(), *failure.RetryAfter)
+	}
+	return r.backoff()
 }
 
 func (r *retry) backoff() time.Duration {

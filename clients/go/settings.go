@@ -46,6 +46,7 @@ type settings struct {
 	bytesMax    int64
 	resumeToken string
 	releases    bool
+	noContents  bool
 	onLeftOut   func(*safefilev1.LeftOutEntry)
 
 	update  updateSettings

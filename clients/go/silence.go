@@ -1,6 +1,7 @@
 package safefile
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -12,6 +13,14 @@ const (
 	silenceTick = 250 * time.Millisecond
 	checkAfter  = 2 * time.Second
 	silentAfter = 5 * time.Second
+
+	// With one address. A working connection answers its check before the first new connection is made.
+	checkAnewAfter = checkAfter + silenceTick
+	checkAnewEvery = time.Second
+	// A replica that wakes up answers all its connections within this time.
+	answerSpread       = time.Second
+	patienceMin        = silentAfter - checkAfter
+	patienceResetAfter = 30 * time.Second
 )
 
 // silenceError is the cause with which the client cancels a call at a silent replica. That call is UNAVAILABLE.
@@ -20,8 +29,11 @@ type silenceError time.Duration
 func (e silenceError) Error() string { return fmt.Sprintf("was silent for %s", time.Duration(e)) }
 
 // silenceDetector finds replicas that owe an answer and send nothing, not even to a health check, and ends their calls.
+//
+// A single address may be a balancer or one slow replica. Its calls are ended only when their own connection leaves a
+// check unanswered, while a new connection gets an answer.
 type silenceDetector struct {
-	onSilent func(*subchannel)
+	failover *failover
 
 	mutex sync.Mutex
 	calls map[*openCall]struct{}
@@ -29,15 +41,22 @@ type silenceDetector struct {
 	// Nil while no answer is owed.
 	timer    *time.Timer
 	isClosed bool
+	// How long the check of a single address may take. It doubles at each failover, since the link may only be slow.
+	patience    time.Duration
+	lastSilence time.Time
 }
 
 type quietPeriod struct {
-	length   time.Duration
+	length time.Duration
+	// The context of the health checks. Nil before checkAfter.
+	checks   context.Context
 	endCheck context.CancelFunc
+	// The length at which a new connection to a single address has answered. Zero before that.
+	answeredAnew time.Duration
 }
 
-func newSilenceDetector(onSilent func(*subchannel)) *silenceDetector {
-	return &silenceDetector{onSilent: onSilent, calls: map[*openCall]struct{}{}, quiet: map[*subchannel]*quietPeriod{}}
+func newSilenceDetector(of *failover) *silenceDetector {
+	return &silenceDetector{failover: of, calls: map[*openCall]struct{}{}, quiet: map[*subchannel]*quietPeriod{}}
 }
 
 func (d *silenceDetector) add(call *openCall) {
@@ -103,31 +122,72 @@ func (d *silenceDetector) tick() {
 		return
 	}
 	for at, period := range d.quiet {
-		switch period.length += silenceTick; period.length {
-		case checkAfter:
-			ctx, cancel := context.WithCancel(context.Background())
-			period.endCheck = cancel
-			go func() {
-				if at.answers(ctx) {
-					d.heard(at)
-				}
-			}()
-		case silentAfter:
+		if period.length += silenceTick; d.isSilent(at, period) {
 			d.endPeriod(at)
-			go d.abandon(at)
+			go d.abandon(at, period.length)
 		}
 	}
 	d.timer.Reset(silenceTick)
 }
 
+// isSilent starts the checks that are due, and reports whether their time is over.
+func (d *silenceDetector) isSilent(at *subchannel, period *quietPeriod) bool {
+	hasAlternative := d.failover.hasAlternative(at)
+	if period.length == checkAfter {
+		period.checks, period.endCheck = context.WithCancel(context.Background())
+		go d.check(period.checks, at, hasAlternative)
+	}
+	if hasAlternative || period.length < checkAnewAfter {
+		return period.length >= silentAfter
+	}
+	if time.Since(d.lastSilence) > patienceResetAfter {
+		d.patience = patienceMin
+	}
+	d.lastSilence = time.Now()
+	if period.answeredAnew == 0 {
+		if (period.length-checkAnewAfter)%checkAnewEvery == 0 {
+			d.failover.lookUpAgain()
+			go d.checkAnew(at, period, d.patience)
+		}
+		return false
+	}
+	if period.length < checkAfter+d.patience || period.length <= period.answeredAnew+answerSpread {
+		return false
+	}
+	d.patience *= 2
+	return true
+}
+
+func (d *silenceDetector) check(ctx context.Context, at *subchannel, hasAlternative bool) {
+	if !hasAlternative {
+		// A connection that drains takes no check, and a broken one has ended its calls. Neither is silent.
+		_ = checkHealth(ctx, at.SubConn)
+	}
+	if ctx.Err() == nil && (!hasAlternative || at.answers(ctx)) {
+		d.heard(at)
+	}
+}
+
+func (d *silenceDetector) checkAnew(at *subchannel, period *quietPeriod, limit time.Duration) {
+	ctx, cancel := context.WithCancel(period.checks)
+	defer cancel()
+	// A deadline would travel to the server, whose own timeout could pass for an answer.
+	defer time.AfterFunc(limit, cancel).Stop()
+	if at.checkAnew(ctx, at.address) == nil {
+		d.mutex.Lock()
+		defer d.mutex.Unlock()
+		period.answeredAnew = cmp.Or(period.answeredAnew, period.length)
+	}
+}
+
 // abandon fails over first, so that no call joins the subchannel after its calls were ended.
-func (d *silenceDetector) abandon(silent *subchannel) {
-	d.onSilent(silent)
+func (d *silenceDetector) abandon(silent *subchannel, length time.Duration) {
+	d.failover.leave(silent)
 	d.mutex.Lock()
 	defer d.mutex.Unlock()
 	for call := range d.calls {
 		if call.at.Load() == silent {
-			call.cancel(silenceError(silentAfter))
+			call.cancel(silenceError(length))
 		}
 	}
 }

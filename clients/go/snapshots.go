@@ -34,7 +34,7 @@ func (s *Snapshots) Create(
 	}
 	var last *event
 	anywhere := func(*event) string { return "" }
-	for found, err := range followAtMost(ctx, s.client.conn, "", start, anywhere, false, snapshotBreaksMax) {
+	for found, err := range resumedAtMost(ctx, s.client.conn, "", start, anywhere, false, snapshotBreaksMax) {
 		if err != nil {
 			return nil, err
 		}

@@ -11,8 +11,6 @@ import (
 type source interface {
 	// open returns the bytes from an offset on. The caller closes the reader.
 	open(from int64) (io.ReadCloser, error)
-	// replayable reports whether the bytes can be read again.
-	replayable() bool
 }
 
 // memory is a source whose size and digest are known before it is sent.
@@ -50,8 +48,6 @@ type seeker struct {
 	base   int64
 }
 
-func (s seeker) replayable() bool { return true }
-
 func (s seeker) open(from int64) (io.ReadCloser, error) {
 	_, err := s.reader.Seek(s.base+from, io.SeekStart)
 	return io.NopCloser(s.reader), err
@@ -60,14 +56,10 @@ func (s seeker) open(from int64) (io.ReadCloser, error) {
 // once is a stream that cannot be read again.
 type once struct{ reader io.Reader }
 
-func (o once) replayable() bool { return false }
-
 func (o once) open(int64) (io.ReadCloser, error) { return io.NopCloser(o.reader), nil }
 
 // opener is a source that is opened again for each attempt.
 type opener func() (io.ReadCloser, error)
-
-func (o opener) replayable() bool { return true }
 
 func (o opener) open(from int64) (io.ReadCloser, error) {
 	reader, err := o()

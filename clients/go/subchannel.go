@@ -8,9 +8,11 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/balancer"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/resolver"
+	"google.golang.org/grpc/status"
 )
 
 // A host without power gives these errors, once its neighbours have noticed. gRPC keeps only their text.
@@ -37,6 +39,12 @@ func (s *subchannel) answers(ctx context.Context) bool {
 		// A silent DNS server must not look like a silent replica.
 		address.Addr = peer.String()
 	}
+	err := s.checkAnew(ctx, address)
+	return ctx.Err() == nil && (err == nil || !unreachable.MatchString(err.Error()))
+}
+
+// checkAnew makes a health check on a new connection. It returns nil when a server has answered, even with an error.
+func (s *subchannel) checkAnew(ctx context.Context, address resolver.Address) error {
 	connected := make(chan error, 1)
 	listener := func(state balancer.SubConnState) {
 		// gRPC calls listeners one at a time.
@@ -46,22 +54,29 @@ func (s *subchannel) answers(ctx context.Context) bool {
 	}
 	own, err := s.channel.NewSubConn([]resolver.Address{address}, balancer.NewSubConnOptions{StateListener: listener})
 	if err != nil {
-		return false
+		return err
 	}
 	defer own.Shutdown()
 	own.Connect()
 	select {
 	case <-ctx.Done():
-		return false
+		return ctx.Err()
 	case err := <-connected:
 		if err != nil {
-			return !unreachable.MatchString(err.Error())
+			return err
 		}
 	}
-	stub, release := own.GetOrBuildProducer(healthProducer{})
+	return checkHealth(ctx, own)
+}
+
+func checkHealth(ctx context.Context, over balancer.SubConn) error {
+	stub, release := over.GetOrBuildProducer(healthProducer{})
 	defer release()
-	_, _ = stub.(healthv1.HealthClient).Check(withoutToken(ctx), &healthv1.HealthCheckRequest{})
-	return ctx.Err() == nil
+	_, err := stub.(healthv1.HealthClient).Check(withoutToken(ctx), &healthv1.HealthCheckRequest{})
+	if status.Code(err) == codes.Unavailable {
+		return err
+	}
+	return ctx.Err()
 }
 
 // healthProducer makes a health stub on one SubConn.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -99,6 +100,12 @@ func (a *treeAttempt) sendOperations() error {
 func (a *treeAttempt) sendContents() error {
 	a.sent = a.held
 	var chunk []byte
+	flushed := time.Now()
+	flush := func() error {
+		err := a.sendChunk(chunk)
+		chunk, flushed = a.client.conn.reusable(chunk)[:0], time.Now()
+		return err
+	}
 	buffer, skip := make([]byte, chunkBytes), a.held
 	for _, step := range a.steps {
 		size := step.operation.GetWrite().GetSizeBytes()
@@ -112,10 +119,12 @@ func (a *treeAttempt) sendContents() error {
 				return resized(step)
 			}
 			if len(chunk)+len(data) > chunkBytes {
-				err = a.sendChunk(chunk)
-				chunk = a.client.conn.reusable(chunk)[:0]
+				err = flush()
 			}
 			chunk = append(chunk, data...)
+			if err == nil && len(chunk) > 0 && time.Since(flushed) >= chunkWait {
+				err = flush()
+			}
 			return err
 		})
 		if err == nil && left > 0 {

@@ -64,7 +64,7 @@ func (c *TreeJobs) Watch(ctx context.Context, jobID string) iter.Seq2[*safefilev
 	}
 	anywhere := func(*safefilev1.WatchTreeJobResponse) string { return "" }
 	return func(yield func(*safefilev1.TreeJob, error) bool) {
-		for event, err := range follow(ctx, c.client.conn, "", start, anywhere, false) {
+		for event, err := range resumed(ctx, c.client.conn, "", start, anywhere, false) {
 			if !yield(event.GetJob(), err) {
 				return
 			}

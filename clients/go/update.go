@@ -1,11 +1,9 @@
 package safefile
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"time"
 	"unicode/utf8"
 
 	"google.golang.org/grpc/codes"
@@ -14,9 +12,6 @@ import (
 )
 
 const updateAttemptsDefault = 20
-
-// The pauses between the rounds of an update. The first is about as long as the write that it has lost to.
-var updatePauses = RetryPolicy{BackoffMin: 10 * time.Millisecond, BackoffMax: time.Second}
 
 // ErrNotText is the cause of a failed [Client.UpdateText] whose file or result is not UTF-8.
 var ErrNotText = errors.New("safefile: the content is not UTF-8")
@@ -32,9 +27,11 @@ type Updated struct {
 }
 
 // Update reads a file, calls change with its content, and writes the result unless the file has changed meanwhile. If
-// it has, Update pauses and begins again, so change may be called several times. After [Attempts] rounds it returns the
-// last conflict. Any other error ends it at once, also one with the outcome [Unknown]: read the file to see whether it
-// has the change.
+// it has, Update begins again, so change may be called several times. After [Attempts] rounds it returns the last
+// conflict. Any other error ends it at once, also one with the outcome [Unknown]: read the file to see whether it has
+// the change.
+//
+// Updates of one path take turns within a client. After two conflicts, each round locks the path for some seconds.
 //
 // An error of change is returned as it is, and nothing is written. A missing file is an error unless [Initial] is given.
 func (c *Client) Update(
@@ -47,31 +44,8 @@ func (c *Client) Update(
 	if s.update.attempts < 1 {
 		return nil, refusal("attempts", "must be at least 1", "")
 	}
-	for rounds := newRetry(updatePauses); ; rounds.attempts++ {
-		write := *s
-		content, file, err := c.readToUpdate(ctx, path, &write)
-		if err != nil {
-			return nil, err
-		}
-		// The function gets a copy, because it may change its argument and return that.
-		changed, err := change(bytes.Clone(content))
-		if err != nil {
-			return nil, err
-		}
-		if file != nil && bytes.Equal(changed, content) {
-			return &Updated{File: file}, nil
-		}
-		result, err := c.write(ctx, path, changed, &write)
-		if err == nil {
-			return &Updated{Changed: true, File: result.GetFile(), Result: result}, nil
-		}
-		if !isConflict(err) || rounds.attempts >= s.update.attempts {
-			return nil, err
-		}
-		if !sleep(ctx, rounds.backoff()) {
-			return nil, endedBy(ctx).settle(write.requestID, false, NotCommitted)
-		}
-	}
+	u := update{client: c, path: path, change: change, settings: s}
+	return u.run(ctx)
 }
 
 // UpdateText is [Client.Update] for a file in UTF-8. Other bytes are never replaced: they fail with [ErrNotText].

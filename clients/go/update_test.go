@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -33,12 +35,60 @@ func TestUpdatesAtOnceLoseNothing(t *testing.T) {
 	p.expect("a", strings.Repeat("x", 12))
 }
 
+func TestAnUpdateWithinAnUpdateGetsItsTurn(t *testing.T) {
+	p := atReplica(t)
+	inner := sync.OnceFunc(func() { must(p.UpdateText(t.Context(), p.at("a"), addX, Initial(""))) })
+	must(p.UpdateText(t.Context(), p.at("a"), func(text string) (string, error) {
+		inner()
+		return text + "y", nil
+	}, Initial("")))
+	if p.expect("a", "xy"); len(p.updates.byKey) > 0 {
+		t.Error("an empty queue is kept")
+	}
+}
+
+func TestALostEnclosingLockIsNoConflict(t *testing.T) {
+	p, calls := atReplica(t), 0
+	_ = p.Locks.With(t.Context(), Paths(p.at("leader")), func(ctx context.Context, held *HeldLock) error {
+		_, err := p.UpdateText(ctx, p.at("a"), func(string) (string, error) {
+			if calls++; calls <= conflictsBeforeLock {
+				p.put("a", strings.Repeat("x", calls))
+			} else {
+				must(p.Locks.Break(t.Context(), held.ID(), "a test"))
+			}
+			return "deposed", nil
+		}, Initial(""), Attempts(3))
+		expectLockLost(t, err)
+		return nil
+	})
+	p.expect("a", "xx")
+}
+
+func TestUpdatesOfAStuckQueueFailTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := &script{}
+		server.read = func(*safefilev1.ReadFileRequest, grpc.ServerStreamingServer[safefilev1.ReadFileResponse]) error {
+			time.Sleep(20 * time.Second)
+			return failure(codes.Aborted, "LOCK_TIMEOUT", nil)
+		}
+		client, began := server.client(t), time.Now()
+		var all sync.WaitGroup
+		for range 50 {
+			all.Go(func() { client.UpdateText(t.Context(), "a", addX) })
+		}
+		if all.Wait(); time.Since(began) > time.Minute {
+			t.Errorf("they took %s", time.Since(began))
+		}
+	})
+}
+
 func TestUpdateBeginsAgainAfterEachKindOfConflict(t *testing.T) {
 	p, ctx := atReplica(t), t.Context()
 	rivals := []func(){
 		func() { p.putOutside("a", "created") },
-		func() { p.putOutside("a", "changed outside") },
 		func() { p.put("a", "written") },
+		func() { p.putOutside("a", "changed outside") },
+		// This waits until the turn lock has expired.
 		func() { must(p.Remove(ctx, p.at("a"))) },
 		func() {},
 	}
@@ -48,7 +98,7 @@ func TestUpdateBeginsAgainAfterEachKindOfConflict(t *testing.T) {
 		seen = append(seen, text)
 		return addX(text)
 	}, Initial("none")))
-	if got := strings.Join(seen, ","); got != "none,created,changed outside,written,none" {
+	if got := strings.Join(seen, ","); got != "none,created,written,changed outside,none" {
 		t.Fatal(got)
 	}
 	p.expect("a", "nonex")

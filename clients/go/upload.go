@@ -2,6 +2,7 @@ package safefile
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -24,8 +25,8 @@ const (
 )
 
 // Upload creates or replaces a file of any size. The reader is read no faster than the server takes its bytes, from its
-// present position on. If it can seek, like an *os.File, a *bytes.Reader or an *io.SectionReader, the upload resumes
-// after a broken connection at the last byte that the server holds. Other readers are sent once.
+// present position on. After a broken connection the upload goes on at any replica. If the reader cannot seek, the
+// client keeps up to 16 MiB for that, and reads it in another goroutine: one Read may be pending when Upload has failed.
 //
 // An error of the reader is returned wrapped, and the file is unchanged. Only if an earlier attempt may have committed,
 // an [*Error] with the outcome [Unknown] wraps it.
@@ -56,6 +57,10 @@ func (c *Client) upload(
 			Volume: s.volume, Path: path, Options: s.mutation(), Mode: s.mode, UpdateTime: timestampOf(s.updateTime),
 			ExplicitEnd: true,
 		},
+	}
+	// With replay_bytes the service keeps a broken upload for minutes only. A caller that names it may come back later.
+	if _, isOneShot := from.(once); isOneShot && s.upload.uploadID == "" {
+		u.header.ReplayBytes = replayBytes
 	}
 	u.header = underHeldLock(ctx, c.conn.locks, u.header)
 	u.requestID = s.requestID
@@ -108,18 +113,19 @@ type upload struct {
 	// How long the answer may take after the last byte.
 	answerMax time.Duration
 	content   sentContent
+	// Nil when the source can be read again.
+	window *replayWindow
 }
 
 // run uploads the source. When the service is UNAVAILABLE or the connection breaks, the upload resumes at the last byte
-// that the service holds, if the source can be read again.
+// that the service holds.
 func (u *upload) run(ctx context.Context) (*safefilev1.MutationResult, error) {
-	replayable := u.source.replayable()
-	u.header.UploadId = u.told.uploadID
-	if u.header.UploadId == "" && replayable {
-		u.header.UploadId = newID()
+	u.header.UploadId = cmp.Or(u.told.uploadID, newID())
+	if stream, ok := u.source.(once); ok {
+		return u.runOneShot(ctx, stream.reader)
 	}
 	var start, held int64
-	if u.told.uploadID != "" && replayable {
+	if u.told.uploadID != "" {
 		// How much an earlier process has uploaded is not known. A first chunk behind it makes the service answer with
 		// its offset.
 		start = u.size
@@ -141,10 +147,7 @@ func (u *upload) run(ctx context.Context) (*safefilev1.MutationResult, error) {
 			return nil, err
 		}
 		failure := errorFrom(ctx, err)
-		if !replayable && attempt.began {
-			return nil, failure
-		}
-		if offset, ok := offsetIn(failure); ok && replayable && fruitless < offsetsWithoutProgressMax {
+		if offset, ok := offsetIn(failure); ok && fruitless < offsetsWithoutProgressMax {
 			fruitless++
 			if offset > held {
 				// The service holds more than before, so the attempts are counted from one again.

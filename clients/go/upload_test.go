@@ -102,7 +102,7 @@ func TestUploadInChunks(t *testing.T) {
 		t.Errorf("chunks %v, progress %v", k.chunks, progress)
 	}
 	// The source cannot be read again, and its size and digest are not known.
-	if header := k.headers[0]; header.UploadId != "" || header.SizeBytes != nil || len(header.Sha256) != 0 {
+	if header := k.headers[0]; header.ReplayBytes == 0 || header.SizeBytes != nil || len(header.Sha256) != 0 {
 		t.Errorf("the header was %v", header)
 	}
 }
@@ -355,14 +355,5 @@ func TestOtherBytesThanSentAreDataLoss(t *testing.T) {
 	var found *Error
 	if !errors.As(err, &found) || found.Code != codes.DataLoss || found.Outcome != Committed || found.RequestID() == "" {
 		t.Errorf("found %v", err)
-	}
-}
-
-func TestStreamIsSentOnce(t *testing.T) {
-	k := &keeper{breaks: []int{1}}
-	_, err := k.client(t).Upload(t.Context(), "a", iotest.HalfReader(bytes.NewReader(content(chunkBytes))))
-	var found *Error
-	if !errors.As(err, &found) || found.Code != codes.Unavailable || found.Outcome == "" || len(k.headers) != 1 {
-		t.Errorf("%d streams ended with %v", len(k.headers), err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,8 @@ type driver struct {
 	clients map[string]*safefile.Client
 	watches map[string]*watch
 	holds   map[string]*safefile.HeldLock
+	// Each *follower, and the context.CancelCauseFunc of each lead.
+	followers, leads sync.Map
 	// The options of all clients.
 	options []safefile.ClientOption
 }
@@ -48,6 +51,8 @@ var verbs = map[string]func(*call) (any, error){
 	"watch": startWatch, "watchNext": watchNext, "watchStop": watchStop,
 	"acquire": acquire, "renew": renew, "release": release, "listLocks": listLocks, "breakLock": breakLock,
 	"hold": hold, "held": isHeld, "unhold": unhold,
+	"readFiles": readFiles, "readTree": readTree, "nextState": nextState, "changes": changes,
+	"lead": lead, "resign": resign, "leader": leader,
 }
 
 func (d *driver) run(ctx context.Context, command command) (any, error) {
@@ -58,6 +63,8 @@ func (d *driver) run(ctx context.Context, command command) (any, error) {
 	switch command.Verb {
 	case "golden":
 		return golden(c)
+	case "threads":
+		return object{"count": runtime.NumGoroutine()}, nil
 	case "open":
 		return open(c)
 	}
@@ -71,6 +78,7 @@ func (d *driver) run(ctx context.Context, command command) (any, error) {
 		d.mutex.Lock()
 		delete(d.clients, command.Client)
 		d.mutex.Unlock()
+		defer c.dropFollowers()
 		return object{}, c.client.Close()
 	}
 	verb, ok := verbs[command.Verb]

@@ -53,8 +53,9 @@ func sleep(c *call) (any, error) {
 func update(c *call) (any, error) {
 	var args struct {
 		callArgs
-		Path   string `json:"path"`
-		Suffix string `json:"suffix"`
+		Path     string `json:"path"`
+		Suffix   string `json:"suffix"`
+		Attempts *int   `json:"attempts"`
 	}
 	if err := c.decode(&args); err != nil {
 		return nil, err
@@ -62,6 +63,10 @@ func update(c *call) (any, error) {
 	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	add := func(text string) (string, error) { return text + args.Suffix, nil }
-	_, err := c.client.UpdateText(ctx, args.Path, add, safefile.Initial(""))
+	with := []safefile.UpdateOption{safefile.Initial("")}
+	if args.Attempts != nil {
+		with = append(with, safefile.Attempts(*args.Attempts))
+	}
+	_, err := c.client.UpdateText(ctx, args.Path, add, with...)
 	return object{}, err
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -15,16 +16,18 @@ import (
 
 type uploadArgs struct {
 	changeArgs
-	Path           string     `json:"path"`
-	Content        *content   `json:"content"`
-	Source         string     `json:"source"`
-	Declare        *bool      `json:"declare"`
-	Mode           *uint32    `json:"mode"`
-	UpdateTime     *time.Time `json:"updateTime"`
-	SHA256         *string    `json:"sha256"`
-	SizeBytes      *integer   `json:"sizeBytes"`
-	UploadID       *string    `json:"uploadId"`
-	FailAfterBytes *integer   `json:"failAfterBytes"`
+	Path           string       `json:"path"`
+	Content        *content     `json:"content"`
+	Source         string       `json:"source"`
+	Declare        *bool        `json:"declare"`
+	Mode           *uint32      `json:"mode"`
+	UpdateTime     *time.Time   `json:"updateTime"`
+	SHA256         *string      `json:"sha256"`
+	SizeBytes      *integer     `json:"sizeBytes"`
+	UploadID       *string      `json:"uploadId"`
+	FailAfterBytes *integer     `json:"failAfterBytes"`
+	PieceBytes     int          `json:"pieceBytes"`
+	PauseMs        milliseconds `json:"pauseMs"`
 }
 
 func upload(c *call) (any, error) {
@@ -130,10 +133,21 @@ func (a *uploadArgs) source() (io.Reader, func(), error) {
 		found = &failing{ReadSeeker: found, after: int64(*a.FailAfterBytes)}
 	}
 	if a.Source == "stream" {
-		// Hides Seek, so that the source cannot be read again.
-		return struct{ io.Reader }{found}, end, nil
+		return paced{found, a.PieceBytes, a.PauseMs.duration()}, end, nil
 	}
 	return found, end, nil
+}
+
+// paced is a source that cannot seek, and pauses before each piece.
+type paced struct {
+	reader     io.Reader
+	pieceBytes int
+	pause      time.Duration
+}
+
+func (p paced) Read(into []byte) (int, error) {
+	time.Sleep(p.pause)
+	return p.reader.Read(into[:min(len(into), cmp.Or(p.pieceBytes, len(into)))])
 }
 
 // temporary makes a file that has no name, so it is gone when it is closed.

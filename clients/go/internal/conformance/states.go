@@ -1,0 +1,135 @@
+package main
+
+import (
+	"errors"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	safefile "github.com/safefile/safefile/clients/go"
+)
+
+type stateArgs struct {
+	callArgs
+	WithoutContents bool `json:"withoutContents"`
+}
+
+func (a stateArgs) options() []safefile.StateOption {
+	if a.WithoutContents {
+		return []safefile.StateOption{safefile.WithoutContents()}
+	}
+	return nil
+}
+
+func readFiles(c *call) (any, error) {
+	var args struct {
+		stateArgs
+		Paths []string `json:"paths"`
+	}
+	if err := c.decode(&args); err != nil {
+		return nil, err
+	}
+	ctx, cancel := args.context(c.ctx)
+	defer cancel()
+	return stateValue(c.client.ReadFiles(ctx, args.Paths, args.options()...))
+}
+
+func readTree(c *call) (any, error) {
+	var args struct {
+		stateArgs
+		Path string `json:"path"`
+	}
+	if err := c.decode(&args); err != nil {
+		return nil, err
+	}
+	ctx, cancel := args.context(c.ctx)
+	defer cancel()
+	return stateValue(c.client.ReadTree(ctx, args.Path, args.options()...))
+}
+
+// follower pulls the states of one Follow.
+type follower struct {
+	sync.Mutex
+	next func() (*safefile.State, error, bool)
+	stop func()
+}
+
+func nextState(c *call) (any, error) {
+	var args struct {
+		handleArgs
+		Path string `json:"path"`
+	}
+	if err := c.decode(&args); err != nil {
+		return nil, err
+	}
+	stored, _ := c.driver.followers.LoadOrStore(c.key(args.Handle), &follower{})
+	found := stored.(*follower)
+	found.Lock()
+	defer found.Unlock()
+	if found.next == nil {
+		found.next, found.stop = iter.Pull2(c.client.Follow(c.ctx, args.Path))
+	}
+	state, err, ok := found.next()
+	if !ok {
+		err = errors.New("no more states come")
+	}
+	return stateValue(state, err)
+}
+
+// dropFollowers leaves the loops of a closed client.
+func (c *call) dropFollowers() {
+	for key, stored := range c.driver.followers.Range {
+		if found := stored.(*follower); strings.HasPrefix(key.(string), c.key("")) {
+			c.driver.followers.Delete(key)
+			found.Lock()
+			if found.stop != nil {
+				found.stop()
+			}
+			found.Unlock()
+		}
+	}
+}
+
+func stateValue(state *safefile.State, err error) (any, error) {
+	if err != nil {
+		return nil, err
+	}
+	found := []object{}
+	for _, path := range slices.Sorted(maps.Keys(state.Files)) {
+		file := state.Files[path]
+		found = append(found, object{"path": path, "file": canonical(file.Info), "content": contentValue(file.Data)})
+	}
+	return object{"found": found, "missing": append([]string{}, state.Missing...), "resumeToken": state.ResumeToken}, nil
+}
+
+func changes(c *call) (any, error) {
+	var args struct {
+		callArgs
+		Path        string `json:"path"`
+		Recursive   bool   `json:"recursive"`
+		ResumeToken string `json:"resumeToken"`
+		Count       int    `json:"count"`
+	}
+	if err := c.decode(&args); err != nil {
+		return nil, err
+	}
+	with := []safefile.WatchOption{safefile.ResumeAfter(args.ResumeToken)}
+	if args.Recursive {
+		with = append(with, safefile.Recursive())
+	}
+	ctx, cancel := args.context(c.ctx)
+	defer cancel()
+	found := []object{}
+	for change, err := range c.client.Changes(ctx, args.Path, with...) {
+		if err != nil {
+			return nil, err
+		}
+		value := object{"path": change.Revision.GetPath(), "deleted": change.Deleted, "endsOperation": change.EndsOperation}
+		if found = append(found, value); len(found) == args.Count {
+			break
+		}
+	}
+	return object{"changes": found}, nil
+}
