@@ -105,7 +105,9 @@ class Program:
 
     def watch(self, args: Json) -> None:
         self.watched = resumed(
-            lambda token: self.files.WatchFiles(files.WatchFilesRequest(path=args["path"], resume_token=token)),
+            lambda token: self.files.WatchFiles(
+                files.WatchFilesRequest(path=args["path"], recursive=True, resume_token=token)
+            ),
             "resume_token",
         )
         next(self.watched)

@@ -4,9 +4,9 @@ import { dropPackets } from "./network.js";
 import { hostOf, redisHostOf, type Site, THREE } from "./site.js";
 
 /** The default of `leaseMs`: a Redis server that has restarted has no vote for so long. */
-const LEASE_MS = 10_000;
+export const LEASE_MS = 10_000;
 /** As `minReadySeconds` of a rollout. */
-const SETTLE_MS = 2_000;
+export const SETTLE_MS = 2_000;
 
 /** A failure of one part, and its end. New clients are at the first replica, so that is the one that fails. */
 export interface TrialEvent {
@@ -17,14 +17,16 @@ export interface TrialEvent {
   readonly otherPathsMsMax?: number;
   /** The replica answers nothing. Only a client that sees the replica itself can notice that. */
   readonly isSilent?: true;
+  /** The outage is longer than the default time of a lock. */
+  readonly outlastsLocks?: true;
   /** `outage` resolves when the part has been away for long enough. */
   happen(site: Site, outage: () => Promise<void>): Promise<void>;
 }
 
 async function restartInTurn(site: Site, isOld = false): Promise<void> {
   for (const at of THREE) {
-    // Behind nginx, version 0.4.0 may hang after its drain. `stop` then kills it, as a supervisor would.
-    await site.replicas[at]!.stop().catch((error: unknown) => isOld || Promise.reject(error));
+    // Behind nginx, version 0.4.0 may hang after its drain. It is then killed, as by a supervisor.
+    await site.stopReplica(at).catch((error: unknown) => isOld || Promise.reject(error));
     await site.startReplica(at);
     await sleep(SETTLE_MS);
   }
@@ -36,6 +38,12 @@ const withoutPackets =
     using _dropping = dropPackets(hosts);
     await outage();
   };
+
+/** The process of a leader fails. Its lock lasts for the default time of 30 s. */
+export const SUCCESSIONS = [
+  { name: "leader killed", signal: "SIGKILL", pauseMsMax: 33_000 },
+  { name: "leader frozen", signal: "SIGSTOP", pauseMsMax: 33_000 },
+] as const;
 
 /** It needs a site that runs version 0.4.0, so it comes first. */
 export const UPGRADE: TrialEvent = {
@@ -61,6 +69,7 @@ export const EVENTS: readonly TrialEvent[] = [
   },
   {
     name: "replica frozen",
+    outlastsLocks: true,
     pauseMsMax: 15_000,
     isSilent: true,
     async happen(site, outage) {
@@ -74,11 +83,17 @@ export const EVENTS: readonly TrialEvent[] = [
   },
   {
     name: "replica's packets dropped",
+    outlastsLocks: true,
     pauseMsMax: 15_000,
     isSilent: true,
     happen: withoutPackets([hostOf(0), redisHostOf(0)]),
   },
-  { name: "replica cut off from Redis", pauseMsMax: 15_000, happen: withoutPackets([redisHostOf(0)]) },
+  {
+    name: "replica cut off from Redis",
+    outlastsLocks: true,
+    pauseMsMax: 15_000,
+    happen: withoutPackets([redisHostOf(0)]),
+  },
   ...THREE.map(
     (at): TrialEvent => ({
       name: `Redis ${at + 1} killed`,

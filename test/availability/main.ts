@@ -1,6 +1,6 @@
 /**
  * `make availability`: programs with default settings work at three replicas and three Redis servers, while one part
- * after the other fails. It prints what they notice, and fails if that is more than events.ts allows.
+ * after the other fails. It prints what they notice, and fails if that is more than the event allows.
  *
  * - EVENTS: a pattern for the names of the events. LANGUAGES: a list with commas.
  * - REVISIONS (100000): how many the volume gets, each with a request id, before Redis servers fail.
@@ -18,14 +18,19 @@ import { MANUAL_SETTINGS, REPLICA_SETTINGS, startNginx } from "../conformance/ng
 import { codeOf } from "../install/machine.js";
 import { Authority } from "../support/authority.js";
 import { Cleanup } from "../support/cleanup.js";
-import { EVENTS, UPGRADE } from "./events.js";
+import type { Noticed } from "./caller.js";
+import { EVENTS, SUCCESSIONS, UPGRADE } from "./events.js";
 import { enterOwnNetwork, isInOwnNetwork } from "./network.js";
-import type { Noticed } from "./program.js";
 import { Site } from "./site.js";
-import { BARE, runEvent, type Trial, violationsOf, warmUp } from "./trial.js";
+import { BARE, type Limits, runEvent, runSuccessions, type Trial, violationsOf, WARM_UP } from "./trial.js";
 
 const { env } = process;
-const events = EVENTS.filter(({ name }) => new RegExp(env.EVENTS ?? "").test(name));
+const isBehindProxy = env.NGINX === "1";
+const hasOldClients = Boolean(env.CHECKOUT);
+const isShort = env.SHORT === "1";
+const isSelected = ({ name }: { name: string }): boolean => new RegExp(env.EVENTS ?? "").test(name);
+const events = EVENTS.filter(isSelected);
+const successions = hasOldClients ? [] : SUCCESSIONS.filter(isSelected);
 const say = (line: string) => process.stdout.write(`${line}\n`);
 const inCheckout = (word: string): string => word.replace(path.resolve(ROOT), path.resolve(env.CHECKOUT || ROOT));
 
@@ -38,12 +43,15 @@ if (!isInOwnNetwork)
       execFileSync(build[0]!, build.slice(1).map(inCheckout), { cwd: inCheckout(cwd), stdio: ["ignore", 2, 2] });
 enterOwnNetwork();
 
+function startDriver(language: string, cleanup: Cleanup): Driver {
+  const { driver, cwd } = clients.find(({ name }) => name === language)!;
+  return new Driver(driver.map(inCheckout), inCheckout(cwd), cleanup);
+}
+
 async function setUp(cleanup: Cleanup): Promise<Trial> {
-  const isBehindProxy = env.NGINX === "1";
-  const site = await Site.start(cleanup, isBehindProxy ? REPLICA_SETTINGS : {}, events.includes(UPGRADE));
-  const drivers = new Map(
-    clients.map(({ name, driver, cwd }) => [name, new Driver(driver.map(inCheckout), inCheckout(cwd), cleanup)]),
-  );
+  const config = { ...(isBehindProxy && REPLICA_SETTINGS), ...(isShort && { drainMs: 2_000 }) };
+  const site = await Site.start(cleanup, config, events.includes(UPGRADE));
+  const drivers = new Map(clients.map(({ name }) => [name, startDriver(name, cleanup)]));
   const bare = [
     ".tools/python/venv/bin/python",
     "test/availability/bare_stubs.py",
@@ -51,7 +59,15 @@ async function setUp(cleanup: Cleanup): Promise<Trial> {
   ];
   drivers.set(BARE, new Driver(bare, ROOT, cleanup, { PYTHONPATH: "clients/python" }));
   const connection = isBehindProxy ? await behindNginx(site) : { addresses: site.addresses };
-  return { site, drivers, connection, isBehindProxy, hasOldClients: Boolean(env.CHECKOUT), isShort: env.SHORT === "1" };
+  return {
+    site,
+    drivers,
+    connection,
+    startDriver,
+    isBehindProxy,
+    hasOldClients,
+    isShort,
+  };
 }
 
 async function behindNginx({ cleanup, addresses }: Site): Promise<object> {
@@ -79,8 +95,24 @@ function rowOf(all: readonly Noticed[]): string {
   ].join(" | ");
 }
 
-const cleanup = new Cleanup();
 let violations = 0;
+
+function complain({ site }: Trial, found: readonly string[]): void {
+  violations += found.length;
+  for (const line of found) say(`VIOLATION ${line}`);
+  if (found.length > 0) for (const replica of site.replicas) process.stderr.write(`${replica.logs().slice(-6_000)}\n`);
+}
+
+function report(trial: Trial, event: Limits, noticed: ReadonlyMap<string, Noticed>): void {
+  say(`| ${event.name} | libraries | ${rowOf(clients.map(({ name }) => noticed.get(name)!))} |`);
+  if (noticed.has(BARE)) say(`| | ${BARE} | ${rowOf([noticed.get(BARE)!])} |`);
+  complain(
+    trial,
+    [...noticed].flatMap(([name, each]) => violationsOf(trial, event, name, each).map((what) => `${name}: ${what}`)),
+  );
+}
+
+const cleanup = new Cleanup();
 try {
   const trial = await setUp(cleanup);
   say("| event | programs | failed calls | lost locks | longest pause | for new paths | gaps of watches |");
@@ -88,20 +120,14 @@ try {
   for (const event of events) {
     if (event === events.find(({ name }) => name.startsWith("Redis")))
       await addRevisions(trial.site, Number(env.REVISIONS ?? 100_000));
-    if (event === events[0] && !trial.isShort) await warmUp(trial);
+    if (event === events[0] && !trial.isShort) await runEvent(trial, WARM_UP);
     const noticed = await runEvent(trial, event);
-    say(`| ${event.name} | libraries | ${rowOf(clients.map(({ name }) => noticed.get(name)!))} |`);
-    say(`| | ${BARE} | ${rowOf([noticed.get(BARE)!])} |`);
-    const found = [...noticed].flatMap(([name, each]) =>
-      violationsOf(trial, event, name, each).map((what) => `${name}: ${what}`),
-    );
-    violations += found.length;
-    for (const line of found) say(`VIOLATION ${line}`);
-    if (found.length > 0)
-      for (const replica of trial.site.replicas) process.stderr.write(`${replica.logs().slice(-6_000)}\n`);
+    report(trial, event, noticed);
   }
+  for (const event of successions) report(trial, event, await runSuccessions(trial, event));
 } finally {
   await cleanup.end();
 }
-say(`${events.length} events, ${violations} violations`);
-process.exit(violations > 0 || events.length === 0 ? 1 : 0);
+const count = events.length + successions.length;
+say(`${count} events, ${violations} violations`);
+process.exit(violations > 0 || count === 0 ? 1 : 0);

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { SafefileClient } from "@safefile/client";
-import { until } from "../../services/model/async/waiting.js";
+import { until, waitFor } from "../../services/model/async/waiting.js";
+import { whyNoDisk } from "../faults/disk.js";
+import { SmallDisk } from "../faults/small-disk.js";
 import { releasedVersion } from "../redis/first-version.js";
 import type { Cleanup } from "../support/cleanup.js";
 import { giveToOrdinaryUser, ORDINARY_USER } from "../support/ordinary-user.js";
@@ -14,6 +16,16 @@ export const THREE = [0, 1, 2] as const;
 export const hostOf = (replica: number): string => `127.0.1.${replica + 1}`;
 export const redisHostOf = (replica: number): string => `127.0.2.${replica + 1}`;
 const redisPortOf = (server: number): number => 6380 + server;
+
+/** The grace period of Kubernetes. A drain may take all of `drainMs` while a standby waits. */
+const STOP_MS_MAX = 30_000;
+
+async function mountVolume(cleanup: Cleanup): Promise<readonly string[]> {
+  const cell = (process.env.ON || "ext4") as CellName;
+  // The uploads of a whole trial would fill the tour's tight disk.
+  if (cell === "ext4" && !whyNoDisk("ext4")) return [SmallDisk.make(cleanup, "ext4", { sizeMiB: 4096 }).live];
+  return (await CELLS[cell](cleanup)).mounts;
+}
 
 /** Three replicas of an ordinary user, and three Redis servers. Their ports are fixed, so it needs its own network. */
 export class Site {
@@ -32,7 +44,7 @@ export class Site {
   static async start(cleanup: Cleanup, config: object, isOld: boolean): Promise<Site> {
     const main = isOld ? await releasedVersion(cleanup, "0.4.0") : undefined;
     assert(main || !isOld, "version 0.4.0 is built from the git history, which this checkout lacks");
-    const site = new Site(cleanup, (await CELLS[(process.env.ON || "ext4") as CellName](cleanup)).mounts, {
+    const site = new Site(cleanup, await mountVolume(cleanup), {
       ...config,
     });
     giveToOrdinaryUser(site.volume);
@@ -64,6 +76,15 @@ export class Site {
       uid: ORDINARY_USER.uid,
       ...(main && { main }),
     });
+  }
+
+  /** Throws when the replica has to be killed. */
+  async stopReplica(at: number): Promise<void> {
+    const replica = this.replicas[at]!;
+    replica.signal("SIGTERM");
+    if (await waitFor(replica.exited, STOP_MS_MAX)) return;
+    await replica.kill();
+    throw new Error(`${this.addresses[at]} did not stop:\n${replica.logs().slice(-6_000)}`);
   }
 
   /** Waits until each replica takes changes. */

@@ -57,6 +57,10 @@ export class Driver {
     return this.exited;
   }
 
+  signal(signal: NodeJS.Signals): void {
+    this.#child.kill(signal);
+  }
+
   get said(): string {
     return this.#said;
   }
