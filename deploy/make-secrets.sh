@@ -1,16 +1,18 @@
 #!/usr/bin/env bash
 # make-secrets.sh DIR [NAME...] makes the credentials for deploy/compose or deploy/kubernetes in the new directory DIR.
 # The certificate of the replicas is valid for a year, for safefile, localhost, 127.0.0.1 and each DNS name NAME.
+# With safefile and safefile.*, it is also valid for the headless Service of Kubernetes, safefile-replicas.
 set -euo pipefail
 fail() { printf '%s\n' "$*" >&2 && exit 2; }
 
 [[ ${1:--} != -* ]] || fail "usage: make-secrets.sh DIR [NAME...]"
 [[ ! -e $1 ]] || fail "$1 exists, and was left as it is. New credentials need a new directory."
 [[ $(openssl version) =~ ^OpenSSL\ [3-9] ]] || fail "This needs OpenSSL 3 or newer."
-names=DNS:safefile,DNS:localhost,IP:127.0.0.1
+names=DNS:safefile,DNS:safefile-replicas,DNS:localhost,IP:127.0.0.1
 for name in "${@:2}"; do
   [[ $name =~ ^[A-Za-z0-9.-]+$ && $name == *[A-Za-z]* ]] || fail "$name is no DNS name."
   names+=,DNS:$name
+  [[ $name != safefile.* ]] || names+=,DNS:safefile-replicas.${name#safefile.}
 done
 umask 077
 mkdir -p "$1"

@@ -55,8 +55,9 @@ spec:
             - { name: metrics, containerPort: 9464 }
           readinessProbe:
             grpc: { port: 7421 }
-            periodSeconds: 5
-            timeoutSeconds: 3
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 2
           # Only the port: health is NOT_SERVING during recovery and while the volume hangs, and a restart helps neither.
           startupProbe:
             tcpSocket: { port: 7421 }
@@ -81,6 +82,18 @@ spec:
         - name: secrets
           secret: { secretName: safefile }
 ---
+# The name for clients. It has an address for each ready replica, so they fail over without waiting for a probe.
+apiVersion: v1
+kind: Service
+metadata:
+  name: safefile-replicas
+spec:
+  clusterIP: None
+  selector: { app.kubernetes.io/name: safefile }
+  ports:
+    - { name: tls, port: 7420, targetPort: grpc }
+---
+# One stable address, for an ingress or a load balancer.
 apiVersion: v1
 kind: Service
 metadata:

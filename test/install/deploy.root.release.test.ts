@@ -44,6 +44,15 @@ test("each workload is selected by its Service, its disruption budget and its ne
   }
 });
 
+test("clients get a headless Service, and the certificate fits each Service of the replicas", async (t) => {
+  const place = { cwd: await tempVolume(Cleanup.of(t)) };
+  await shell('"$1" secrets safefile.files.svc', place, `${ROOT}/deploy/make-secrets.sh`);
+  const services = manifests().filter(({ kind, spec }) => kind === "Service" && spec.ports[0].port === 7420);
+  assert(services.some(({ spec }) => spec.clusterIP === "None"));
+  for (const name of services.flatMap(({ metadata }) => [metadata.name, `${metadata.name}.files.svc`]))
+    await shell('openssl verify -CAfile secrets/ca.pem -verify_hostname "$1" secrets/server.pem', place, name);
+});
+
 test("the pods' metrics can be scraped, and their parsers fit into the memory limit", () => {
   const its = (kind: string) =>
     manifests().find((each) => each.kind === kind && each.metadata.name === "safefile").spec;
