@@ -10,6 +10,35 @@ groups:
         annotations:
           summary: "Prometheus cannot reach {{ $labels.instance }}."
           runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#the-service-does-not-start'
+      # Service discovery removes the series of a pod that is gone. A job is missed for a day, the last one for ever.
+      - alert: SafefileNoReplica
+        expr: (sum by (job) (up{job=~".*safefile.*"}) or 0 * max by (job) (max_over_time(up{job=~".*safefile.*"}[1d])) or 0 * absent_over_time(up{job=~".*safefile.*"}[1d])) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "No replica of the volume runs."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#the-service-does-not-start'
+      - alert: SafefileChangesRefused
+        expr: safefile_replica_health{check="changes"} == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} takes no changes."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#calls-are-refused-with-unavailable'
+      - alert: SafefileHistoryRootBehind
+        expr: min by (job) (safefile_replica_health{check="history"}) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The history root is full, or lacks the newest changes."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#the-volume-is-full'
+      - alert: SafefileChangeUnpublished
+        expr: min by (job) (safefile_replica_health{check="publication"}) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A committed change is not visible in the files."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#a-change-is-committed-but-not-visible'
       - alert: SafefileNotServing
         expr: safefile_replica_serving == 0
         for: 5m
@@ -29,7 +58,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "Redis at {{ $labels.server }} does not answer."
+          summary: "Redis at {{ $labels.server }} does not answer, or refuses writes."
           runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#calls-are-refused-with-unavailable'
       - alert: SafefileVolumeAlmostFull
         expr: min by (job) (safefile_volume_free / safefile_volume_size) < 0.1
@@ -46,7 +75,7 @@ groups:
           summary: "The volume takes {{ $value | humanizeDuration }} for a small file at {{ $labels.instance }}."
           runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#changes-are-slow'
       - alert: SafefileEventLoopLate
-        expr: nodejs_eventloop_delay_p99 > 0.5
+        expr: nodejs_eventloop_delay_p99{job=~".*safefile.*"} > 0.5
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -28,6 +28,18 @@ export class CutOffError extends RecoveryError {
   }
 }
 
+/** This replica and a running peer do not use the same Redis servers. */
+export class SplitRedisError extends RecoveryError {
+  constructor() {
+    super(
+      "INDEX_UNAVAILABLE",
+      "UNAVAILABLE",
+      "This replica uses other Redis servers than its peers; `safefile incidents` says what to do. Nothing was changed; try again on another replica.",
+      { retryAfterMs: 500 },
+    );
+  }
+}
+
 export class OverloadedError extends RecoveryError {
   /** `whose` is a sentence about who is using the quota. `setting` names the setting that raises the limit. */
   constructor(details: {

@@ -106,7 +106,7 @@ export function redisFailure(server: RedisServer, error: unknown): RedisFailure 
   if (error instanceof RedisFailure) return error;
   const { message, code } = error as NodeJS.ErrnoException;
   const text = String(message ?? error);
-  if (/timed out/i.test(text)) return new RedisFailure(server, "TIMEOUT");
+  if (/timed out|^Socket timeout/i.test(text)) return new RedisFailure(server, "TIMEOUT");
   if (typeof code === "string" && /^[A-Z_]+$/.test(code)) return new RedisFailure(server, code);
   if (NO_RIGHT.test(text)) return new RedisFailure(server, "NOPERM");
   const known = KNOWN.exec(text)?.[1];

@@ -8,12 +8,20 @@ import { Primary } from "./primary.js";
 
 export type Connect = (url: string, options: RedisOptions) => Redis;
 
+/** How long a connection may stay silent after a command has timed out. Linux would keep it for a quarter of an hour. */
+const SILENT_MS_MORE = 2_000;
+
+/** After this long without an answer, a connection is made anew, with a new lookup of its name. */
+export const silentMsMaxOf = (commandTimeoutMs: number): number => commandTimeoutMs + SILENT_MS_MORE;
+
 /**
  * Client options that disable the offline queue, resending and command retries of ioredis. A command to a frozen server
  * then fails after one timeout, instead of hanging.
  */
 export const failingFast = (commandTimeout: number): RedisOptions => ({
   commandTimeout,
+  socketTimeout: silentMsMaxOf(commandTimeout),
+  connectTimeout: silentMsMaxOf(commandTimeout),
   enableOfflineQueue: false,
   maxRetriesPerRequest: 0,
   autoResendUnfulfilledCommands: false,

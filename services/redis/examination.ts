@@ -112,7 +112,7 @@ async function examineOver(client: Redis, server: RedisServer, prefix: string): 
       return await call();
     } catch (error) {
       const { code } = redisFailure(server, error);
-      if (code === "NOSCRIPT" || code === "WRONGTYPE") return undefined; // the user may call it
+      if (code === "NOSCRIPT" || code === "WRONGTYPE" || code === "OOM") return undefined; // the user may call it
       if (/^ERR unknown command/.test((error as Error).message))
         throw new RedisSettingError(
           `Redis at ${server} does not know the command ${right.slice(1).toUpperCase()}, which Safefile needs. ${ANOTHER}`,

@@ -4,18 +4,18 @@ import {
   isGroupUrl,
   LockUnavailableError,
   RedisFailure,
-  redisFailure,
   redisServer,
   type SafeOperationError,
 } from "../errors/index.js";
 import { until } from "../model/async/waiting.js";
 import type { DependencyReport } from "../model/dependency-report.js";
 import { type Connect, failingFast } from "./connecting.js";
+import { Connections } from "./connections.js";
+import { reconnectToPrimary } from "./errors.js";
 import { examine, isEvicting, RedisSettingError, settingsOf } from "./examination.js";
+import { Verdicts } from "./verdicts.js";
 
 const RETRY_MS = 500;
-/** Failed polls in a row before a server is reported. One late answer is not worth an incident. */
-const SILENCES_MAX = 3;
 /**
  * The form of a valid `run_id` in INFO. A lease needs the *votes* of a majority of the Redis lock servers. A server
  * that restarts forgets its leases, and only a changed `run_id` reveals that. So a server without a valid id may not
@@ -32,10 +32,10 @@ interface Watched {
   readonly url: string;
   readonly client: Redis;
   isEvicting: boolean;
-  /** Why the connection failed last. */
-  error?: unknown;
-  /** How many polls in a row it has not answered. */
-  silences: number;
+  /** The `run_id` at the last poll. */
+  run?: string;
+  /** When a connection that had worked was last lost, by the monotonic clock. */
+  lostMs: number;
 }
 
 export interface ServersLimits {
@@ -53,6 +53,9 @@ export interface ServersLimits {
  * while the index server has that policy, or while no majority of lock servers is free of it.
  */
 export class Servers {
+  readonly verdicts: Verdicts;
+  /** All lasting connections to the servers must be made by this. */
+  readonly connections: Connections;
   private readonly watched = new Map<string, Watched>();
 
   constructor(
@@ -64,12 +67,17 @@ export class Servers {
   ) {
     const { redisUrls, indexUrls, timeoutMs } = limits;
     for (const url of new Set([...indexUrls, ...redisUrls])) {
-      const client = connect(url, failingFast(timeoutMs));
-      const each: Watched = { url, client, isEvicting: false, silences: 0 };
-      client.on("error", (error) => Object.assign(each, { error }));
-      client.on("ready", () => Object.assign(each, { error: undefined }));
+      const client = connect(url, { ...failingFast(timeoutMs), reconnectOnError: reconnectToPrimary() });
+      const each: Watched = { url, client, isEvicting: false, lostMs: 0 };
+      client.on("ready", () => {
+        client.once("close", () => Object.assign(each, { lostMs: performance.now() }));
+        if (each.run !== undefined) void this.pollOne(each);
+      });
       this.watched.set(url, each);
     }
+    const clients = [...this.watched].map(([url, { client }]) => [url, client] as const);
+    this.verdicts = new Verdicts(clients, `safefile:{${volumeId}}:`);
+    this.connections = new Connections(connect);
   }
 
   get indexUrls(): readonly string[] {
@@ -108,19 +116,13 @@ export class Servers {
           this.onError(answer.reason as Error);
         }
       }
+      for (const [url, run] of examined) this.watched.get(url)!.run ??= run;
       refuseDoubleVotes(redisUrls, examined);
       const mute = redisUrls.filter((url) => examined.has(url) && !RUN_ID.test(examined.get(url) ?? ""));
       if (mute.length >= redisUrls.length / 2) throw new RedisSettingError(withoutRunId(mute));
       const voters = redisUrls.filter((url) => examined.has(url)).length - mute.length;
       return indexUrls.some((url) => examined.has(url)) && voters > redisUrls.length / 2;
     });
-  }
-
-  /** How many milliseconds one of the servers takes to answer. Throws when it does not. */
-  async ping(url: string): Promise<number> {
-    const startMs = performance.now();
-    await this.watched.get(url)!.client.ping();
-    return performance.now() - startMs;
   }
 
   /** Reads the settings of all servers again, since operators may change them at any time. */
@@ -130,20 +132,13 @@ export class Servers {
 
   private async pollOne(each: Watched): Promise<void> {
     const server = redisServer(each.url);
-    const info = await each.client.info().catch((error: unknown) => {
-      // Report a lock server that has missed several polls. Calls still succeed with the remaining majority, so nobody
-      // would notice otherwise. Skip the index server, because the replica's heartbeat already reports its failure.
-      if (++each.silences < SILENCES_MAX || each.url === this.limits.indexUrl()) return;
-      this.report.failed(
-        `Redis ${server}`,
-        `A lock server gives no vote. ${redisFailure(server, each.error ?? error).message}.`,
-      );
-    });
+    const info = await each.client.info().catch(() => undefined);
     if (info === undefined) return; // a server that does not answer cannot give wrong answers
-    each.silences = 0;
     const { policy, isReplica, run } = settingsOf(info);
-    if (RUN_ID.test(run) || !this.limits.redisUrls.includes(each.url)) this.report.works(`Redis ${server}`);
-    else this.report.failed(`Redis ${server}`, `A lock server gives no vote. ${withoutRunId([each.url])}`);
+    if (each.run !== run) this.connections.renew(each.url, each.lostMs);
+    each.run = run;
+    if (RUN_ID.test(run) || !this.limits.redisUrls.includes(each.url)) this.report.works(`run_id of Redis ${server}`);
+    else this.report.failed(`run_id of Redis ${server}`, `A lock server gives no vote. ${withoutRunId([each.url])}`);
     // A failover has demoted this server. Reconnect, so that the next poll reads the settings of the new primary.
     if (isReplica) {
       each.client.disconnect(true);

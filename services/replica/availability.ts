@@ -1,7 +1,14 @@
 import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
-import { CutOffError, meaningOf, redisFailureIn, VolumeUnavailableError } from "../errors/index.js";
+import {
+  CutOffError,
+  meaningOf,
+  type SafeOperationError,
+  SplitRedisError,
+  VolumeUnavailableError,
+} from "../errors/index.js";
 import { pause, until, within } from "../model/async/waiting.js";
+import { onExport } from "../monitoring/telemetry/gauges.js";
 import { codeOf, ignoreRefusal } from "../volume/volume.js";
 import type { ReplicaState } from "./state.js";
 import type { Components } from "./wiring/assembly.js";
@@ -17,6 +24,9 @@ const PEERS_MS_MAX = 250;
  */
 const IN_FLIGHT_MS = 100;
 
+/** How often a replica that cannot serve sends GOAWAY. A balancer sends it new callers until its checks have failed. */
+const GO_AWAY_MS = 2_000;
+
 const CONNECT_POLL_MS = 50;
 /** A start counts as slow if the replica still refuses calls this long after it refused the first one. */
 const QUICK_START_MS = 500;
@@ -28,11 +38,7 @@ const QUICK_START_MS = 500;
 export class Availability {
   /** True from the end of the recovery until the drain. */
   isServing = false;
-  /**
-   * False if the Redis server of the index has refused the last heartbeat write. A server that is out of memory still
-   * answers probes, so only a write reveals the problem.
-   */
-  private indexTakesWrites = true;
+  private goAwayMs = Number.NEGATIVE_INFINITY;
   private isVolumeFull = false;
   /** A full history root refuses large contents. Small changes still go to the journal. */
   private isRootFull = false;
@@ -46,7 +52,23 @@ export class Availability {
     private readonly state: ReplicaState,
     private readonly config: Config,
     private readonly log: Logger,
-  ) {}
+  ) {
+    onExport((observe) => {
+      const { serving, takesChanges, storeReads, published, historyKeepsUp } = components.server.health.facts;
+      observe("serving", Number(serving));
+      const checks = { changes: takesChanges, store: storeReads, publication: published, history: historyKeepsUp };
+      for (const [check, isServing] of Object.entries(checks)) observe("health", Number(isServing), { check });
+    });
+  }
+
+  /** Whether other replicas work with a Redis that this one does not reach, or does not use. */
+  get isCutOff(): boolean {
+    return this.components.placement.isCutOff || this.components.rollCall.problem !== undefined;
+  }
+
+  cutOffError(): SafeOperationError {
+    return this.components.rollCall.problem ? new SplitRedisError() : new CutOffError();
+  }
 
   /** Recomputes the status that health checks return. */
   report(): void {
@@ -55,12 +77,15 @@ export class Availability {
     const storeReads = this.state.hasRecovered && hasVolume && this.storeFailure === undefined;
     // Stop serving only if this replica is cut off from a Redis that others reach. If Redis is down for all, they all
     // keep serving, so that reads still work.
-    const serving = this.isServing && hasVolume && !placement.isCutOff;
-    const hasRedis = placement.isConnected && this.indexTakesWrites;
+    const serving = this.isServing && hasVolume && !this.isCutOff;
     const isWritable = engine.incarnation.hasEntered && !this.isVolumeFull;
-    const takesChanges = serving && storeReads && hasRedis && isWritable && !this.state.refusal();
+    const takesChanges = serving && storeReads && placement.isConnected && isWritable && !this.state.refusal();
     const historyKeepsUp = !rootLag || !(rootLag.isBehind || this.isRootFull);
     server.health.set({ serving, takesChanges, storeReads, historyKeepsUp });
+    // A failed health check closes no connection, so callers that have only a balancer's address would stay.
+    if (serving || !this.isServing || performance.now() - this.goAwayMs < GO_AWAY_MS) return;
+    this.goAwayMs = performance.now();
+    server.shedConnections();
   }
 
   /**
@@ -92,33 +117,38 @@ export class Availability {
 
   /**
    * Resolves once this replica is connected to the index. If the index's Redis server is down, the index first fails
-   * over to another server.
+   * over to another server. Throws RedisSettingError if running replicas use other servers.
    */
   async connect(): Promise<void> {
-    const { placement, engine } = this.components;
+    const { placement, rollCall, redis, engine } = this.components;
+    const { verdicts } = redis;
     await until({ pauseMs: CONNECT_POLL_MS }, async () => {
       await placement.check().catch(ignoreRefusal);
-      return placement.isConnected && engine.index.line.redis.status === "ready";
+      await rollCall.assertShared();
+      // A full server still serves reads, and a single one leaves no other choice.
+      const isFull = verdicts.urls.length === 1 && verdicts.of(engine.index.line.url)?.failure?.code === "OOM";
+      return (placement.isConnected || isFull) && engine.index.line.redis.status === "ready";
     });
+    // Be visible to a replica that starts next. The periodic tasks repeat both steps, and report their failures.
+    await rollCall
+      .check()
+      .then(() => this.components.peers.setConnected(placement.isConnected))
+      .catch(() => undefined);
   }
 
   async beatInRedis(): Promise<void> {
-    const { engine, notices } = this.components;
-    try {
-      await engine.index.beat(engine.incarnation.id, ++this.beats, 2 * this.config.incarnationDeadMs);
-    } catch (error) {
-      this.indexTakesWrites = !redisFailureIn(error)?.isReply;
-      notices.indexAway(error);
-      throw error;
-    }
-    this.indexTakesWrites = true;
-    notices.indexAnswers();
+    const { engine, redis } = this.components;
+    // A command to a silent server would delay the next heartbeat on the volume.
+    if (!redis.verdicts.works(engine.index.line.url)) return;
+    await engine.index.beat(engine.incarnation.id, ++this.beats, 2 * this.config.incarnationDeadMs);
   }
 
   async checkRedis(): Promise<void> {
-    const { placement, server, restores, capturing, treeJobs } = this.components;
+    const { placement, rollCall, redisReport, server, restores, capturing, treeJobs } = this.components;
     await placement.check();
-    const { isCutOff } = placement;
+    if (rollCall.problem) redisReport.failed("split of Redis", rollCall.problem);
+    else redisReport.works("split of Redis");
+    const { isCutOff } = this;
     if (!this.isServing || isCutOff === this.wasCutOff) return;
     this.report();
     if (isCutOff) this.log.error("this replica has lost Redis, which others reach; it sends its callers to them");
@@ -126,7 +156,7 @@ export class Availability {
     // Close the port while cut off: a proxy such as nginx makes no health checks, and avoids a replica only if
     // connections fail.
     if (this.config.front === "trusted") await server.setListening(!isCutOff, this.config.drainMs);
-    if (isCutOff) server.calls.endStreams(new CutOffError());
+    if (isCutOff) server.calls.endStreams(this.cutOffError());
     for (const jobs of [restores, capturing.jobs, treeJobs]) jobs.setYielding(isCutOff);
     this.wasCutOff = isCutOff;
   }

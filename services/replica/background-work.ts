@@ -15,6 +15,7 @@ import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import { trim } from "../volume/allocator.js";
 import { notPublished } from "../write/pipeline/published.js";
 import { LeftIncidents } from "./left-incidents.js";
+import { RedisIncidents } from "./redis-incidents.js";
 import type { Components } from "./wiring/assembly.js";
 
 /**
@@ -44,6 +45,7 @@ export class BackgroundWork {
     const { history } = engine;
     const deadlocks = new Deadlocks(engine.leases, this.config);
     const leftIncidents = new LeftIncidents(components, this.config);
+    const redisIncidents = new RedisIncidents(components, this.config);
     const governor = governorOf(memory, this.config.memoryBytesMax, trim);
     return {
       ...components.monitoring.periodicWork,
@@ -62,6 +64,9 @@ export class BackgroundWork {
       "the end of an abandoned snapshot": () => history.snapshotting.cuts.endAbandoned(),
       compaction: async (signal) => (await history.runPeriodic(signal)) && BEHIND,
       "the check of Redis' settings": () => components.redis.poll(),
+      "the roll call in Redis": () => components.rollCall.check(),
+      "the incidents of Redis": () => redisIncidents.check(),
+      "pings to the lock servers": () => Promise.all(engine.leases.quorum.servers.map((each) => each.keepAlive())),
       "the check of the clock": () => this.checkClock(),
       "the check of the journal's name": () => engine.writer.keepName(),
       recovery: () => this.recoverOthers(),

@@ -64,10 +64,13 @@ export class LeftIncidents {
 
   private async isOver({ condition = "", kind, createTimeMs }: Incident): Promise<boolean> {
     const { engine, mirror, placement } = this.components;
+    const { verdicts } = this.components.redis;
     const { heartbeatMs, reportMs, mirrorMs } = this.config;
     const [topic, name = ""] = condition.split(" ");
     if (UNTIL_CLOSED.includes(condition)) return (this.closedMs.get(condition) ?? 0) > createTimeMs;
-    if (topic === "lock") return placement.isConnected;
+    // Versions up to 0.5.0 open these.
+    if (topic === "lock" || topic === "index") return placement.isConnected;
+    if (topic === "Redis" && verdicts.urls.some((url) => verdicts.of(url)?.failure?.server === name)) return false;
     if (topic === "capture") return await this.hasCaptured(name, createTimeMs);
     if (topic === "schedule")
       return !(await new ScheduleFiles(engine.volume).isLost(`${SCHEDULES}/${name}`, createTimeMs));

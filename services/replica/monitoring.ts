@@ -3,7 +3,7 @@ import type { CertificateEnds } from "../access/certificate-ends.js";
 import type { Config } from "../config/config.js";
 import { DrainingError, redisServer } from "../errors/index.js";
 import { listLeases } from "../locks/client-locks/lease-queries.js";
-import { until, within } from "../model/async/waiting.js";
+import { until, waitFor, within } from "../model/async/waiting.js";
 import type { DependencyReport } from "../model/dependency-report.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 import { exportState } from "../monitoring/report/exported.js";
@@ -29,7 +29,8 @@ import type { Engine } from "./wiring/engine.js";
  * limits the measuring to about 1 % of the time.
  */
 const COUNT_PAUSE_FACTOR = 100;
-const PING_MS_MAX = 2_000;
+/** How long a report waits for new verdicts on Redis. Then it shows the last ones. */
+const VERDICTS_MS_MAX = 2_000;
 /**
  * How long a replica keeps trying to notify the webhook before it exits, if `.safefile` has been destroyed. The event
  * cannot be stored there, so no other replica could send it later.
@@ -56,8 +57,6 @@ export class Monitoring {
   private readonly webhook: Webhook | undefined;
   private isClosed = false;
   private address: string | undefined;
-  private redisUnreachable: string[] = [];
-  private readonly pings = new Probe(() => this.redis());
 
   constructor(
     private readonly parts: Monitored,
@@ -112,7 +111,6 @@ export class Monitoring {
       endpoint && new Webhook(endpoint, incidents, new ExpendableFiles(volume, "notified"), config, outside);
     exportState(sources);
     onExport((observe) => {
-      observe("serving", Number(this.state === "SERVING" && state.volumeAnswers));
       observe("backlog", engine.announcer.backlog);
       observe("webhook", this.webhook?.size ?? 0);
       for (const { setting, remainingMs } of parts.certificates.all)
@@ -127,7 +125,7 @@ export class Monitoring {
   get periodicWork() {
     const { webhook } = this;
     return {
-      "writing the figures of the report": () => this.tick(),
+      "writing the figures of the report": () => this.recorder.tick(),
       "the check of certificates, issuers and exports": () => this.checkDependencies(),
       "the search for events of the webhook": webhook && (() => webhook.tick()),
     };
@@ -164,13 +162,6 @@ export class Monitoring {
     await within(LAST_SEND.msMax, sent).catch(() => undefined);
   }
 
-  private tick(): Promise<void> {
-    // Do not await the pings. A hanging Redis server would delay the status update below, and other replicas would
-    // report this one as unresponsive.
-    if (this.state === "SERVING") void this.pings.read();
-    return this.recorder.tick();
-  }
-
   private async checkDependencies(): Promise<void> {
     this.parts.certificates.poll();
     exportFailures.reportTo(this.parts.dependencies);
@@ -186,10 +177,17 @@ export class Monitoring {
 
   private gauges(): Gauges {
     const { writer, checkpointer, pipeline, leases, scheduler } = this.parts.engine;
+    const { verdicts } = this.parts.redis;
+    // Report no failure during the start, when the replica may simply not have connected yet.
+    const failures = this.parts.state.hasRecovered
+      ? verdicts.urls.flatMap((url) => verdicts.of(url)?.failure ?? [])
+      : [];
+    const refusals = failures.filter(({ isReply }) => isReply).map(({ server, message }) => [server, `${message}.`]);
     return {
       state: this.state,
       address: this.address,
-      redisUnreachable: this.redisUnreachable,
+      redisUnreachable: failures.map(({ server }) => server),
+      redisRefusals: Object.fromEntries(refusals),
       journalBytes: writer.end.bytes,
       replayBytes: checkpointer.replayBytes,
       operations: pipeline.size,
@@ -208,17 +206,12 @@ export class Monitoring {
     const { indexUrl } = this;
     const { redisUrls } = this.config;
     const { redis, engine } = this.parts;
-    const servers = await Promise.all(
-      [...new Set([...redisUrls, indexUrl])].map(async (url) => {
-        const latencyMs = await within(PING_MS_MAX, redis.ping(url)).catch(() => undefined);
-        const voter = engine.leases.quorum.servers[redisUrls.indexOf(url)];
-        const role = [voter && "lock", url === indexUrl && "index"].filter(Boolean).join(",");
-        return { address: redisServer(url), role, isVoting: latencyMs !== undefined && !!voter?.isVoting, latencyMs };
-      }),
-    );
-    // Report no server as unreachable during the start, when the replica may simply not have connected yet.
-    if (this.parts.state.hasRecovered)
-      this.redisUnreachable = servers.filter(({ latencyMs }) => latencyMs === undefined).map(({ address }) => address);
-    return servers;
+    await waitFor(redis.verdicts.renew(), VERDICTS_MS_MAX);
+    return [...new Set([...redisUrls, indexUrl])].map((url) => {
+      const latencyMs = redis.verdicts.of(url)?.latencyMs;
+      const voter = engine.leases.quorum.servers[redisUrls.indexOf(url)];
+      const role = [voter && "lock", url === indexUrl && "index"].filter(Boolean).join(",");
+      return { address: redisServer(url), role, isVoting: latencyMs !== undefined && !!voter?.isVoting, latencyMs };
+    });
   }
 }

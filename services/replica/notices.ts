@@ -1,4 +1,4 @@
-import { redisFailureIn, SafeOperationError } from "../errors/index.js";
+import { SafeOperationError } from "../errors/index.js";
 import { ManifestLostError } from "../history/manifest/witness.js";
 import type { RebuiltIndex } from "../index/feed/rebuild.js";
 import type { Broken } from "../locks/client-locks/broken.js";
@@ -58,7 +58,6 @@ export class Notices {
       stage: async (stage, operation, call) => {
         try {
           const result = await inner.stage(stage, operation, call);
-          if (stage === "lock") this.incidents.close("lock");
           if (stage === "commit" || stage === "recover") this.committed(operation, result as Receipt);
           return result;
         } catch (error) {
@@ -97,10 +96,6 @@ export class Notices {
       // A replica that was declared dead misses its files because another replica has removed them. The volume is fine.
       if (errno === "ENOENT") this.isDeclaredDead().then((isDead) => isDead || open(), open);
       else open();
-    }
-    if (failure.reason === "LOCK_UNAVAILABLE") {
-      const message = `No majority of the lock servers answers.${causeIn(failure)}`;
-      this.incidents.open("lock", { kind: "INDEX", message, traceId });
     }
     if (failure.reason !== "REVISION_CORRUPT") return;
     const key = `${path}@${revision} ${where}`;
@@ -204,15 +199,6 @@ export class Notices {
     this.incidents.close("audit");
   }
 
-  indexAway(error: unknown): void {
-    const message = `The Redis that holds the index does not answer.${causeIn(error)}`;
-    this.incidents.open("index", { kind: "INDEX", message });
-  }
-
-  indexAnswers(): void {
-    this.incidents.close("index");
-  }
-
   /**
    * Opens an incident for a hanging volume. It stays in memory until the volume answers again and it can be written.
    */
@@ -272,10 +258,4 @@ function isOutdatedBy(known: SafeOperationError, now: SafeOperationError): boole
   if (!(before instanceof UnpublishedError && after instanceof UnpublishedError)) return false;
   const [path] = before.paths;
   return path === after.paths[0] ? before.remedy !== after.remedy : !after.paths.includes(path);
-}
-
-/** A further sentence with what a Redis server has answered, or why it cannot be reached. */
-function causeIn(error: unknown): string {
-  const failure = redisFailureIn(error);
-  return failure ? ` ${failure.message}.` : "";
 }

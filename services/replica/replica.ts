@@ -4,7 +4,6 @@ import type { Logger } from "pino";
 import type { Drained } from "../api/dependencies.js";
 import type { Config } from "../config/config.js";
 import {
-  CutOffError,
   DrainingError,
   IndexUnavailableError,
   OverloadedError,
@@ -261,7 +260,7 @@ export class Replica implements ReplicaState {
 
   refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined {
     if (!this.recovered) return this.availability.startRefusal();
-    if (this.components.placement.isCutOff && rowNamed(method).traffic === "watch") return new CutOffError();
+    if (this.availability.isCutOff && rowNamed(method).traffic === "watch") return this.availability.cutOffError();
     const { unfinished } = this;
     if (!unfinished || unfinished.paths.length === 0) return undefined;
     if (rowNamed(method).servedWhile === "healthy") return toClientError(unfinished) as SafeOperationError;
@@ -272,7 +271,7 @@ export class Replica implements ReplicaState {
     if (this.draining.signal.aborted) return new DrainingError();
     if (this.unfinished) return toClientError(this.unfinished) as SafeOperationError;
     if (!this.takesChanges) return new IndexUnavailableError();
-    if (this.components.placement.isCutOff) return new CutOffError();
+    if (this.availability.isCutOff) return this.availability.cutOffError();
     if (this.components.engine.announcer.isFull)
       return new OverloadedError({ what: "changes that Redis has not heard of", limit: this.config.indexBacklogMax });
     return this.components.redis.refusal;

@@ -98,10 +98,23 @@ export const PERIODIC = {
     until: "exit",
   },
   "the check of Redis": {
-    does: "moves the index off a server that has failed, and finds out whether only this replica is cut off",
+    does: "judges each server by a write, moves the index off one that fails, and finds out whether only this replica is cut off",
     every: [500],
     from: "connected",
     until: "close",
+  },
+  "the roll call in Redis": {
+    does: "finds peers that use another index or other lock servers",
+    ...beat,
+    from: "connected",
+    until: "close",
+  },
+  "the incidents of Redis": { does: "reports each server that fails, once", ...beat, from: "connected" },
+  "pings to the lock servers": {
+    does: "finds idle connections that have fallen silent",
+    ...beat,
+    from: "connected",
+    until: "exit",
   },
   "the check of the store": {
     does: "tells health whether the manifest reads, and whether the volume is full",

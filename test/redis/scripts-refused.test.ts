@@ -35,7 +35,7 @@ test("the check names a command that a server does not have at all", async (t) =
 
 test("a full server is not taken for one that can never be used", async (t) => {
   const { url } = await startRedis({ cleanup: Cleanup.of(t), args: ["--maxmemory", "1"] });
-  await assert.rejects(check(url), { name: "RedisFailure", code: "OOM" });
+  await assert.doesNotReject(check(url));
 });
 
 test("a server without a run_id is refused only where its vote is needed", async (t) => {

@@ -224,6 +224,7 @@ export class FakeRedisClient extends EventEmitter {
 
   private store(key: string, [value = "", unit, amount, only]: string[]): string | null {
     if (only === "NX" && this.server.get(key) !== null) return null;
+    if (only === "XX" && this.server.get(key) === null) return null;
     if (unit === "PXAT") this.server.set(key, value, Number(amount) - Date.now());
     else this.server.set(key, value, unit === "PX" ? Number(amount) : undefined);
     return "OK";

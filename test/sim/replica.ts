@@ -7,6 +7,7 @@ import { Peers } from "../../services/index/redis/peers.js";
 import { Placement } from "../../services/index/redis/placement.js";
 import { Leases } from "../../services/locks/leases/leases.js";
 import { until } from "../../services/model/async/waiting.js";
+import { Verdicts } from "../../services/redis/verdicts.js";
 import { buildEngine, type Engine } from "../../services/replica/wiring/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { isAlone } from "../../services/storage/protocol/incarnation.js";
@@ -145,7 +146,11 @@ export class Replica {
     const { redis, config, isOld, indexMoved } = this.ground;
     if (!isOld) {
       const urls = [...redis.keys()];
-      const servers = { indexUrls: urls, redisUrls: urls, clientOf, evicts: () => false };
+      const verdicts = new Verdicts(
+        urls.map((url) => [url, clientOf(url)] as const),
+        engine.index.line.prefix,
+      );
+      const servers = { indexUrls: urls, redisUrls: urls, verdicts, clientOf, evicts: () => false };
       const peers = new Peers(engine.volume, engine.incarnation.id, config.heartbeatMs);
       const placement = new Placement(engine.index.line, servers, peers, indexMoved);
       this.placement = placement;

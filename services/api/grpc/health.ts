@@ -21,7 +21,7 @@ type Watch = grpc.ServerWritableStream<unknown, unknown>;
 /** The service `grpc.health.v1.Health`. */
 export class Health {
   private readonly implementation = new HealthImplementation();
-  private readonly facts: Partial<HealthFacts> = {};
+  readonly facts: Partial<HealthFacts> = {};
   private readonly watches = new Set<Watch>();
 
   constructor() {

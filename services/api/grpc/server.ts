@@ -34,6 +34,9 @@ const SESSION_MEGABYTES_MAX = 512;
  */
 const RESETS_PER_SECOND_MAX = 2_000;
 
+/** How long the calls under way may go on after `shedConnections`. */
+const SHED_MS = 600_000;
+
 const PLAIN = grpc.ServerCredentials.createInsecure();
 
 /** The gRPC server, with the API services, health checks and reflection. It also starts and stops the web console. */
@@ -112,6 +115,11 @@ export class Server {
       this.server.unbind(address);
       if (isListening) await bind(this.server, address, this.credentials);
     }
+  }
+
+  /** Sends GOAWAY on all TCP connections, so that their next calls connect anew. The ports stay open. */
+  shedConnections(): void {
+    for (const address of this.bound) if (!address.startsWith("unix:")) this.server.drain(address, SHED_MS);
   }
 
   /** Closes the ports and sends GOAWAY. Resolves when the calls under way have ended. */

@@ -10,6 +10,8 @@ import { Announcement } from "./announcement.js";
 const RETRY_MS = 200;
 const BATCH_MAX = 256;
 
+const keysOf = ({ operation, changes }: OperationRecord): string[] => changes.map(({ path }) => `${operation} ${path}`);
+
 /**
  * Sends this replica's committed records to the index in Redis, after the callers were answered. It sends one batch at
  * a time, together with the *watermark*: the sequence number up to which this replica's journal is indexed. If Redis
@@ -17,6 +19,8 @@ const BATCH_MAX = 256;
  */
 export class Announcer {
   private readonly waiting: OperationRecord[] = [];
+  /** The changes in `waiting`. */
+  private readonly keys = new Set<string>();
   /**
    * How many batches Redis has acknowledged. Redis keeps the same count, and a lower count there reveals lost batches.
    */
@@ -58,10 +62,26 @@ export class Announcer {
   begin(records: readonly OperationRecord[]): Announcement {
     for (const { requestId } of records) this.index.recent.add(requestId);
     return new Announcement(this.journal.begin(), () => {
-      // Strip the file contents. The index does not need them, and a backlog with contents could exhaust memory (I14).
-      this.waiting.push(...records.map(withoutBytes));
+      this.enqueue(records);
       this.sending ??= this.send();
     });
+  }
+
+  /**
+   * Each operation brings along the earlier changes of its paths that Redis lacks. Those that wait already are left
+   * out, or the backlog of one file would grow with the square of its changes. The changes of a path stay in order.
+   */
+  private enqueue(records: readonly OperationRecord[]): void {
+    const begun = new Set<string>();
+    for (const record of records) {
+      const keys = keysOf(record);
+      const isWaiting = keys.length > 0 && keys.every((key) => this.keys.has(key));
+      if (isWaiting && record !== records.at(-1) && !record.changes.some(({ path }) => begun.has(path))) continue;
+      for (const key of keys) this.keys.add(key);
+      for (const { path } of record.changes) begun.add(path);
+      // Strip the file contents. The index does not need them, and a backlog with contents could exhaust memory (I14).
+      this.waiting.push(withoutBytes(record));
+    }
   }
 
   /** Finds the operation for `request` among the committed records that still wait to be sent to Redis. */
@@ -111,6 +131,7 @@ export class Announcer {
       try {
         await this.sendNext(batch, sequence);
         this.waiting.splice(0, batch.length);
+        for (const key of batch.flatMap(keysOf)) this.keys.delete(key);
         this.sentMs = performance.now();
         this.batchSent.resolve();
         this.batchSent = Promise.withResolvers();

@@ -1,5 +1,5 @@
 import { Redis, type RedisOptions } from "ioredis";
-import { IndexUnavailableError, redisFailureIn } from "../../errors/index.js";
+import { IndexUnavailableError } from "../../errors/index.js";
 import { Emitter } from "../../model/async/emitter.js";
 import { type RetryLimits, retry } from "../../model/async/waiting.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
@@ -133,7 +133,7 @@ export class Index {
     const mayPass = (error: unknown): boolean => {
       if (!(error instanceof IndexUnavailableError)) return false;
       // An error without a cause means that Redis has answered, and lacks the index.
-      return !error.cause || (this.line.expectsRecovery && !redisFailureIn(error)?.isReply);
+      return !error.cause || this.line.expectsRecovery;
     };
     return retry({ pauseMs: RECOVERY_POLL_MS, msMax: this.limits.lockWaitMs ?? 0, ...retryLimits }, mayPass, read);
   }

@@ -1,6 +1,7 @@
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
 import { beatMs, membersOf } from "../../storage/journal/members.js";
 import { identityOf } from "../../storage/protocol/incarnation.js";
+import { thisHost } from "../../volume/process.js";
 import { orFromReserve } from "../../volume/reserve/reserve-use.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 
@@ -22,6 +23,12 @@ export interface PeerSummary {
   readonly isAnyOld: boolean;
 }
 
+export interface ConnectedPeer {
+  readonly id: IncarnationId;
+  /** Its last heartbeat, by the volume's clock. */
+  readonly beatMs: number;
+}
+
 /**
  * What replicas tell each other about Redis, by empty files below `.safefile/redis/`. The volume is the one thing that
  * they still share when Redis fails.
@@ -31,6 +38,8 @@ export interface PeerSummary {
  * - `index.<number>.<nonce>`: an epoch of the index's placement. The highest name is current.
  */
 export class Peers {
+  /** While true, this replica does not say that it reaches Redis: its servers may not be those of its peers. */
+  isWithdrawn = false;
   private isMarked = false;
 
   constructor(
@@ -56,7 +65,22 @@ export class Peers {
     return summary;
   }
 
-  async setConnected(isConnected: boolean): Promise<void> {
+  /** The peers that say that they reach Redis, and are not known to be dead. */
+  async connected(): Promise<ConnectedPeer[]> {
+    const { volume, own } = this;
+    const names = await this.names();
+    const found: ConnectedPeer[] = [];
+    for (const id of await membersOf(volume)) {
+      if (id === own || !names.includes(CONNECTED + id)) continue;
+      const identity = await identityOf(volume, id);
+      if (!identity || !thisHost(volume.bootId).isProvenDead(identity))
+        found.push({ id, beatMs: await beatMs(volume, id) });
+    }
+    return found;
+  }
+
+  async setConnected(reachesRedis: boolean): Promise<void> {
+    const isConnected = reachesRedis && !this.isWithdrawn;
     if (isConnected === this.isMarked) return;
     if (isConnected) await this.removeMarksOfEnded();
     await (isConnected ? this.create(CONNECTED + this.own) : this.remove(CONNECTED + this.own));

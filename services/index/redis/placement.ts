@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import type { Redis } from "ioredis";
-import { pause, waitFor } from "../../model/async/waiting.js";
+import { pause } from "../../model/async/waiting.js";
+import type { Verdicts } from "../../redis/verdicts.js";
 import { ignoreRefusal } from "../../volume/volume.js";
 import type { IndexConnection } from "./connection.js";
 import type { Peers } from "./peers.js";
@@ -8,7 +9,7 @@ import type { Peers } from "./peers.js";
 /** How often `check` is called. */
 const CHECK_MS = 500;
 /**
- * How long the index's Redis server must be unreachable before the index moves to another server. This is longer than
+ * How long the index's Redis server must fail before the index moves to another server. This is longer than
  * an ordinary reconnect.
  */
 const MOVE_AFTER_MS = 1_500;
@@ -17,11 +18,6 @@ const MOVE_AFTER_MS = 1_500;
  * other replicas too, they have reported it by then.
  */
 const CUT_OFF_AFTER_MS = 3_000;
-/**
- * The probe timeout for a server whose last probe failed. It is short, so that a frozen server does not delay every
- * step of a move.
- */
-const FAILING_WAIT_MS = 100;
 /**
  * The states of an epoch (one placement of the index on a server) in that server's hash `placement`. An epoch is CHOSEN
  * first, and becomes ACTIVE once any stale index on the server has been invalidated.
@@ -34,6 +30,7 @@ export interface PlacementServers {
   /** The servers that may hold the index. With one, the index never moves. */
   readonly indexUrls: readonly string[];
   readonly redisUrls: readonly string[];
+  readonly verdicts: Verdicts;
   /** A connection whose commands fail fast. */
   clientOf(url: string): Redis;
   /** Whether the server may evict any key. */
@@ -66,7 +63,6 @@ export class Placement {
   /** `epoch` is the newest epoch seen. `attached` is the epoch whose server this replica uses. */
   private epoch = "";
   private attached: string | undefined;
-  private readonly failing = new Set<string>();
   private hasUsedIndex = false;
   /** When this replica lost Redis, and the newest heartbeat of a connected peer at that moment. */
   private loss: { readonly sinceMs: number; readonly connectedMs: number } | undefined;
@@ -80,6 +76,11 @@ export class Placement {
   ) {
     if (this.isMovable) connection.detach();
     else this.attached = "";
+  }
+
+  /** The server of the index; undefined while this replica has not found it. */
+  get url(): string | undefined {
+    return this.attached === this.epoch ? this.connection.url : undefined;
   }
 
   private get isMovable(): boolean {
@@ -132,21 +133,16 @@ export class Placement {
     this.connection.detach();
   }
 
-  /** Maps each server that answers to its state for the newest epoch: CHOSEN, ACTIVE, or null if it lacks the epoch. */
+  /** Maps each server that works to its state for the newest epoch: CHOSEN, ACTIVE, or null if it lacks the epoch. */
   private async probe(): Promise<Map<string, string | null>> {
-    const { indexUrls, redisUrls } = this.servers;
+    const { servers, connection, epoch } = this;
+    const { verdicts } = servers;
+    await verdicts.renew();
     const answers = new Map<string, string | null>();
-    const ask = async (url: string): Promise<void> => {
-      try {
-        answers.set(url, await this.servers.clientOf(url).hget(this.connection.key("placement"), this.epoch));
-        this.failing.delete(url);
-      } catch {
-        this.failing.add(url);
-      }
-    };
-    const urls = [...new Set([...indexUrls, ...redisUrls])];
-    await Promise.all(urls.map((url) => (this.failing.has(url) ? waitFor(ask(url), FAILING_WAIT_MS) : ask(url))));
-    return new Map(answers);
+    const ask = async (url: string) =>
+      answers.set(url, epoch ? await servers.clientOf(url).hget(connection.key("placement"), epoch) : null);
+    await Promise.allSettled(verdicts.urls.filter((url) => verdicts.works(url)).map(ask));
+    return answers;
   }
 
   private async follow(answers: ReadonlyMap<string, string | null>): Promise<void> {

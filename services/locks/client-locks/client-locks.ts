@@ -1,6 +1,12 @@
 import { ulid } from "ulid";
 import { type Permit, Shares } from "../../access/shares.js";
-import { CallerLimitError, LockEndedError, LockSupersededError, RequestIdReusedError } from "../../errors/index.js";
+import {
+  CallerLimitError,
+  LockEndedError,
+  LockSupersededError,
+  LockUnavailableError,
+  RequestIdReusedError,
+} from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { Operation } from "../../model/operation-request.js";
 import { isSameRequest } from "../../model/owned-id.js";
@@ -220,9 +226,20 @@ export class ClientLocks {
       const replies = await askAll(this.quorum, path, "install", id, formatEntry(record.entry), ttlMs);
       const isHeld = replies.filter(([result]) => result === 1).length >= this.quorum.majority;
       if (isHeld && (await this.records.isThere(id))) return { record, remainingMs: ttlMs };
+      await this.assertLossIsCertain(id, path);
     }
     await this.end(record, "ends");
     throw new LockEndedError({ lockId: id, path });
+  }
+
+  /**
+   * After a failover, a server may lack a lock, and still have the released lease that preceded it. That lease expires
+   * before the server votes again. Until then, the absence of a lock that has its file proves nothing.
+   */
+  private async assertLossIsCertain(id: LeaseId, path: string): Promise<void> {
+    const { servers, majority } = this.quorum;
+    if (servers.filter(({ isVoting }) => isVoting).length < majority && (await this.records.isThere(id)))
+      throw new LockUnavailableError({ path }, undefined);
   }
 
   /** Releases the lock. Returns false when it had ended before. */
@@ -250,8 +267,11 @@ export class ClientLocks {
 
   /** Throws LOCK_LOST unless all of the locks are held at this moment. */
   async assertLasts(named: NamedLocks, path: string): Promise<void> {
-    for (const lockId of idsOf(named))
-      if ((await this.find(lockId))?.record.identity !== named.identity) throw new LockEndedError({ lockId, path });
+    for (const lockId of idsOf(named)) {
+      const lock = await this.find(lockId);
+      if (!lock) await this.assertLossIsCertain(lockId, path);
+      if (lock?.record.identity !== named.identity) throw new LockEndedError({ lockId, path });
+    }
   }
 
   /**

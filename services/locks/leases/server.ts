@@ -9,7 +9,7 @@ import { SingleFlight } from "../../model/async/serial.js";
 import { waitFor } from "../../model/async/waiting.js";
 import type { LeaseId } from "../../model/operation.js";
 import { AutoPipeline } from "../../redis/auto-pipeline.js";
-import { type Connect, failingFast } from "../../redis/connecting.js";
+import { type Connect, failingFast, silentMsMaxOf } from "../../redis/connecting.js";
 import { RedisErrors, reconnectToPrimary } from "../../redis/errors.js";
 import type { LockEntry, Owner } from "./entry.js";
 import { LOCK_TABLE_SCRIPT } from "./script.js";
@@ -98,7 +98,7 @@ export class LockServer {
   /** The `run_id` of the Redis process that was admitted as a voter; undefined while the server may not vote. */
   private votingRun: string | undefined;
   private silent = false;
-  private silentFromMs = 0;
+  private subscriberPing: Promise<unknown> | undefined;
   private connections = 0;
   private readonly admission = new SingleFlight();
   private readonly eventListeners = new Set<EventListener>();
@@ -164,6 +164,17 @@ export class LockServer {
   /** The server's clock minus this process's monotonic clock, in microseconds. */
   get offsetUs(): number | undefined {
     return this.clock.offsetUs;
+  }
+
+  /** Uses both connections, so that one that has fallen silent is made anew before a request needs it. */
+  async keepAlive(): Promise<void> {
+    this.client.ping().catch((error: unknown) => this.noteSilence(error));
+    // The subscriber keeps its commands across reconnects, so one ping is enough.
+    this.subscriberPing ??= this.subscriber.ping().catch(() => undefined);
+    const { stream } = this.subscriber;
+    if (await waitFor(this.subscriberPing, silentMsMaxOf(this.limits.commandTimeoutMs), undefined, false))
+      this.subscriberPing = undefined;
+    else stream?.destroy();
   }
 
   private hear(message: string): void {
@@ -234,7 +245,6 @@ export class LockServer {
     this.errors.reportFailure(failure);
     if (failure.code === "TIMEOUT" && !this.silent) {
       this.silent = true;
-      this.silentFromMs = performance.now();
       this.probe();
     }
     return failure;
@@ -242,12 +252,6 @@ export class LockServer {
 
   private probe(): void {
     if (this.isClosed || !this.silent) return;
-    // The server has been silent for a whole lease term, so the leases that it granted have expired. Reconnect, to drop
-    // the stale commands that are still buffered for it.
-    if (this.client.status === "ready" && performance.now() - this.silentFromMs > this.limits.leaseMs) {
-      this.silentFromMs = performance.now();
-      this.client.disconnect(true);
-    }
     this.client
       .ping()
       .then(() => {

@@ -157,8 +157,8 @@ export class Incidents {
    * and conditions stay open, because they may outlast the replica. The call is idempotent, so another replica can
    * repeat it after a crash. Never throws.
    */
-  async died(subject: string): Promise<void> {
-    const message = `Replica ${subject} died. Each of its unfinished changes was stopped or completed. Look in its log for the reason.`;
+  async died(subject: string, name = subject): Promise<void> {
+    const message = `Replica ${name} died. Each of its unfinished changes was stopped or completed. Look in its log for the reason.`;
     const noticed = { kind: "REPLICA_DEAD" as const, subject, message, resolveTimeMs: Date.now() };
     await this.attempt(message, async () => {
       await this.ledger.add({ ...this.complete(noticed), id: subject });

@@ -75,7 +75,7 @@ function unreplaced(oldestFirst: readonly JudgedReplica[]): JudgedReplica[] {
 /**
  * Names a replica in a message. The host is added if the address does not show it, as with loopback or a Unix socket.
  */
-function nameOf(replica: JudgedReplica): string {
+export function nameOf(replica: Pick<JudgedReplica, "incarnation" | "status">): string {
   const address = reportedAddressOf(replica);
   const { host } = replica.status;
   return address.split(/[:/]/)[0] === host ? address : `${address} on ${host}`;
@@ -102,7 +102,8 @@ function redisOutages(serving: readonly JudgedReplica[]): Outage[] {
     const affected = serving.filter(({ status }) => status.load?.redisUnreachable?.includes(address));
     const names = `${affected.length === 1 ? "replica" : "replicas"} ${affected.map(nameOf).join(", ")}`;
     const whom = affected.length === serving.length ? "any replica" : names;
-    const message = `Redis ${address} does not answer ${whom}. Check that server and the network to it.`;
+    const [refusal] = affected.flatMap(({ status }) => status.load?.redisRefusals?.[address] ?? []);
+    const message = refusal ?? `Redis ${address} does not answer ${whom}. Check that server and the network to it.`;
     return { kind: "REDIS_UNREACHABLE", address, replicas: affected.map(reportedAddressOf), message };
   });
 }

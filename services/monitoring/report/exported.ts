@@ -23,10 +23,15 @@ export function exportState(sources: ReportSources): void {
     observe("journal", journalBytes);
     observe("replay", replayBytes);
   });
+  // The SDK exports a series for ever, with its last value. So those of a server's former roles must stay current.
+  const roles = new Map<string, Set<string>>();
   onExport(async (observe) => {
-    for (const { address: server, role, latencyMs } of await sources.redis()) {
-      observe("redisUp", Number(latencyMs !== undefined), { server, role });
-      if (latencyMs !== undefined) observe("redisLatency", latencyMs / 1000, { server, role });
+    for (const { address: server, role: present, latencyMs } of await sources.redis()) {
+      roles.set(server, (roles.get(server) ?? new Set<string>()).add(present));
+      for (const role of roles.get(server)!) {
+        observe("redisUp", Number(latencyMs !== undefined), { server, role });
+        if (latencyMs !== undefined) observe("redisLatency", latencyMs / 1000, { server, role });
+      }
     }
   });
   onExport(async (observe) => {

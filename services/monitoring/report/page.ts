@@ -41,8 +41,10 @@ const ReplicaStatus = z.object({
       callsPerSecond: amount,
       operationsPerSecond: amount,
       processorCores: amount,
-      /** The Redis servers that did not answer the replica's last ping. Missing for a replica before 0.5.0. */
+      /** The Redis servers that did not take the replica's last write. Missing for a replica before 0.5.0. */
       redisUnreachable: z.array(z.string()).optional(),
+      /** For those of them that have answered, what they said. Missing before 0.6.0. */
+      redisRefusals: z.record(z.string(), z.string()).optional(),
       /** The running background tasks. Missing for versions before 0.4.0. */
       tasks: z
         .array(

@@ -17,6 +17,7 @@ export interface Gauges {
   readonly state: ReplicaStatus["state"];
   readonly address?: string | undefined;
   readonly redisUnreachable?: string[];
+  readonly redisRefusals?: Record<string, string>;
   readonly journalBytes: number;
   readonly replayBytes: number;
   readonly operations: number;

@@ -5,7 +5,13 @@
 import type { FileSystem } from "../../volume/file-system.js";
 import type { Incident } from "../incidents/incident.js";
 import type { Figures } from "../telemetry/figures.js";
-import { type AvailabilityReport, availabilityOf, hasReplicaEnded, type JudgedReplica } from "./availability.js";
+import {
+  type AvailabilityReport,
+  availabilityOf,
+  hasReplicaEnded,
+  type JudgedReplica,
+  nameOf,
+} from "./availability.js";
 import type { ReplicaStatus } from "./page.js";
 import type { Probe } from "./probe.js";
 import type { ReportRecorder } from "./recorder.js";
@@ -13,6 +19,7 @@ import type { Roster } from "./roster.js";
 import type { Window, Windows } from "./windows.js";
 
 const REPLICAS_MAX = 200;
+const NAME_MS_MAX = 2_000;
 /**
  * The status of an ended replica is cached for good once it is this old. A younger status may not be the final one,
  * because a network volume can return stale file contents.
@@ -23,7 +30,7 @@ export interface RedisState {
   readonly address: string;
   readonly role: string;
   readonly isVoting: boolean;
-  /** Undefined when the server does not answer. */
+  /** Undefined when the server takes no writes. */
   readonly latencyMs: number | undefined;
 }
 
@@ -43,7 +50,7 @@ export interface ReportSources {
   readonly backupBytes: Probe<Pick<BackupSize, "logicalBytes" | "storedBytes">>;
   readonly locks: Probe<{ readonly held: number; readonly waiting: number }>;
   readonly incidents: Probe<readonly Incident[]>;
-  /** Pings the Redis servers. As a side effect, this replica's next status lists the servers that did not answer. */
+  /** Judges the Redis servers anew. */
   redis(): Promise<readonly RedisState[]>;
   format(): Promise<{ readonly volumeId: string; readonly version: number }>;
   /** The incarnations that are not closed. */
@@ -75,6 +82,15 @@ export class Reports {
   async availability(signal: AbortSignal): Promise<AvailabilityReport> {
     const [recorded] = await Promise.all([this.sources.incidents.read(), this.sources.redis()]);
     return (await this.survey(recorded?.value ?? [], signal)).availability;
+  }
+
+  /** Names a replica by its address. Undefined if it has left no status. */
+  async nameOf(incarnation: string): Promise<string | undefined> {
+    const { recorder } = this.sources;
+    recorder.sample();
+    const reading = this.roster.read(new Map(recorder.pages), AbortSignal.timeout(NAME_MS_MAX));
+    const status = (await reading.catch(() => undefined))?.get(incarnation);
+    return status && nameOf({ incarnation, status });
   }
 
   async make(windowMs: number, signal: AbortSignal) {

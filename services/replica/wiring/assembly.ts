@@ -10,12 +10,14 @@ import { openPaired } from "../../history/pairing.js";
 import { Index } from "../../index/redis/index.js";
 import { Peers } from "../../index/redis/peers.js";
 import { Placement } from "../../index/redis/placement.js";
+import { RollCall } from "../../index/redis/roll-call.js";
 import { LockRecords } from "../../locks/client-locks/records.js";
 import { Leases } from "../../locks/leases/leases.js";
 import { HistoryRootLag } from "../../mirror/history-root-lag.js";
 import { assertNotLost } from "../../mirror/lost-volume.js";
 import { openMirrorStore } from "../../mirror/stores/open-store.js";
 import { within } from "../../model/async/waiting.js";
+import type { DependencyReport } from "../../model/dependency-report.js";
 import { Ledger } from "../../monitoring/incidents/ledger.js";
 import { watchLeases } from "../../monitoring/telemetry/locks.js";
 import { observer, unobserved } from "../../monitoring/telemetry/observer.js";
@@ -61,6 +63,8 @@ export interface Components extends Served, Readonly<ReturnType<typeof serve>> {
   readonly redis: Servers;
   readonly peers: Peers;
   readonly placement: Placement;
+  readonly rollCall: RollCall;
+  readonly redisReport: DependencyReport;
   readonly keySpace: KeySpace;
   readonly files: NamedFiles;
   readonly guard: StoreGuard;
@@ -139,15 +143,16 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
       new Index(url, id, indexLimits, onError, connect);
   const keySpace = await KeySpace.open(volume, config, indexUrls.map(indexAt));
   const { volumeId } = keySpace;
-  const connect = connectFor(volumeId);
-  const index = indexAt(indexUrls[0] as string)(volumeId, onRedisError, connect);
-  const redis = new Servers(
+  const redisReport = failures.reportAs("INDEX");
+  const redis: Servers = new Servers(
     { ...config, indexUrls, indexUrl: () => index.line.url, timeoutMs: config.redisTimeoutMs },
     volumeId,
     onRedisError,
-    connect,
-    failures.reportAs("INDEX"),
+    connectFor(volumeId),
+    redisReport,
   );
+  const { connect } = redis.connections;
+  const index = indexAt(indexUrls[0] as string)(volumeId, onRedisError, connect);
   const lockRecords = new LockRecords(volume);
   const leases = new Leases(
     config.redisUrls,
@@ -196,9 +201,9 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
       },
       clock: clockNotices(notices.incidents),
       held: (heldMs) => noticeHeld(notices.incidents, heldMs),
-      died: (incarnation) => {
+      died: async (incarnation): Promise<void> => {
         notices.published(incarnation);
-        return notices.incidents.died(incarnation);
+        await notices.incidents.died(incarnation, await parts?.monitoring.reports.nameOf(incarnation));
       },
       published: (operation) => notices.published(operation),
       rebuilt: (rebuilt) => notices.rebuilt(rebuilt),
@@ -242,6 +247,11 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const serving = serve(served, config, log, state, access);
   const ends = { disconnect: () => serving.server.disconnect(), leave: (reason: string) => state.leave(reason) };
   const guard = new StoreGuard({ ...served, ...ends }, config, log);
-  parts = { ...served, volume, redis, peers, placement, keySpace, files, guard, ...serving };
+  const rollCall = new RollCall({
+    ...{ volume: engine.volume, own: engine.incarnation.id, index, servers: redis, placement, peers },
+    heartbeatMs: config.heartbeatMs,
+    nameOf: async (id) => (await monitoring.reports.nameOf(id)) ?? id,
+  });
+  parts = { ...served, volume, redis, redisReport, peers, placement, rollCall, keySpace, files, guard, ...serving };
   return parts;
 }

@@ -283,3 +283,18 @@ test("a Redis that went back in time gets no watermark until it has everything a
   await settled();
   assert.deepEqual(index.told.at(-1)?.watermark, mark(5, 4));
 });
+
+test("the backlog holds each change once, although each operation brings along those that Redis lacks", async () => {
+  const { index, announcer } = start();
+  const held = Promise.withResolvers<void>();
+  index.hold = held.promise;
+  const records = Array.from({ length: 50 }, () => record());
+  for (const at of records.keys()) announcer.begin(records.slice(0, at + 1)).committed();
+  assert.equal(announcer.backlog, records.length);
+  held.resolve();
+  await announcer.drained(new AbortController().signal);
+  assert.deepEqual(
+    index.told.flatMap((batch) => batch.records.map(({ operation }) => operation)),
+    records.map(({ operation }) => operation),
+  );
+});

@@ -189,15 +189,26 @@ test("Prometheus has data for every panel and rule, and raises alerts for real f
   await eventually(async () => {
     const alerts = await raised();
     assert.equal(alerts.get("SafefileReplicaDied"), "/manual/troubleshooting.md#a-replica-died");
-    for (const name of ["ReplicaDown", "NotServing", "CallsFailing", "RedisDown", "Corruption", "FlushFailed"])
+    for (const name of [
+      "NoReplica",
+      "ChangesRefused",
+      "ReplicaDown",
+      "NotServing",
+      "CallsFailing",
+      "RedisDown",
+      "Corruption",
+      "FlushFailed",
+    ])
       assert(!alerts.has(`Safefile${name}`), name);
   });
   await world.redis.kill();
   await eventually(async () => {
     await assert.rejects(world.client.write("late", Buffer.from("x"), { lockWaitMs: 0 }));
     const alerts = await raised();
+    assert(alerts.has("SafefileChangesRefused"));
     assert(alerts.has("SafefileRedisDown") && alerts.has("SafefileCallsFailing"), [...alerts.keys()].join());
   });
   await world.replica.kill();
   await eventually(async () => assert((await raised()).has("SafefileReplicaDown")));
+  await eventually(async () => assert((await raised()).has("SafefileNoReplica")));
 });
