@@ -13,11 +13,13 @@ test("I3, I5: the answers of replicas that are killed in turn are linearizable, 
   skip,
 }, async (t) => {
   const recording = { seconds: SECONDS, callers: 10, paths: 6, killSeconds: 3 };
-  const { history, kills, warmed, misheard } = await record(Cleanup.of(t), recording);
+  const { history, kills, warmed, misheard, transfers } = await record(Cleanup.of(t), recording);
   t.diagnostic(`${history.calls.length} calls, ${kills} kills, ${warmed} times cold and hot again`);
   const { isLinearizable, reasons } = (judge as Judge).judge(history);
   assert(isLinearizable, reasons);
   assert.deepEqual(misheard, []);
+  t.diagnostic(transfers.summary);
+  assert.deepEqual(transfers.problems, []);
   assert(kills > 0);
   assert(history.grouped > 0, "no group was formed");
 

@@ -28,10 +28,9 @@ const say = (line: string) => process.stdout.write(`${line}\n`);
 async function run(judge: Judge, number: number): Promise<boolean> {
   const cleanup = new Cleanup();
   try {
-    const { history, kills, warmed, failures, misheard, gaps } = await (isFailover ? recordFailover : record)(
-      cleanup,
-      recording,
-    );
+    const { history, kills, warmed, failures, misheard, gaps, transfers } = await (isFailover
+      ? recordFailover
+      : record)(cleanup, recording);
     const name = `${KEPT}/${new Date().toISOString().replaceAll(":", "")}`;
     await history.save(`${name}.jsonl`);
     const verdict = judge.judge(history, { seconds: JUDGE_SECONDS_MAX, picture: `${name}.html` });
@@ -41,8 +40,9 @@ async function run(judge: Judge, number: number): Promise<boolean> {
       `run ${number}: ${length} calls, ${history.grouped} changes joined a group, ${kills} ${isFailover ? "events" : "kills"}, ${warmed} times cold and hot again, failed: ${failed}; ${verdict.isLinearizable ? "linearizable" : `NOT linearizable: ${name}.jsonl`}; watcher: ${gaps} gaps, ${misheard.length} paths misheard`,
     );
     if (!verdict.isLinearizable) say(verdict.reasons);
-    for (const problem of misheard) say(problem);
-    return verdict.isLinearizable && misheard.length === 0;
+    say(`${transfers.summary}: ${transfers.problems.length > 0 ? "WRONG" : "linearizable, with one total"}`);
+    for (const problem of [...misheard, ...transfers.problems]) say(problem);
+    return verdict.isLinearizable && misheard.length === 0 && transfers.problems.length === 0;
   } finally {
     await cleanup.end();
   }

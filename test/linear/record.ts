@@ -4,12 +4,14 @@ import { RETIRING, Resting } from "../crash/resting.js";
 import type { Cleanup } from "../support/cleanup.js";
 import { Caller } from "./caller.js";
 import { History, nowNs } from "./history.js";
+import { Transfers } from "./transfers.js";
 import { Watched } from "./watched.js";
 
 /** How long the volume may take to answer after the last fault. */
 const ANSWER_MS_MAX = 90_000 * Number(process.env.SLOWNESS || 1);
 /** How long a replica that has ended may take to say so. */
 const EXIT_MS = 50;
+const TRANSFER_CALLERS = 3;
 
 export interface Recording {
   /** It takes longer if a fault has not had its turn yet. */
@@ -53,6 +55,8 @@ export interface Recorded {
   readonly misheard: readonly string[];
   /** How often the watcher was told that it may have missed changes. */
   readonly gaps: number;
+  /** How many transfers between accounts ran beside the callers, and what their reads got wrong. */
+  readonly transfers: { readonly summary: string; readonly problems: readonly string[] };
 }
 
 /** Lets callers change and read a few files through two replicas, which retire batons and are killed in turn. */
@@ -89,6 +93,11 @@ export async function recordAt(
   watching.catch(begun.reject);
   await begun.promise;
 
+  const transfers = new Transfers(clients);
+  await transfers.open();
+  const transferring = transfers.run(TRANSFER_CALLERS, () => done.signal.aborted);
+  transferring.catch(() => done.abort());
+
   const history = new History();
   const resting = new Resting(site.volume, names);
   const all = Array.from({ length: callers }, (_, at) => new Caller(at, clients, names, history));
@@ -98,6 +107,7 @@ export async function recordAt(
   await resting.warmedAgain(0, done.signal);
   done.abort();
   await work;
+  const problems = await transferring;
   const misheard = await watched.problems(names);
   end.abort();
   await watching;
@@ -116,6 +126,7 @@ export async function recordAt(
     failures,
     misheard,
     gaps: watched.gaps,
+    transfers: { summary: transfers.summary, problems },
   };
 }
 

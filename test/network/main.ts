@@ -14,6 +14,7 @@ import { tourOn } from "../tour/tour.js";
 import { CASES, runCase } from "./cases.js";
 import { Nfs } from "./nfs.js";
 import { type Mounted, mountOnTwoHosts } from "./shared-volume.js";
+import { checkStates, STATES_TITLE } from "./states.js";
 import { stress } from "./stress.js";
 
 /** How long the client of Linux trusts names and attributes by default (nfs(5)). */
@@ -54,6 +55,7 @@ async function cases(cleanup: Cleanup, mounted: Mounted): Promise<void> {
   for (const [title, run] of Object.entries(CASES)) await check(title, () => runCase(mounted.volume, run));
   if (!process.env.ONLY)
     for (const line of [await requests(mounted.volume), ...(await plainReaders(mounted.volume))]) say(line);
+  await check(STATES_TITLE, async () => say(await checkStates(mounted, config)));
   const recording = { seconds, callers: slowness > 1 ? 4 : 8, killSeconds: 3 * slowness, config };
   await check("answers are linearizable, whatever fails", () => stress(cleanup, mounted, recording, say));
 }

@@ -65,6 +65,8 @@ export async function stress(
   const { isLinearizable, reasons } = judge.judge(recorded.history);
   assert(isLinearizable, reasons);
   assert.deepEqual(recorded.misheard, []);
+  say(recorded.transfers.summary);
+  assert.deepEqual(recorded.transfers.problems, []);
   assert(!recorded.failures.has("INTERNAL"), "an outage was answered INTERNAL");
   for (const path of recorded.paths) await assertSameBytes(recorded.cluster, roots, path);
 }

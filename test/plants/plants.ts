@@ -246,6 +246,14 @@ export const PLANTS: readonly Plant[] = [
     says: /NOT linearizable/,
   },
   {
+    name: "ReadFiles does not check what has committed while it read",
+    file: "services/read/query/state/states.js",
+    text: "entries.redo(changes.heads)",
+    planted: "entries.redo([])",
+    suite: "transfers",
+    says: /has the total|NOT linearizable/,
+  },
+  {
     name: "a checkpoint is written before the names that it covers are durable",
     file: "services/storage/checkpoint/checkpointer.js",
     text: "await this.checkpoints.syncNames();",

@@ -76,6 +76,7 @@ export const SUITES = {
     env: { SAFEFILE_TEST_OPERATIONS: "overwrite", SAFEFILE_TEST_POINTS: "fdatasync" },
   },
   histories: { file: "test/linear/linear.root.slow.test.js", env: {} },
+  transfers: { file: "test/linear/transfers.test.js", env: { SAFEFILE_TEST_TRANSFERS: "300" } },
   verify: { file: "test/write/pipeline/corrupted.test.js", env: {}, isInProcess: true },
   loans: { file: "test/history/deltas/deltas.slow.test.js", env: {}, only: "H15", isInProcess: true },
   index: { file: "test/index/redis/tampered.slow.test.js", env: {}, isInProcess: true },

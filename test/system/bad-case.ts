@@ -171,6 +171,8 @@ export const PATHS: readonly {
   },
   { rpc: "UploadFile", field: "header.path", root: false, call: (path) => upload({ path }, LARGE) },
   { rpc: "DeleteFile", field: "path", root: false, call: (path) => ask(file.deleteFile, { path }) },
+  { rpc: "ReadFiles", field: "paths[1]", root: false, call: (path) => ask(file.readFiles, { paths: ["a.txt", path] }) },
+  { rpc: "ReadFiles of a tree", field: "tree", root: true, call: (tree) => ask(file.readFiles, { tree }) },
   { rpc: "WatchFiles", field: "path", root: true, call: (path) => ask(file.watchFiles, { path }) },
   {
     rpc: "DeleteFile of a tree",

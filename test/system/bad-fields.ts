@@ -99,6 +99,7 @@ const BAD_VOLUMES: BadCase[] = (
     ["WriteFile", ask(file.writeFile, { volume, path: "a.txt", data: SMALL })],
     ["UploadFile", upload({ volume })],
     ["DeleteFile", ask(file.deleteFile, { volume, path: "a.txt" })],
+    ["ReadFiles", ask(file.readFiles, { volume, paths: ["a.txt"] })],
     ["WatchFiles", ask(file.watchFiles, { volume, path: "a.txt" })],
     ["ListRevisions", ask(recovery.listRevisions, { volume, path: "a.txt" })],
     ["ReadRevision", ask(recovery.readRevision, { volume, path: "a.txt", revision: 1n })],
@@ -256,8 +257,27 @@ const WATCHES: BadCase[] = (
   ] as const
 ).map(([what, resumeToken]) => invalid("WatchFiles")(what, watch(resumeToken), "resume_token"));
 
+const STATES: BadCase[] = [
+  invalid("ReadFiles")("paths and a tree", ask(file.readFiles, { paths: ["a.txt"], tree: "" }), "paths"),
+  invalid("ReadFiles")(
+    "a delta of named paths",
+    ask(file.readFiles, { paths: ["a.txt"], changedSince: "x" }),
+    "changed_since",
+  ),
+  invalid("ReadFiles")("a made-up token", ask(file.readFiles, { tree: "dir", changedSince: "!!!" }), "changed_since"),
+  {
+    rpc: "ReadFiles",
+    what: "too many paths",
+    call: ask(file.readFiles, { paths: Array(10_001).fill("a.txt") }),
+    code: "INVALID_ARGUMENT",
+    reason: "LIMIT_EXCEEDED",
+    field: "paths",
+  },
+];
+
 export const BAD_FIELDS: readonly BadCase[] = [
   ...BAD_VOLUMES,
+  ...STATES,
   ...BAD_OPTIONS,
   ...READS,
   ...WRITES,

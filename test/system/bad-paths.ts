@@ -128,7 +128,9 @@ export function badPlaces(more: readonly (readonly [what: string, path: string])
     const isLive = LIVE.includes(rpc);
     for (const [what, path] of [...PLACES, ...more]) {
       if (LINK.test(path) && FOR_LINKS.test(rpc)) continue;
-      if (isLive) cases.push({ rpc, what, call: call(path), ...invalid });
+      // ReadFiles describes links and special files, and nothing lies below a file.
+      if (rpc.startsWith("ReadFiles") && (!path.includes("/") || path.endsWith("/below"))) continue;
+      if (isLive || rpc.startsWith("ReadFiles")) cases.push({ rpc, what, call: call(path), ...invalid });
       // These paths have no history, so ListRevisions looks for a live file and refuses it.
       else if (rpc === "ListRevisions") cases.push({ rpc, what, call: call(path), ...invalid });
       // The other RPCs look only at the history. A watch may begin before its path exists.

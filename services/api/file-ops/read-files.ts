@@ -3,6 +3,8 @@ import { crc32c } from "@node-rs/crc32";
 import { type StateEntry, StateEntrySchema } from "#gen/file_ops_service_pb.js";
 import { awaitMemory } from "../../access/call-memory.js";
 import type { QuotaGrant } from "../../access/shares.js";
+import { OverloadedError } from "../../errors/index.js";
+import { retry } from "../../model/async/waiting.js";
 import { ENTRIES_MAX, tooManyEntries } from "../../read/query/state/entries.js";
 import type { State } from "../../read/query/state/states.js";
 import { fromResumeToken, toResumeToken } from "../../read/watch/token.js";
@@ -15,6 +17,8 @@ import type { Handler } from "../grpc/services.js";
 const PART_BYTES = 256 * 1024;
 /** An upper estimate of an entry's size on the wire, without paths and content. */
 const ENTRY_BYTES = 400;
+/** A call that holds memory waits only briefly for more, because two such calls could wait for each other. */
+const GROWTH_WAIT = { msMax: 5_000, pauseMs: 100 };
 
 export const readFiles = ({ volumeName, states }: ApiDependencies): Handler<"readFiles"> =>
   async function* ({ volume, paths: named, tree, withoutContents, changedSince }, { caller, rights, signal, audit }) {
@@ -30,9 +34,13 @@ export const readFiles = ({ volumeName, states }: ApiDependencies): Handler<"rea
     if (changedSince !== "" && !since) refuse("changed_since", "must be the resume_token of an earlier read");
 
     let memory: QuotaGrant | undefined;
-    // Only a call that holds no memory yet may wait for it, or two could wait for each other.
     const reserve = async (sizeBytes: number): Promise<void> => {
-      if (memory) memory.resize(sizeBytes);
+      if (memory)
+        await retry(
+          { ...GROWTH_WAIT, signal },
+          (error) => error instanceof OverloadedError,
+          async () => memory?.resize(sizeBytes),
+        );
       else memory = await awaitMemory(rights.permit(caller), "states", sizeBytes, signal);
     };
     const admit = (released: readonly string[]): void => {

@@ -28,6 +28,9 @@ const PAGE_MAX = 1_000;
 /** How long one read waits for changes. A rebuild of the index is noticed between two reads. */
 const WAIT_MS = 500;
 const RETRY_MS = 100;
+/** How many queued changes, and how many sent revisions, all watches together keep in memory (I14). */
+const KEPT_MAX = 250_000;
+const SHARE_MIN = 32;
 
 /**
  * Tails the change log in Redis, and passes the changes to all watches of this replica. It has four states:
@@ -55,6 +58,11 @@ export class Feed {
   /** Whether the last read from Redis succeeded, so that silence means that nothing has changed. */
   get isCurrent(): boolean {
     return this.answering;
+  }
+
+  /** Each watch's share of `KEPT_MAX`. */
+  get share(): number {
+    return Math.max(SHARE_MIN, Math.floor(KEPT_MAX / Math.max(1, this.listeners.size)));
   }
 
   /** Subscribes `listener` to all changes after the returned position. Disposing of the result unsubscribes it. */

@@ -27,6 +27,7 @@ export class Inbox implements FeedListener {
   constructor(
     private readonly scope: WatchScope,
     private readonly arrivalsMax: number,
+    private readonly share = (): number => Infinity,
   ) {}
 
   hear(hints: readonly ChangeHint[], position: FeedPosition): void {
@@ -35,7 +36,7 @@ export class Inbox implements FeedListener {
       if (!isInScope(this.scope, hint.path)) continue;
       const last = this.waiting.at(-1);
       if (last && "until" in last) last.until = hint.sequence;
-      else if (this.waiting.length < this.arrivalsMax) this.waiting.push({ hint });
+      else if (this.waiting.length < Math.min(this.arrivalsMax, this.share())) this.waiting.push({ hint });
       else this.waiting.push({ after: { ...position, sequence: hint.sequence - 1 }, until: hint.sequence });
     }
     if (this.waiting.length > 0) this.wake?.();

@@ -22,8 +22,11 @@ export type Change = Required<ChangeKey>;
  * change that is still to come.
  */
 export class OperationEnds {
-  /** The operations with a change still to come, the oldest first. */
-  private readonly open = new Map<OperationId, { readonly rest: Change[]; readonly dueMs: number }>();
+  /** The operations with a change still to come, the oldest first. None of the first `done` changes will come. */
+  private readonly open = new Map<
+    OperationId,
+    { readonly changes: readonly Change[]; done: number; readonly dueMs: number }
+  >();
   private start: FeedPosition | undefined;
   /** The changes of the scope among the last `count` entries of the log before `start`. */
   private earlier = { count: 0, keys: new Set<string>() };
@@ -42,12 +45,16 @@ export class OperationEnds {
     this.open.clear();
   }
 
-  async isLast(sent: RevisionInfo, isReported: (path: FilePath) => boolean): Promise<boolean> {
-    const { operation } = sent;
-    const open = this.open.get(operation) ?? { rest: await this.restOf(sent), dueMs: performance.now() + OVERDUE_MS };
-    for (let next = open.rest.at(-1); next; open.rest.pop(), next = open.rest.at(-1)) {
-      if (!isInScope(this.scope, next.path) || !isReported(next.path)) continue;
-      if ((await this.wasSent(next)) || (await this.chains.isSilent(next))) continue;
+  async isLast({ operation, record }: RevisionInfo, isReported: (path: FilePath) => boolean): Promise<boolean> {
+    let open = this.open.get(operation);
+    open ??= { changes: await this.chains.changesOf(record), done: 0, dueMs: performance.now() + OVERDUE_MS };
+    const { changes } = open;
+    for (; changes.length > 1 && open.done < changes.length; open.done++) {
+      const next = changes[open.done] as Change;
+      if (!isInScope(this.scope, next.path) || !isReported(next.path) || (await this.wasSent(next))) continue;
+      if (this.earlier.count < changes.length + INTERLEAVED_MAX)
+        await this.readEarlier(changes.length + 2 * INTERLEAVED_MAX);
+      if (this.earlier.keys.has(keyOf(next)) || (await this.chains.isSilent(next))) continue;
       this.open.set(operation, open);
       return false;
     }
@@ -67,19 +74,13 @@ export class OperationEnds {
 
   /** Yields what may be left of the oldest operation, and then forgets it. */
   *overdue(): Generator<Change> {
-    for (const [operation, { rest }] of this.open) {
-      yield* [...rest];
+    for (const [operation, { changes, done }] of this.open) {
+      yield* changes
+        .slice(done)
+        .filter((each) => isInScope(this.scope, each.path) && !this.earlier.keys.has(keyOf(each)));
       this.open.delete(operation);
       return;
     }
-  }
-
-  private async restOf({ record, path }: RevisionInfo): Promise<Change[]> {
-    const all = await this.chains.changesOf(record);
-    const others = all.filter((change) => change.path !== path && isInScope(this.scope, change.path));
-    if (others.length > 0 && this.earlier.count < all.length + INTERLEAVED_MAX)
-      await this.readEarlier(all.length + 2 * INTERLEAVED_MAX);
-    return others.filter((change) => !this.earlier.keys.has(keyOf(change)));
   }
 
   private async readEarlier(count: number): Promise<void> {

@@ -11,7 +11,7 @@ import { Inbox, type Overflow } from "./inbox.js";
 import { type Change, OperationEnds } from "./operation-ends.js";
 import { isInScope, type WatchScope } from "./scope.js";
 
-/** For this many paths a watch remembers the revision that it has sent last. */
+/** For at most this many paths a watch remembers the revision that it has sent last. */
 const PATHS_MAX = 10_000;
 
 /** `position` becomes the event's resume token: a later watch continues after it. */
@@ -70,7 +70,7 @@ export class Watcher {
     private readonly limits: { readonly watchBufferMax: number; readonly watchHeartbeatMs: number },
     private readonly onError: (error: unknown) => void,
   ) {
-    this.inbox = new Inbox(scope, limits.watchBufferMax);
+    this.inbox = new Inbox(scope, limits.watchBufferMax, () => feed.share);
     this.ends = new OperationEnds(changes, chains, scope, (change) => this.wasSent(change));
   }
 
@@ -238,6 +238,7 @@ export class Watcher {
       const sequence = position.sequence - (at < due.length - 1 ? 1 : 0);
       const timeMs = Math.max(revision.record.timeMs, this.sent.get(path)?.timeMs ?? 0);
       this.sent.set(path, { revision: revision.revision, timeMs });
+      while (this.sent.size > this.feed.share) this.sent.pop();
       // Skip a revision that only updates a directory's mtime. It is a side effect of changes to the directory's
       // entries, which have their own events.
       if (revision.isMinor && !revision.content) continue;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
-import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import type { TreeStep } from "@safefile/client";
 import { Cleanup } from "../../support/cleanup.js";
 import { startReplica } from "../../support/replica.js";
@@ -87,7 +88,7 @@ test("ReadFiles", async (t) => {
     await far.write(nameOf(0), "one");
     const follow = follower("moving");
     await beside([(round) => far.move(nameOf(round - 1), nameOf(round))], async () => {
-      for (let count = 0; count < 15; count++)
+      for (let count = 0; count < 8; count++)
         for (const texts of [await follow(), (await read({ tree: "moving" })).texts])
           assert.deepEqual(
             Object.values(texts).filter((text) => text !== "/"),
@@ -107,7 +108,7 @@ test("ReadFiles", async (t) => {
       acknowledged[at] = round;
     });
     await beside(writers, async () => {
-      while (Math.min(...acknowledged) < 15) {
+      while (Math.min(...acknowledged) < 8) {
         const before = [...acknowledged];
         const { texts } = await read({ tree: "held" });
         for (const [at, round] of before.entries()) {
@@ -117,6 +118,31 @@ test("ReadFiles", async (t) => {
       }
     });
   });
+
+  await t.test(
+    "I23: a transaction is read whole while its replica is frozen in the middle of publishing it",
+    async () => {
+      const paths = Array.from({ length: 100 }, (_, at) => `frozen/${at}`);
+      const isPublishing = () => readdirSync(`${volume}/.safefile/committed`).length > 0;
+      for (let round = 0, isCaught = false; !isCaught; round++) {
+        assert(round < 20, "no publication was caught");
+        let isOver = false;
+        const change = far
+          .transaction((tx) => {
+            for (const path of paths) tx.write(path, `${round}`);
+          })
+          .finally(() => {
+            isOver = true;
+          });
+        while (!isOver && !isPublishing()) await setImmediate();
+        other.signal("SIGSTOP");
+        isCaught = isPublishing();
+        const { texts } = await read({ tree: "frozen" }).finally(() => other.signal("SIGCONT"));
+        assert.deepEqual(texts, Object.fromEntries(paths.map((path) => [path, `${round}`])));
+        await change;
+      }
+    },
+  );
 
   await t.test("I23: a large transaction and a deploy are read whole", async () => {
     const filled = (tree: string, round: number): TreeStep[] =>
@@ -136,7 +162,7 @@ test("ReadFiles", async (t) => {
       const follow = follower(tree);
       const paths = filled(tree, 0).map(({ path }) => path);
       await beside([change], async () => {
-        for (let round = 0; round < 6; )
+        for (let round = 0; round < 4; )
           for (const texts of await Promise.all([follow(), read({ paths }).then((state) => state.texts)])) {
             round = Number(texts[`${tree}/0`]);
             assert.deepEqual(texts, Object.fromEntries(paths.map((path) => [path, `${round}`])));

@@ -184,3 +184,34 @@ test("a watch covers its path and the direct entries, or everything below", () =
   assert.deepEqual(covered(scope("a", false), "a", "a/b", "a/b/c", "ab", "b"), [true, true, false, false, false]);
   assert.deepEqual(covered(scope("a", true), "a", "a/b", "a/b/c", "ab/c", "b"), [true, true, true, false, false]);
 });
+
+test("each operation ends once, also if it is filled in, or the log has only a part of it", async () => {
+  const other = "q" as FilePath;
+  /** Each operation changes both paths. */
+  const headAt = async (path: FilePath, operation: OperationId): Promise<Head | undefined> => {
+    const revision = Number(operation.split(".")[1]);
+    const base = { baseRevision: revision - 1, baseOperation: operationOf(revision - 1) };
+    const changes = [PATH, other].map((each) => ({ path: each, kind: "WRITE", revision, ...base }) as PathChange);
+    const record: Partial<OperationRecord> = { operation, timeMs: 0, labels: {}, changes };
+    return { record: record as OperationRecord, change: changes[Number(path === other)] as PathChange };
+  };
+  const chains = new ChangeChains({ head: (path) => headAt(path, operationOf(4)) }, { headAt, gapsOf: async () => [] });
+  const log = new Log();
+  log.hints = [hint(1, 1, other), hint(2, 1), hint(3, 3), hint(4, 2, other), hint(5, 3, other), hint(6, 4, other)];
+  const feed = new Feed({ followChanges: () => log, missing: new Emitter() }, assert.ifError);
+  const watcher = new Watcher(
+    feed,
+    log as unknown as ChangesReader,
+    chains,
+    { path: "", recursive: true },
+    LIMITS,
+    assert.ifError,
+  );
+  const texts: string[] = [];
+  for await (const event of watcher.run({ ...LOG, sequence: 0 }, AbortSignal.timeout(30_000))) {
+    if (event.kind !== "change") continue;
+    const { path, revision } = event.revision;
+    if (texts.push(`${path}${revision}${(await event.endsOperation()) ? "." : ""}`) === 8) break;
+  }
+  assert.deepEqual(texts, ["q1", "p1.", "p2", "p3", "q2.", "q3.", "q4", "p4."]);
+});

@@ -32,6 +32,18 @@ export const files: Chapter = {
     await shows("notes", { ".": directory(0o750), [ODD_NAME]: edited, "copy.txt": edited, current: link("copy.txt") });
   },
 
+  "a certificate and its key are changed together, and read together": async ({ client, changedByClient }) => {
+    const paths = ["pair/certificate", "pair/key", "pair/chain"];
+    await (await client()).transaction((tx) => tx.write("pair/certificate", "public").write("pair/key", "private"));
+    changedByClient();
+    const reader = await client();
+    for (const state of [await reader.readFiles(paths), await reader.readTree("pair")])
+      assert.deepEqual(
+        paths.map((path) => state.text(path)),
+        ["public", "private", undefined],
+      );
+  },
+
   "a large file goes in through one replica and out through the other": async ({ run, shows, local, localTree }) => {
     const video = await readFile(`${local}/../large/video.bin`);
     await run("put ../large/video.bin media/video.bin");

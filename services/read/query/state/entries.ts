@@ -18,7 +18,7 @@ import { ContentCorruptError, readHandle } from "../../../storage/objects/store.
 import { etagOf, type Head, isDamage, outsideEtagOf } from "../../../storage/protocol/heads.js";
 import { isDenied } from "../../../volume/denied.js";
 import { isStale } from "../../../volume/network/stale-names.js";
-import { ignoreNotPlain, unless } from "../../../volume/volume.js";
+import { ignoreNotPlain, NotPlainError, unless } from "../../../volume/volume.js";
 import { DIRECTORY_INFO, WHOLE_BYTES_MAX } from "../files.js";
 import { isLeftOut } from "../listing.js";
 import type { StateDependencies } from "./dependencies.js";
@@ -73,8 +73,10 @@ export class Entries {
     const listed: FilePath[] = [];
     if (!changed && tree !== undefined) await this.list(tree, listed);
     const paths = [...new Set([...fixed, ...(changed ?? listed)])];
+    await this.call.reserve(paths.reduce((sum, path) => sum + memoryOf(path), 0));
     const infos = await this.on.files.peekAll(paths);
     await eachOf(paths, PARALLEL, async (path, at) => this.found.set(path, { info: await this.pastCache(infos[at]) }));
+    await this.refuseMounts();
     await this.readContents((path, info) => this.liveContent(path, info));
   }
 
@@ -119,6 +121,21 @@ export class Entries {
     for (const each of below) await this.list(each, listed);
   }
 
+  /** A path in another file system must not pass for missing, nor such a tree for empty (I12). */
+  private async refuseMounts(): Promise<void> {
+    const { targets, tree, request } = this.scope;
+    await eachOf(targets, PARALLEL, async (target, at) => {
+      if (target === "" || (tree === undefined && this.found.get(target)?.info)) return;
+      try {
+        const inside = tree === undefined ? target : (`${target}/entry` as FilePath);
+        await using _live = await unless(["ENOENT", "ENOTDIR"], this.on.volume.locate(inside));
+      } catch (error) {
+        if (!(error instanceof NotPlainError)) throw error;
+        if (error.what === "mount") throw new PathNotPlainError({ path: request.paths[at] ?? "", what: "mount" });
+      }
+    });
+  }
+
   /** The cache of a network volume may still show a replaced file, which then looks like another program's. */
   private async pastCache(info: FileInfo | undefined): Promise<FileInfo | undefined> {
     const { volume, revisions, heads, files } = this.on;
@@ -140,7 +157,7 @@ export class Entries {
     let [contentBytes, otherBytes] = [0, 0];
     for (const [path, { info }] of this.found) {
       if (this.hasContent(path, info)) contentBytes += info.sizeBytes;
-      otherBytes += ENTRY_BYTES + 2 * path.length;
+      otherBytes += memoryOf(path);
     }
     checkSize(contentBytes, this.scope);
     await this.call.reserve(contentBytes + otherBytes);
@@ -206,6 +223,8 @@ export function checkSize(contentBytes: number, { request }: StateScope): void {
     advice: "read them without contents, and then each file by its revision",
   });
 }
+
+const memoryOf = (path: FilePath): number => ENTRY_BYTES + 2 * path.length;
 
 const hasDigest = (bytes: Uint8Array, sha256: Uint8Array): boolean =>
   sameBytes(createHash("sha256").update(bytes).digest(), sha256);

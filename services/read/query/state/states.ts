@@ -1,4 +1,4 @@
-import { IndexUnavailableError, OverloadedError } from "../../../errors/index.js";
+import { IndexUnavailableError, LimitExceededError, OverloadedError } from "../../../errors/index.js";
 import type { FeedPosition } from "../../../index/redis/changes.js";
 import { sortedByInSlices } from "../../../model/async/event-loop.js";
 import { pause } from "../../../model/async/waiting.js";
@@ -13,6 +13,7 @@ import { routeTo, type StateRequest, StateScope } from "./scope.js";
 
 /** A read begins again if a deploy has switched its release, its rights have changed, or it has missed changes. */
 const ATTEMPTS_MAX = 10;
+const DIRECTORIES_MAX = 4 * ENTRIES_MAX;
 const RETRY_MS = 50;
 /** After this many rounds or attempts, a read asks the writers to pause. */
 const UNPAUSED_MAX = 3;
@@ -76,7 +77,11 @@ export class States {
 
   /** Guesses the releases from the live links. The state that is read has to confirm them. */
   private async scopeOf(request: StateRequest): Promise<StateScope> {
-    const route = new Set(request.paths.flatMap((path) => routeTo(path, request.isTree)));
+    const route = new Set<FilePath>();
+    for (const path of request.paths)
+      for (const each of routeTo(path, request.isTree))
+        if (route.add(each).size > DIRECTORIES_MAX)
+          throw new LimitExceededError({ field: "paths", limit: `${DIRECTORIES_MAX} directories above them` });
     const infos = new Map((await this.on.files.peekAll([...route])).map((info) => [info?.path, info]));
     return new StateScope(request, (path) => infos.get(path));
   }
