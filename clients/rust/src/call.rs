@@ -71,6 +71,22 @@ impl Caller {
         F: Fn(Channel, Request<I>) -> R,
         R: Future<Output = Result<Response<O>, Status>>,
     {
+        self.unary_until(None, context, message, stub).await
+    }
+
+    /// Like `unary`. Once a replica has been reached, attempts are not limited before `wait_end`.
+    pub(crate) async fn unary_until<I, O, F, R>(
+        &self,
+        wait_end: Option<Instant>,
+        context: CallContext<'_>,
+        message: I,
+        stub: F,
+    ) -> Result<O, Error>
+    where
+        I: Clone,
+        F: Fn(Channel, Request<I>) -> R,
+        R: Future<Output = Result<Response<O>, Status>>,
+    {
         let CallContext { deadline, cancel, request_id } = context;
         let end = far(deadline);
         let mut retry = self.retry();
@@ -88,6 +104,9 @@ impl Caller {
                 Some(Err(_)) => overdue(deadline, request_id),
                 None => cancelled(request_id, Outcome::Unknown),
             };
+            if wait_end.is_some_and(|it| Instant::now() < it) && self.channel.failover.has_connected() {
+                retry.extend();
+            }
             let resume = retry.next(failure, Some(end))?;
             if unless_cancelled(cancel, sleep_until(resume)).await.is_none() {
                 return Err(cancelled(request_id, retry.outcome_between()));

@@ -131,7 +131,7 @@ async fn measure(steps: &mut [Step]) -> Result<()> {
             let data = reader.chunk(CHUNK_BYTES).await.map_err(Error::Source)?;
             digest.update(&data);
             size_bytes += data.len() as u64;
-            if data.len() < CHUNK_BYTES {
+            if data.is_empty() {
                 break;
             }
         }

@@ -16,6 +16,10 @@ pub struct Changed {
     pub revision: v1::Revision,
     /// Give this as [`WatchOptions::resume_token`] to go on after this change.
     pub resume_token: String,
+    /// The path holds nothing after this change: it was deleted or moved away.
+    pub deleted: bool,
+    /// This is the last change of its operation that this watch reports. Always true from a replica before 0.6.
+    pub ends_operation: bool,
 }
 
 impl Client {
@@ -47,11 +51,21 @@ async fn next_change(
     while let Some(v1::WatchFilesResponse { resume_token, event, .. }) = events.try_next().await? {
         match event {
             Some(Event::Change(change)) => {
-                return Ok(Some((Changed { revision: present(change.revision)?, resume_token }, events)));
+                let revision = present(change.revision)?;
+                let deleted = change.deleted.unwrap_or_else(|| is_deletion(&revision));
+                let ends_operation = change.ends_operation.unwrap_or(true);
+                return Ok(Some((Changed { revision, resume_token, deleted, ends_operation }, events)));
             }
             Some(Event::Gap(_)) => return Err(Error::Gap { resume_token }),
             Some(Event::Heartbeat(_)) | None => {}
         }
     }
     Ok(None)
+}
+
+/// For a replica before 0.6, which does not say it.
+fn is_deletion(revision: &v1::Revision) -> bool {
+    use v1::RevisionKind::{Delete, ExternalDelete, Move, RemoveDirectory};
+    matches!(revision.kind(), Delete | ExternalDelete | RemoveDirectory)
+        || (revision.kind() == Move && revision.etag.is_empty())
 }

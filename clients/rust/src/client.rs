@@ -21,6 +21,7 @@ use crate::options::{
     WriteOptions,
 };
 use crate::pages::pages;
+use crate::update_queue::UpdateQueues;
 use crate::upload::upload;
 use crate::{Access, BoxStream, Locks, Result, Source, Transaction, v1};
 
@@ -31,6 +32,7 @@ pub(crate) const PAGE_SIZE: i32 = 1_000;
 #[derive(Clone)]
 pub struct Client {
     pub(crate) caller: Caller,
+    pub(crate) updates: UpdateQueues,
     /// The layers around the channel, the innermost first.
     pub(crate) layers: Vec<Arc<dyn Fn(Channel) -> Channel + Send + Sync>>,
 }
@@ -89,7 +91,13 @@ impl Client {
     pub fn with_access(options: ClientOptions, access: Access) -> Result<Self> {
         let channel = connect(options.addresses.clone(), access)?;
         let caller = Caller { channel, options: Arc::new(options), own_locks: Default::default() };
-        Ok(Client { caller, layers: Vec::new() })
+        Ok(Client { caller, updates: Default::default(), layers: Vec::new() })
+    }
+
+    /// Ends all calls, streams and lock renewals of this client and its clones. They fail with `CANCELLED`, so wait for
+    /// changes first. Held locks are lost, and expire. A client also closes when it and all that it returned are dropped.
+    pub fn close(&self) {
+        self.caller.channel.failover.close();
     }
 
     /// The connection for the generated stubs of [`v1`]. Their calls are not repeated, and fail with a
@@ -191,7 +199,7 @@ impl Client {
     }
 
     /// Creates or replaces a file of any size. The source is read no faster than the server takes its bytes. When the
-    /// connection breaks, the upload resumes at the last byte that the server holds, if the source can be read again.
+    /// connection breaks, the upload resumes at any replica.
     pub async fn upload(
         &self,
         path: &str,

@@ -23,10 +23,10 @@ const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// A dead connection is noticed after the sum of both times, even by a stream on which the client only listens.
 const KEEPALIVE: Duration = Duration::from_secs(30);
 const KEEPALIVE_ANSWER_MAX: Duration = Duration::from_secs(15);
-/// How many bytes the server may send ahead of the reader, on one stream and on all together. The sum is larger, so
-/// that a download without a reader does not block other calls.
+/// How many bytes the server may send ahead of the reader, on one stream and on all together. The sum is the largest
+/// that HTTP/2 allows, so that paused downloads and watches do not block other calls.
 const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
-const CONNECTION_WINDOW_BYTES: u32 = 16 * 1024 * 1024;
+const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
 /// What a name has in front that has an address for each replica.
 const DNS: &str = "dns:///";
 const USER_AGENT: &str = concat!("safefile-rust/", env!("CARGO_PKG_VERSION"));

@@ -27,12 +27,14 @@ use crate::{health_check, tls};
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 /// After this time without a connection, the next replica is tried, too.
 const CONNECT_STAGGER: Duration = Duration::from_millis(500);
+/// How often a new connection to the only address is tried during silence. A balancer may pick the dead replica.
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 const CLOSED: &str = "the server closed the connection";
 
 /// One HTTP/2 connection, which tonic cannot open again. It closes after its last clone and its last call.
 #[derive(Clone)]
 pub(crate) struct Connection {
-    pub(crate) transport: transport::Channel,
+    pub(crate) transport: Arc<transport::Channel>,
     pub(crate) peer: Arc<Peer>,
 }
 
@@ -76,16 +78,34 @@ impl Connector {
     /// own connection, so that it does not queue behind an upload on a slow link.
     pub(crate) async fn probe(&self, replica: &Replica) {
         let is_unanswered = match self.open(replica).await {
-            // tonic reports the timeout of an endpoint as CANCELLED.
-            Ok(connection) => health_check::check(connection.transport, "", Default::default())
-                .await
-                .is_err_and(|status| status.code() == Code::Cancelled),
+            Ok(connection) => return health_check::answered((*connection.transport).clone()).await,
             Err(error) => {
                 matches!(error.kind(), ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable | ErrorKind::TimedOut)
             }
         };
         if is_unanswered {
             pending().await
+        }
+    }
+
+    /// Returns a new connection on which a replica has answered a health check.
+    pub(crate) async fn answering(&self) -> Connection {
+        loop {
+            let probe = async {
+                if let Ok(connection) = self.pick_first().await {
+                    let answer = health_check::check((*connection.transport).clone(), "", Default::default()).await;
+                    if matches!(
+                        answer.map_err(|status| status.code()),
+                        Ok(_) | Err(Code::Unimplemented | Code::Unauthenticated | Code::PermissionDenied)
+                    ) {
+                        return connection;
+                    }
+                }
+                pending().await
+            };
+            if let Ok(connection) = timeout(PROBE_INTERVAL, probe).await {
+                return connection;
+            }
         }
     }
 
@@ -121,7 +141,7 @@ impl Connector {
         let transport =
             transport.map_err(|_| io::Error::other(socket.read_failure.get().map_or(CLOSED, String::as_str)))?;
         let peer = Peer { replica: replica.clone(), socket, silence: Default::default(), has_failed: false.into() };
-        Ok(Connection { transport, peer: Arc::new(peer) })
+        Ok(Connection { transport: Arc::new(transport), peer: Arc::new(peer) })
     }
 
     /// The error of a call that was not sent. `transport::Error` has no public constructor, so a connector fails.

@@ -17,6 +17,11 @@ static LOCK_EXPIRED: LazyLock<ServiceError> = LazyLock::new(|| {
     ServiceError { reason: Some("LOCK_LOST".into()), ..ServiceError::new(Code::Aborted, message) }
 });
 
+static WATCH_GAP: LazyLock<ServiceError> = LazyLock::new(|| {
+    let message = "Changes may be missing. Read the files with read_tree, and watch from its resume token.";
+    ServiceError { reason: Some("WATCH_GAP".into()), ..ServiceError::new(Code::DataLoss, message) }
+});
+
 /// Why a call failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -70,12 +75,14 @@ pub enum Error {
 }
 
 impl Error {
-    /// The details of an error of the service. A lost lock always has `ABORTED` and `LOCK_LOST`.
+    /// The details of an error of the service. A lost lock always has `ABORTED` and `LOCK_LOST`, and a gap
+    /// `DATA_LOSS` and `WATCH_GAP`.
     pub fn service(&self) -> Option<&ServiceError> {
         match self {
             Error::Service(error) => Some(error),
             Error::LockLost { cause: Some(cause), .. } if cause.reason == LOCK_EXPIRED.reason => Some(cause),
             Error::LockLost { .. } => Some(&LOCK_EXPIRED),
+            Error::Gap { .. } => Some(&WATCH_GAP),
             _ => None,
         }
     }

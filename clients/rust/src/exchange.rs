@@ -30,10 +30,10 @@ pub(crate) async fn send(failover: Arc<Failover>, request: Request<Body>) -> Res
             Ok(connection) => connection,
             Err(problem) => break problem,
         };
-        let exchange = Exchange::begin(failover.clone(), peer.clone());
+        let exchange = Exchange::begin(failover.clone(), peer.clone(), transport.clone());
         let unread = UnreadBody(Arc::new(Mutex::new(Some(body))));
         let request = Request::from_parts(head.clone(), Body::new(RequestBody { unread: unread.clone(), body: None }));
-        let error = match transport.oneshot(request).await {
+        let error = match (*transport).clone().oneshot(request).await {
             Ok(response) => return Ok(exchange.answered(response)),
             Err(error) => error,
         };
@@ -64,12 +64,14 @@ pub(crate) async fn send(failover: Arc<Failover>, request: Request<Body>) -> Res
 struct Exchange {
     failover: Arc<Failover>,
     peer: Arc<Peer>,
+    /// Lets a health check use the connection after the client has left it.
+    _transport: Arc<transport::Channel>,
 }
 
 impl Exchange {
-    fn begin(failover: Arc<Failover>, peer: Arc<Peer>) -> Self {
+    fn begin(failover: Arc<Failover>, peer: Arc<Peer>, transport: Arc<transport::Channel>) -> Self {
         peer.silence.call_began();
-        Exchange { failover, peer }
+        Exchange { failover, peer, _transport: transport }
     }
 
     fn answered(self, response: Response<Body>) -> Response<Body> {

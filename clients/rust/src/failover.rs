@@ -2,12 +2,22 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
 
 use tokio::runtime::Handle;
 use tokio::sync::watch;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use tonic::transport;
 
 use crate::connector::{Connection, Connector, Peer};
-use crate::silence::SILENT_AFTER;
+use crate::health_check;
+use crate::silence::{PATIENCE, TICK};
+
+/// On a slow link a health check waits behind other bytes. So the patience doubles after each failover at the only
+/// address, and is reset after this time.
+const PATIENCE_KEPT: Duration = Duration::from_secs(30);
+const CLOSED: &str = "the client was closed";
 
 /// The result of one attempt to connect, which all waiting calls share. None while it is under way.
 type Connecting = watch::Receiver<Option<Result<Connection, String>>>;
@@ -16,6 +26,7 @@ pub(crate) struct Failover {
     pub(crate) connector: Arc<Connector>,
     /// The runtime in which the client was made. That of a call may end before the client does.
     pub(crate) runtime: Handle,
+    pub(crate) closed: CancellationToken,
     state: Mutex<State>,
 }
 
@@ -24,6 +35,9 @@ struct State {
     /// Where new calls go.
     present: Option<Connecting>,
     count: u64,
+    has_connected: bool,
+    /// A raised patience, and when it was raised.
+    patience: Option<(Duration, Instant)>,
 }
 
 impl State {
@@ -34,7 +48,22 @@ impl State {
 
 impl Failover {
     pub(crate) fn new(connector: Connector, runtime: Handle) -> Arc<Self> {
-        Arc::new(Failover { connector: Arc::new(connector), runtime, state: Mutex::default() })
+        Arc::new(Failover {
+            connector: Arc::new(connector),
+            runtime,
+            closed: CancellationToken::new(),
+            state: Mutex::default(),
+        })
+    }
+
+    pub(crate) fn close(&self) {
+        self.closed.cancel();
+        self.state().present = None;
+    }
+
+    /// Whether the client has ever reached a replica.
+    pub(crate) fn has_connected(&self) -> bool {
+        self.state().has_connected
     }
 
     /// How many failovers there have been.
@@ -44,6 +73,9 @@ impl Failover {
 
     /// The connection for a new call. There is no reconnect backoff: a replica that has come back is found at once.
     pub(crate) async fn connection(self: &Arc<Self>) -> Result<Connection, String> {
+        if self.closed.is_cancelled() {
+            return Err(CLOSED.into());
+        }
         let mut connecting = self.present();
         let done = connecting.wait_for(Option::is_some).await.ok().and_then(|done| done.clone());
         done.unwrap_or_else(|| Err("the tokio runtime in which the client was made has ended".into()))
@@ -54,10 +86,11 @@ impl Failover {
         self.state().retire(peer);
     }
 
-    /// Sends new calls to the next replica. Calls under way go on, and those that fail together cause one failover.
+    /// Sends new calls to the next replica, or to a new connection of the only address. Calls under way go on, and
+    /// those that fail together cause one failover.
     pub(crate) fn leave(&self, peer: &Arc<Peer>) {
         let mut state = self.state();
-        if self.connector.replicas.count() > 1 && !peer.has_failed.swap(true, Relaxed) {
+        if !peer.has_failed.swap(true, Relaxed) {
             self.connector.replicas.demote(&peer.replica);
             state.count += 1;
             state.retire(peer);
@@ -81,13 +114,48 @@ impl Failover {
         self.runtime.spawn(async move {
             let done = connector.pick_first().await;
             if let Ok(connection) = &done
-                && connector.replicas.count() > 1
+                && let Some(failover) = failover.upgrade()
             {
-                tokio::spawn(abort_when_silent(failover, connector, connection.peer.clone()));
+                failover.monitor(connection);
             }
             sender.send_replace(Some(done));
         });
         connecting
+    }
+
+    /// Runs until the connection closes, also after the client has left it.
+    fn monitor(self: &Arc<Self>, connection: &Connection) {
+        self.state().has_connected = true;
+        let (peer, closed) = (connection.peer.clone(), self.closed.clone());
+        let silent = leave_when_silent(
+            Arc::downgrade(self),
+            self.connector.clone(),
+            peer.clone(),
+            Arc::downgrade(&connection.transport),
+        );
+        self.runtime.spawn(async move {
+            tokio::select! {
+                () = peer.socket.closed.cancelled() => {}
+                () = closed.cancelled() => peer.socket.abort(CLOSED.into()),
+                Some(()) = silent => peer.socket.abort(format!("the replica at {} was silent", peer.replica)),
+            }
+        });
+    }
+
+    fn patience(&self) -> Duration {
+        self.state()
+            .patience
+            .filter(|(_, since)| since.elapsed() < PATIENCE_KEPT)
+            .map_or(PATIENCE, |(raised, _)| raised)
+    }
+
+    /// Goes on with the connection that has answered: a balancer may give yet another one to the dead replica.
+    fn replace(self: &Arc<Self>, silent: &Arc<Peer>, connection: Connection, patience: Duration) {
+        self.monitor(&connection);
+        let mut state = self.state();
+        state.patience = Some((patience.saturating_mul(2), Instant::now()));
+        state.retire(silent);
+        state.present.get_or_insert_with(|| watch::channel(Some(Ok(connection))).1);
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -95,14 +163,35 @@ impl Failover {
     }
 }
 
-/// Runs until the connection closes, also after the client has left the replica.
-async fn abort_when_silent(failover: Weak<Failover>, connector: Arc<Connector>, peer: Arc<Peer>) {
-    let silent = peer.silence.silent(|| connector.probe(&peer.replica));
-    if peer.socket.closed.run_until_cancelled(silent).await.is_none() {
-        return;
+/// None when the connection is no longer in use. The weak references let a dropped client close it.
+async fn leave_when_silent(
+    failover: Weak<Failover>,
+    connector: Arc<Connector>,
+    peer: Arc<Peer>,
+    transport: Weak<transport::Channel>,
+) -> Option<()> {
+    loop {
+        peer.silence.quiet().await;
+        if connector.replicas.count() > 1 {
+            if peer.silence.is_silent(connector.probe(&peer.replica)).await {
+                break;
+            }
+            continue;
+        }
+        let patience = failover.upgrade()?.patience();
+        let same = health_check::answered((*transport.upgrade()?).clone());
+        peer.socket.has_progress.store(false, Relaxed);
+        let is_over = || peer.socket.has_progress.load(Relaxed) || transport.strong_count() == 0;
+        let fresh = async {
+            // A healthy replica answers `same` first, so an idle watch costs no connections.
+            tokio::time::sleep(TICK).await;
+            connector.answering().await
+        };
+        if let Some(connection) = peer.silence.replacement(same, fresh, patience, is_over).await {
+            failover.upgrade()?.replace(&peer, connection, patience);
+            break;
+        }
     }
-    if let Some(failover) = failover.upgrade() {
-        failover.leave(&peer);
-    }
-    peer.socket.abort(format!("the replica at {} was silent for {} ms", peer.replica, SILENT_AFTER.as_millis()));
+    failover.upgrade()?.leave(&peer);
+    Some(())
 }

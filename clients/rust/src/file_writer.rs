@@ -21,9 +21,8 @@ use crate::{Client, Error, Outcome, Result, ServiceError, Source, v1};
 /// The new content of a file, as an `AsyncWrite`. Only [`commit`](Self::commit) or `shutdown` changes the file, and
 /// then all at once. `flush` does not, and neither does dropping the writer.
 ///
-/// Up to 1 MiB waits in memory, and is sent and repeated like any upload. More is sent while it is written, and only
-/// once: the writer fails when its connection breaks, or when the next MiB takes longer than the replica's
-/// `uploadIdleMs`.
+/// Up to 1 MiB waits in memory, and is sent and repeated like any upload. More is sent while it is written, as from
+/// a [`Source::reader`]. From then on, the writer fails when it gets nothing for the replica's `uploadIdleMs`.
 #[must_use = "a writer that is dropped changes nothing"]
 pub struct FileWriter {
     path: String,
@@ -160,6 +159,12 @@ impl AsyncWrite for FileWriter {
         }
         let taken = data.len().min(DATA_BYTES_MAX - self.buffer.len());
         self.buffer.extend_from_slice(&data[..taken]);
+        // An upload that has room gets the bytes at once, so that a slow writer is not idle.
+        if matches!(self.state, State::Sending(_))
+            && let Poll::Ready(handed) = self.poll_hand_over(cx)
+        {
+            handed?;
+        }
         Poll::Ready(Ok(taken))
     }
 

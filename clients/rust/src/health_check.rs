@@ -37,3 +37,11 @@ where
         Err(status) => Err(status),
     }
 }
+
+/// Returns at any answer to a health check, even an error.
+pub(crate) async fn answered(channel: transport::Channel) {
+    // tonic reports the timeout of an endpoint as CANCELLED.
+    if check(channel, "", Default::default()).await.is_err_and(|status| status.code() == Code::Cancelled) {
+        std::future::pending().await
+    }
+}

@@ -74,7 +74,8 @@ impl HeldLock {
     ) -> Self {
         let ttl = ttl.min(TTL_MAX);
         let term = Term { ends_at: asked_at + ttl, failure: None };
-        let state = Arc::new(State { lost: CancellationToken::new(), term: Mutex::new(term) });
+        let state =
+            Arc::new(State { lost: locks.caller.channel.failover.closed.child_token(), term: Mutex::new(term) });
         let renewing = tokio::spawn(renew(locks.clone(), scoped.lock.lock_id.clone(), ttl, state.clone()));
         HeldLock { locks, scoped, first_path, state, renewing, is_released: false }
     }
@@ -171,7 +172,7 @@ async fn renew(locks: Locks, lock_id: String, ttl: Duration, state: Arc<State>) 
     let mut ends_at = state.term().ends_at;
     let mut next_at = Instant::now() + ttl / 3;
     loop {
-        sleep_until(next_at.min(ends_at)).await;
+        state.lost.run_until_cancelled(sleep_until(next_at.min(ends_at))).await;
         let asked_at = Instant::now();
         if state.is_lost() {
             return;

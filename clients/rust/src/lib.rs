@@ -7,6 +7,7 @@
 //! [`CallOptions::cancel`] instead: the call then ends with an error that has it.
 
 mod access;
+mod acquisition;
 mod archives;
 mod awaited_restores;
 mod call;
@@ -34,6 +35,7 @@ mod health_check;
 mod held_lock;
 mod history;
 mod incidents;
+mod leadership;
 mod links;
 mod lock_scope;
 mod locks;
@@ -47,16 +49,20 @@ mod past;
 mod point;
 mod profiles;
 mod reads;
+mod replay_window;
 mod replicas;
 mod resumption;
 mod retry;
 mod revisions;
 #[cfg(test)]
 mod script;
+mod sent_content;
 mod silence;
 mod snapshots;
 mod socket;
 mod source;
+mod state;
+pub mod testing;
 #[cfg(test)]
 mod tests;
 mod text_file;
@@ -66,9 +72,11 @@ mod trace_context;
 mod transaction;
 mod transport_error;
 mod tree_attempt;
+mod tree_follower;
 mod tree_jobs;
 mod tree_transaction;
 mod update;
+mod update_queue;
 mod upload;
 
 pub use access::{Access, Token};
@@ -84,6 +92,7 @@ pub use file_writer::FileWriter;
 pub use health::Health;
 pub use held_lock::HeldLock;
 pub use incidents::IncidentsOptions;
+pub use leadership::{LeadOptions, Leadership};
 pub use links::LinkOptions;
 pub use locks::{LockOptions, LockTarget, Locks, LocksOptions};
 pub use options::{
@@ -97,6 +106,7 @@ pub use retry::RetryPolicy;
 pub use revisions::Traced;
 pub use snapshots::Snapshots;
 pub use source::Source;
+pub use state::{State, StateFile, StateOptions};
 pub use transaction::Transaction;
 pub use tree_jobs::TreeJobs;
 pub use tree_transaction::{TREE_PATHS_MAX, TreeTransaction};

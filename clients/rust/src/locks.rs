@@ -3,9 +3,8 @@ use std::future::Future;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
-use tokio::time::Instant;
-
-use crate::call::{CallContext, Caller};
+use crate::acquisition::{Acquired, Acquisition};
+use crate::call::Caller;
 use crate::change::{check_guard, duration, present, request_id};
 use crate::connection::locks;
 use crate::held_lock::HeldLock;
@@ -15,8 +14,6 @@ use crate::pages::pages;
 use crate::{BoxStream, Result, v1};
 
 const PAGE_SIZE: i32 = 1_000;
-/// How long the release of a lock may take whose first renewal failed.
-const RELEASE_MAX: Duration = Duration::from_secs(5);
 
 /// What to lock: a path, alone or with everything below it, exclusively or shared.
 #[derive(Clone, Debug, Default)]
@@ -85,10 +82,10 @@ impl Locks {
         options: &LockOptions,
     ) -> Result<v1::Lock> {
         let request = self.request(targets, options)?;
-        self.send(request, options).await
+        Ok(Box::pin(Acquisition::new(self, request, options).confirmed(false)).await?.lock)
     }
 
-    fn request<T: Into<LockTarget>>(
+    pub(crate) fn request<T: Into<LockTarget>>(
         &self,
         targets: impl IntoIterator<Item = T>,
         options: &LockOptions,
@@ -111,19 +108,8 @@ impl Locks {
             process_name: owner_name(),
             labels: options.labels.clone(),
             session,
+            first_ttl: None,
         })
-    }
-
-    async fn send(&self, request: v1::AcquireLockRequest, options: &LockOptions) -> Result<v1::Lock> {
-        let context = CallContext {
-            deadline: self.caller.deadline(&options.call, options.lock_wait),
-            ..self.caller.reading(&options.call)
-        };
-        let paths: Vec<_> = request.targets.iter().map(|target| target.path.as_str()).collect();
-        let obstacle = self.caller.own_locks.obstacle(&request.volume, &paths, "");
-        let stub = |channel, request| async move { locks(channel).acquire_lock(request).await };
-        let answer = self.caller.unary(context, request, stub).await.map_err(|error| obstacle.explain(error))?;
-        present(answer.lock).inspect(|lock| self.caller.own_locks.note(lock))
     }
 
     /// Extends a lock to `ttl` from now. Default: the server's own. Fails with `LOCK_LOST` when the lock has ended.
@@ -156,25 +142,10 @@ impl Locks {
         let session = request.session.clone();
         let first_path =
             request.targets.iter().find(|it| it.mode() == v1::LockMode::Exclusive).map(|it| it.path.clone());
-        let lock = self.send(request, options).await?;
-        let remaining = lock.remaining.and_then(|it| Duration::try_from(it).ok());
-        let ttl = remaining.unwrap_or_default();
-        // The answer does not say how long it was under way, so when the lock ends is not known. After a renewal it is:
-        // the lock lasts for `ttl` from the request on.
-        let asked_at = Instant::now();
-        match self.renew(&lock.lock_id, Some(ttl), &options.call).await {
-            Ok(lock) => {
-                let scoped = self.caller.own_locks.scoped(lock, session);
-                Ok(HeldLock::new(self.clone(), scoped, first_path, ttl, asked_at))
-            }
-            Err(error) => {
-                // No other code knows the id, so the lock is released here. It would also expire, so the call waits
-                // only for a short time.
-                let options = CallOptions { deadline: Some(RELEASE_MAX), ..Default::default() };
-                self.release(&lock.lock_id, &options).await.ok();
-                Err(error)
-            }
-        }
+        let Acquired { lock, ttl, asked_at } =
+            Box::pin(Acquisition::new(self, request, options).confirmed(true)).await?;
+        let scoped = self.caller.own_locks.scoped(lock, session);
+        Ok(HeldLock::new(self.clone(), scoped, first_path, ttl, asked_at))
     }
 
     /// Runs `work` in the [`scope`](HeldLock::scope) of the lock, and releases the lock afterwards. When the lock is

@@ -65,6 +65,11 @@ impl OwnLocks {
         locks
     }
 
+    /// Whether a lock in scope covers the path, or lies below it.
+    pub(crate) fn encloses(&self, volume: &str, path: &str) -> bool {
+        self.enclosing(volume).iter().any(|it| meeting(&it.lock, volume, &[path]).next().is_some())
+    }
+
     /// Gives a request the lock in scope that it passes, unless it names one or changes no path.
     pub(crate) fn fill(&self, lock_id: &mut String, volume: &str, paths: &[&str]) {
         if !lock_id.is_empty() || paths.is_empty() {

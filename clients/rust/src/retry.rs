@@ -75,6 +75,13 @@ impl Retry {
                 self.token.iter().for_each(Token::forget);
                 return Ok(Instant::now());
             }
+            Error::Service(mut error)
+                if error.code == Code::Unavailable
+                    && self.failover.as_ref().is_some_and(|(it, _)| it.closed.is_cancelled()) =>
+            {
+                (error.code, error.message) = (Code::Cancelled, "The client was closed.".into());
+                return Err(Error::Service(error));
+            }
             Error::Service(error) if error.code == Code::Unavailable => error,
             other => return Err(other),
         };
@@ -105,6 +112,18 @@ impl Retry {
         if is_endless {
             self.policy.time_max = Duration::MAX;
         }
+    }
+
+    /// Allows one more attempt, however many have failed. A policy of one attempt still means no repeats.
+    pub(crate) fn extend(&mut self) {
+        self.attempts = self.attempts.min(self.policy.attempts_max.saturating_sub(1)).max(1);
+        self.failed_at = None;
+    }
+
+    /// Pauses, and doubles the next pause. For a caller that decides by itself what is repeated.
+    pub(crate) async fn pause(&mut self) {
+        tokio::time::sleep(self.backoff(random_fraction())).await;
+        self.attempts = self.attempts.saturating_add(1);
     }
 
     /// Counts from the first attempt again, because the call made progress.
@@ -151,6 +170,12 @@ impl Retry {
         let doubled = self.policy.backoff_min.saturating_mul(2_u32.saturating_pow(self.attempts - 1).min(1 << 20));
         doubled.min(self.policy.backoff_max).mul_f64(1.0 - random / 2.0)
     }
+}
+
+/// Whether a loop that runs until it is cancelled should try again.
+pub(crate) fn is_transient(error: &Error) -> bool {
+    let codes = [Code::Unavailable, Code::DeadlineExceeded, Code::ResourceExhausted, Code::Aborted];
+    error.service().is_some_and(|it| codes.contains(&it.code)) && !error.is_reason("LOCK_DEADLOCK")
 }
 
 /// The error of a call that its caller cancelled.

@@ -2,6 +2,7 @@
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 
@@ -16,6 +17,9 @@ pub(crate) struct SocketState {
     pub(crate) closed: CancellationToken,
     /// Why a read failed, for example the TLS alert that refuses the client's certificate.
     pub(crate) read_failure: OnceLock<String>,
+    /// Bytes have come, or a write that had to wait was accepted, since this was last cleared.
+    pub(crate) has_progress: AtomicBool,
+    is_write_blocked: AtomicBool,
     abort_reason: OnceLock<String>,
     waker: AtomicWaker,
 }
@@ -25,6 +29,13 @@ impl SocketState {
     pub(crate) fn abort(&self, reason: String) {
         self.abort_reason.get_or_init(|| reason);
         self.waker.wake();
+    }
+
+    fn note_write(&self, write: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
+        if self.is_write_blocked.swap(write.is_pending(), Relaxed) && write.is_ready() {
+            self.has_progress.store(true, Relaxed);
+        }
+        write
     }
 }
 
@@ -57,6 +68,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Socket<S> {
             self.state.read_failure.get_or_init(|| error.to_string());
         } else if buffer.filled().len() > before_bytes {
             self.state.established.cancel();
+            self.state.has_progress.store(true, Relaxed);
         }
         Poll::Ready(read)
     }
@@ -64,7 +76,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for Socket<S> {
 
 impl<S: AsyncWrite + Unpin> AsyncWrite for Socket<S> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
-        self.unless_aborted(cx)?.poll_write(cx, data)
+        let write = self.unless_aborted(cx)?.poll_write(cx, data);
+        self.state.note_write(write)
     }
 
     fn poll_write_vectored(
@@ -72,7 +85,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Socket<S> {
         cx: &mut Context<'_>,
         data: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.unless_aborted(cx)?.poll_write_vectored(cx, data)
+        let write = self.unless_aborted(cx)?.poll_write_vectored(cx, data);
+        self.state.note_write(write)
     }
 
     fn is_write_vectored(&self) -> bool {

@@ -3,10 +3,15 @@ use std::future::Future;
 use std::io;
 use std::path::PathBuf;
 use std::pin::Pin;
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use tokio::fs::File;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncSeek, AsyncSeekExt, SeekFrom};
+use tokio::time::timeout;
+
+/// How long bytes wait for a full chunk. The service would take a slow, steady source for an idle one.
+pub(crate) const LINGER_MAX: Duration = Duration::from_secs(1);
 
 type BoxReader = Box<dyn AsyncRead + Send + Unpin>;
 type Opening = Pin<Box<dyn Future<Output = io::Result<BoxReader>> + Send>>;
@@ -14,15 +19,15 @@ type Opening = Pin<Box<dyn Future<Output = io::Result<BoxReader>> + Send>>;
 trait ReadSeek: AsyncRead + AsyncSeek + Send + Unpin {}
 impl<T: AsyncRead + AsyncSeek + Send + Unpin> ReadSeek for T {}
 
-/// The source of an upload. All but a [`Source::reader`] can be read again, so that the upload can resume after a
-/// broken connection.
+/// The source of an upload. All but a [`Source::reader`] can be read again.
 pub struct Source(Kind);
 
 enum Kind {
     Bytes(Bytes),
     Open(Box<dyn FnMut() -> Opening + Send>),
     Seek(Box<dyn ReadSeek>),
-    Once(BoxReader),
+    /// With the bytes of an incomplete chunk, which must outlast a broken attempt.
+    Once(BoxReader, BytesMut),
 }
 
 impl Source {
@@ -50,13 +55,14 @@ impl Source {
         Source(Kind::Seek(Box::new(reader)))
     }
 
-    /// A reader that can be read only once. When the stream breaks, the upload fails.
+    /// A reader that can be read only once. An upload keeps up to 16 MiB that the service has not confirmed, so
+    /// that it can resume.
     pub fn reader(reader: impl AsyncRead + Send + Unpin + 'static) -> Self {
-        Source(Kind::Once(Box::new(reader)))
+        Source(Kind::Once(Box::new(reader), BytesMut::new()))
     }
 
     pub(crate) fn is_replayable(&self) -> bool {
-        !matches!(self.0, Kind::Once(_))
+        !matches!(self.0, Kind::Once(..))
     }
 
     pub(crate) fn bytes(&self) -> Option<&Bytes> {
@@ -78,7 +84,7 @@ impl Source {
                 reader.seek(SeekFrom::Start(offset)).await?;
                 Ok((offset, Reader::Borrowed(reader)))
             }
-            Kind::Once(reader) => Ok((0, Reader::Borrowed(reader))),
+            Kind::Once(reader, chunk) => Ok((0, Reader::Once(reader, chunk))),
         }
     }
 }
@@ -107,7 +113,7 @@ impl fmt::Debug for Source {
             Kind::Bytes(_) => "Source(bytes)",
             Kind::Open(_) => "Source(open)",
             Kind::Seek(_) => "Source(seekable)",
-            Kind::Once(_) => "Source(reader)",
+            Kind::Once(..) => "Source(reader)",
         })
     }
 }
@@ -116,20 +122,31 @@ pub(crate) enum Reader<'a> {
     Bytes(Bytes),
     Borrowed(&'a mut (dyn AsyncRead + Send + Unpin)),
     Owned(BoxReader),
+    Once(&'a mut BoxReader, &'a mut BytesMut),
 }
 
 impl Reader<'_> {
-    /// Reads the next `chunk_bytes` bytes. Fewer come only at the end, and none after it.
+    /// Reads the next `chunk_bytes` bytes. Fewer come from a slow source and at the end, and none only after it.
     pub(crate) async fn chunk(&mut self, chunk_bytes: usize) -> io::Result<Bytes> {
-        let reader: &mut (dyn AsyncRead + Send + Unpin) = match self {
+        let mut fresh = BytesMut::new();
+        let (reader, chunk): (&mut (dyn AsyncRead + Send + Unpin), &mut BytesMut) = match self {
             Reader::Bytes(bytes) => return Ok(bytes.split_to(chunk_bytes.min(bytes.len()))),
-            Reader::Borrowed(reader) => *reader,
-            Reader::Owned(reader) => reader,
+            Reader::Borrowed(reader) => (*reader, &mut fresh),
+            Reader::Owned(reader) => (reader, &mut fresh),
+            Reader::Once(reader, chunk) => (*reader, *chunk),
         };
-        let mut chunk = BytesMut::with_capacity(chunk_bytes);
-        let mut reader = reader.take(chunk_bytes as u64);
-        while chunk.len() < chunk_bytes && reader.read_buf(&mut chunk).await? > 0 {}
-        Ok(chunk.freeze())
+        chunk.reserve(chunk_bytes - chunk.len());
+        let mut reader = reader.take((chunk_bytes - chunk.len()) as u64);
+        if !chunk.is_empty() || reader.read_buf(chunk).await? > 0 {
+            let rest = async {
+                while chunk.len() < chunk_bytes && reader.read_buf(chunk).await? > 0 {}
+                io::Result::Ok(())
+            };
+            timeout(LINGER_MAX, rest).await.unwrap_or(Ok(()))?;
+        }
+        let chunk = std::mem::take(chunk);
+        // A short chunk that is kept for a replay must not hold the memory of a full one.
+        Ok(if chunk.len() < chunk_bytes { Bytes::copy_from_slice(&chunk) } else { chunk.freeze() })
     }
 }
 
@@ -147,6 +164,14 @@ mod tests {
             }
             chunks.push(chunk);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_short_chunk_outlasts_its_attempt_and_comes_after_a_second() {
+        let (_open, silent) = tokio::io::duplex(1);
+        let mut source = Source::reader((&b"ab"[..]).chain(silent));
+        assert!(timeout(LINGER_MAX / 2, source.begin(0).await.unwrap().1.chunk(4)).await.is_err());
+        assert_eq!(source.begin(0).await.unwrap().1.chunk(4).await.unwrap(), "ab");
     }
 
     #[tokio::test]

@@ -1,6 +1,7 @@
 //! Tests of the whole client. Those that need a replica are ignored unless `dev.sh test` is given one, as the
 //! conformance suite does.
 
+mod busy;
 mod changes;
 mod channel_options;
 mod environment;

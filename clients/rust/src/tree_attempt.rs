@@ -7,12 +7,13 @@ use futures_util::stream::{once, poll_fn};
 use futures_util::{Stream, StreamExt, TryStreamExt};
 use prost::Message;
 use tokio::sync::mpsc::{self, Sender};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Request, Status};
 
 use crate::change::number;
 use crate::connection::trees;
 use crate::error::{Error, Outcome, ServiceError};
+use crate::source::LINGER_MAX;
 use crate::transport_error::failed;
 use crate::tree_transaction::Step;
 use crate::upload::{CHUNK_BYTES, CHUNKS_IN_FLIGHT_MAX, ResetOnDrop};
@@ -98,6 +99,7 @@ impl<'a> TreeAttempt<'a> {
     async fn send_contents(&mut self, call: &mut Duplex, steps: &mut [Step]) -> Result<(), Ended> {
         let total_bytes = steps.iter().map(size_of).sum();
         let (mut chunk, mut sent_bytes, mut skip) = (BytesMut::new(), self.held_bytes, self.held_bytes);
+        let mut sent_at = Instant::now();
         let unread = |error| Box::new(Err(Error::Source(error)));
         for step in steps {
             let size_bytes = size_of(step);
@@ -114,8 +116,9 @@ impl<'a> TreeAttempt<'a> {
                     break;
                 }
                 chunk.extend_from_slice(&data[held..]);
-                if chunk.len() == CHUNK_BYTES {
+                if chunk.len() == CHUNK_BYTES || (!chunk.is_empty() && sent_at.elapsed() >= LINGER_MAX) {
                     sent_bytes = self.send_chunk(call, chunk.split().freeze(), sent_bytes, total_bytes).await?;
+                    sent_at = Instant::now();
                 }
             }
             if at != size_bytes {

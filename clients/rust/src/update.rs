@@ -7,16 +7,22 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 use tonic::Code;
 
+use crate::acquisition::{Acquisition, LockGuard};
 use crate::call::{far, unless_cancelled};
 use crate::change::refusal;
 use crate::options::{ChangeOptions, ReadOptions, WriteOptions};
 use crate::retry::{cancelled, random_fraction};
-use crate::{BoxError, Client, Error, Outcome, Result, v1};
+use crate::{BoxError, Client, Error, LockOptions, Outcome, Result, v1};
 
 const ATTEMPTS: u32 = 20;
 /// The pause after a conflict is a random part of a time that doubles from the first of these to the second.
 const BACKOFF_MIN: Duration = Duration::from_millis(10);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
+/// After this many conflicts, each round runs under a turn lock: an exclusive lock of the path that is never renewed.
+const CONFLICTS_BEFORE_TURN: u32 = 2;
+/// A turn lock lasts four times as long as the round before it, within these bounds.
+const TURN_TTL_MIN: Duration = Duration::from_secs(2);
+const TURN_TTL_MAX: Duration = Duration::from_secs(10);
 const CONFLICTS: [&str; 3] = ["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND"];
 
 /// Options of [`Client::update`]. Make them by `default`, or from [`ChangeOptions`] without `etag`, `if_revision` and
@@ -72,6 +78,8 @@ impl Client {
     /// Reads a file, and writes what `function` makes of it unless the file has changed meanwhile. Otherwise it begins
     /// again, so `function` should only compute. Nothing but such a conflict begins a new attempt: after an error with
     /// an unknown outcome, read the file to see whether it has the change.
+    ///
+    /// Updates of one file queue within a client. After two conflicts an update locks the path for each attempt.
     ///
     /// An error of `function` comes back as [`Error::Function`], and nothing is written.
     pub async fn update<C: Into<Bytes>>(
@@ -148,38 +156,91 @@ impl Client {
         mut apply: impl FnMut(Bytes) -> Result<Bytes>,
         options: &UpdateOptions,
     ) -> Result<Updated> {
-        let call = &options.change.call;
-        let reading = ReadOptions { call: call.clone(), bytes_max: options.bytes_max, ..Default::default() };
-        let (mut left, mut backoff) = (options.attempts.unwrap_or(ATTEMPTS), BACKOFF_MIN);
+        let (change, own_locks) = (&options.change, &self.caller.own_locks);
+        let (cancel, volume) = (change.call.cancel.as_ref(), self.caller.volume(&change.call));
+        let was_cancelled = || unwritten(cancelled(None, Outcome::NotCommitted));
+        let mut may_lock = change.lock_id.is_none() && !change.validate_only && !own_locks.encloses(&volume, path);
+        let scope =
+            change.lock_id.clone().or_else(|| own_locks.enclosing(&volume).first().map(|it| it.lock.lock_id.clone()));
+        let ticket = unless_cancelled(cancel, self.updates.enter((volume, path.into(), scope)))
+            .await
+            .ok_or_else(was_cancelled)?;
+        let attempts = options.attempts.unwrap_or(ATTEMPTS);
+        let (mut conflicts, mut backoff, mut turn) = (0, BACKOFF_MIN, None::<LockGuard>);
         loop {
-            let mut write = WriteOptions::from(options.change.clone());
-            // The etag also fits a file that has no revision, or that another program has changed.
-            let before = match (self.read(path, &reading).await, &options.initial) {
-                (Ok((content, file)), _) => {
-                    write.change.etag = Some(file.etag);
-                    content
-                }
-                (Err(error), Some(initial)) if error.is_reason("PATH_NOT_FOUND") => {
-                    (write.change.if_revision, write.mode) = (Some(0), options.mode);
-                    initial.clone()
-                }
-                (Err(error), _) => return Err(unwritten(error)),
-            };
-            let content = apply(before.clone())?;
-            if content == before && write.change.etag.is_some() {
-                return Ok(Updated { content, written: None });
+            let start = Instant::now();
+            let turn_id = turn.as_ref().and_then(|it| it.lock_id.clone());
+            let done = self.round(path, |content| ticket.timed(|| apply(content)), options, turn_id).await;
+            let ttl = (start.elapsed() * 4).clamp(TURN_TTL_MIN, TURN_TTL_MAX);
+            if let Some(turn) = turn.take() {
+                turn.release().await;
             }
-            left -= 1;
-            match self.write(path, content.clone(), write).await {
-                Ok(result) => return Ok(Updated { content, written: Some(result) }),
-                Err(error) if left > 0 && is_conflict(&error) => {}
-                Err(error) => return Err(error),
+            match done? {
+                Err(error) if conflicts + 1 < attempts && is_refusal(&error, &CONFLICTS) => conflicts += 1,
+                written => return written,
             }
-            if unless_cancelled(call.cancel.as_ref(), sleep(backoff.mul_f64(random_fraction()))).await.is_none() {
-                return Err(unwritten(cancelled(None, Outcome::NotCommitted)));
+            if may_lock && (conflicts >= CONFLICTS_BEFORE_TURN || conflicts + 1 == attempts) {
+                // A caller that may not lock can still win a round. The pause below notices a cancellation.
+                turn = self.turn_lock(path, ttl, change).await.ok();
+                may_lock = turn.is_some();
             }
-            backoff = (backoff * 2).min(BACKOFF_MAX);
+            if turn.is_none() {
+                unless_cancelled(cancel, sleep(backoff.mul_f64(random_fraction()))).await.ok_or_else(was_cancelled)?;
+                backoff = (backoff * 2).min(BACKOFF_MAX);
+            }
         }
+    }
+
+    async fn turn_lock(&self, path: &str, ttl: Duration, change: &ChangeOptions) -> Result<LockGuard> {
+        let options = LockOptions {
+            call: change.call.clone(),
+            ttl: Some(ttl),
+            lock_wait: change.lock_wait,
+            priority: change.priority,
+            ..Default::default()
+        };
+        let locks = self.locks();
+        Acquisition::new(&locks, locks.request([path], &options)?, &options).unrenewed().await
+    }
+
+    /// The inner error is that of the write, and only that can be a conflict.
+    async fn round(
+        &self,
+        path: &str,
+        apply: impl FnOnce(Bytes) -> Result<Bytes>,
+        options: &UpdateOptions,
+        turn_id: Option<String>,
+    ) -> Result<Result<Updated>> {
+        let reading =
+            ReadOptions { call: options.change.call.clone(), bytes_max: options.bytes_max, ..Default::default() };
+        let mut write = WriteOptions::from(options.change.clone());
+        // The etag also fits a file that has no revision, or that another program has changed.
+        let before = match (self.read(path, &reading).await, &options.initial) {
+            (Ok((content, file)), _) => {
+                write.change.etag = Some(file.etag);
+                content
+            }
+            (Err(error), Some(initial)) if error.is_reason("PATH_NOT_FOUND") => {
+                (write.change.if_revision, write.mode) = (Some(0), options.mode);
+                initial.clone()
+            }
+            (Err(error), _) => return Err(unwritten(error)),
+        };
+        let content = apply(before.clone())?;
+        if content == before && write.change.etag.is_some() {
+            return Ok(Ok(Updated { content, written: None }));
+        }
+        let updated = |result| Updated { content: content.clone(), written: Some(result) };
+        if turn_id.is_some() {
+            let mut in_turn = write.clone();
+            in_turn.change.lock_id = turn_id;
+            match self.write(path, content.clone(), in_turn).await {
+                // The write without the turn lock shows whether the file has changed, or an enclosing lock is lost.
+                Err(error) if is_refusal(&error, &["LOCK_LOST", "LOCK_FENCED"]) => {}
+                written => return Ok(written.map(updated)),
+            }
+        }
+        Ok(self.write(path, content.clone(), write).await.map(updated))
     }
 }
 
@@ -198,9 +259,9 @@ fn check(UpdateOptions { change, attempts, .. }: &UpdateOptions) -> Result<()> {
     Ok(())
 }
 
-fn is_conflict(error: &Error) -> bool {
+fn is_refusal(error: &Error, reasons: &[&str]) -> bool {
     error.service().is_some_and(|it| it.outcome == Some(Outcome::NotCommitted))
-        && CONFLICTS.iter().any(|reason| error.is_reason(reason))
+        && reasons.iter().any(|reason| error.is_reason(reason))
 }
 
 /// Gives an error from between the writes the outcome that every failed change has.

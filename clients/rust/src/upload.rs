@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::Stream;
-use sha2::{Digest, Sha256};
 use tokio::sync::mpsc::{self, Receiver, Sender};
-use tokio::time::{sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tonic::{CancellationHandle, Code, Request};
 use uuid::Uuid;
 
@@ -15,8 +14,10 @@ use crate::call::{Caller, unless_cancelled};
 use crate::change::number;
 use crate::error::{Error, Outcome, ServiceError};
 use crate::options::UploadOptions;
+use crate::replay_window::{Kept, REPLAY_BYTES, ReplayWindow};
 use crate::retry::cancelled;
-use crate::source::Source;
+use crate::sent_content::{SentContent, overlap};
+use crate::source::{LINGER_MAX, Source};
 use crate::transport_error::failed;
 use crate::v1::upload_file_request::Part;
 use crate::{Result, connection, trace_context, v1};
@@ -26,11 +27,13 @@ pub(crate) const CHUNK_BYTES: usize = 256 * 1024;
 pub(crate) const CHUNKS_IN_FLIGHT_MAX: usize = 4;
 /// How often the service may name another offset without holding more bytes than before.
 const OFFSETS_WITHOUT_PROGRESS_MAX: u32 = 3;
+/// An attempt that has read new bytes and lasted this long counts as progress. A slow source gets no confirmations.
+const STEADY_AFTER: Duration = Duration::from_secs(10);
 /// No content is longer. A first chunk at this offset makes the service say how much it holds.
 pub(crate) const OFFSET_UNKNOWN: u64 = (1 << 53) - 1;
 
 /// Uploads the source. When the service is UNAVAILABLE or the connection breaks, the upload resumes at the last byte
-/// that the service holds, if the source can be read again.
+/// that the service holds. A source that can be read only once resumes at the start of its replay window.
 pub(crate) async fn upload(
     caller: &Caller,
     mut source: Source,
@@ -38,11 +41,11 @@ pub(crate) async fn upload(
     mut header: v1::UploadHeader,
 ) -> Result<v1::MutationResult> {
     let is_replayable = source.is_replayable();
-    header.upload_id = match &options.upload_id {
-        Some(id) => id.clone(),
-        None if is_replayable => Uuid::new_v4().to_string(),
-        None => String::new(),
-    };
+    header.upload_id = options.upload_id.clone().unwrap_or_else(|| Uuid::new_v4().to_string());
+    // With `replay_bytes` the service keeps a broken upload for minutes, and a caller that names one expects a day.
+    if !is_replayable && options.upload_id.is_none() {
+        header.replay_bytes = number(REPLAY_BYTES);
+    }
     let size_bytes = header.size_bytes.and_then(|size| u64::try_from(size).ok());
     let whole = size_bytes.unwrap_or(OFFSET_UNKNOWN);
     // How much an earlier process has uploaded is not known: a first chunk behind it makes the service say so.
@@ -59,7 +62,7 @@ pub(crate) async fn upload(
         header,
         whole,
         answer_max: caller.deadline(&options.change.call, options.change.lock_wait),
-        is_begun: false,
+        window: ReplayWindow::default(),
         is_ended: false,
         sent_bytes: 0,
     };
@@ -69,13 +72,24 @@ pub(crate) async fn upload(
         return Err(cancelled(Some(&request_id), Outcome::NotCommitted));
     }
     loop {
+        let (begun_at, confirmed, end) = {
+            let kept = upload.window.kept();
+            (Instant::now(), kept.confirmed, kept.end)
+        };
         let failure = match unless_cancelled(cancel, upload.attempt(&mut source, offset)).await {
             Some(Ok(result)) => return Ok(result),
             Some(Err(failure)) => failure,
             None => cancelled(Some(&request_id), upload.unanswered()),
         };
-        if !is_replayable && upload.is_begun {
-            return Err(failure);
+        let kept = upload.window.kept();
+        if kept.start > 0 && upload.header.upload_id.is_empty() {
+            return Err(retry.settle(failure));
+        }
+        if let Some(named) = offset_in(&failure).filter(|named| *named < kept.start) {
+            return Err(retry.settle(upload.forgotten(named, kept.start)));
+        }
+        if kept.confirmed > confirmed || (kept.end > end && begun_at.elapsed() >= STEADY_AFTER) {
+            retry.reset();
         }
         // The source could not be read again. The earlier attempt may have committed, so its outcome stays open.
         if matches!(failure, Error::Source(_))
@@ -102,6 +116,11 @@ pub(crate) async fn upload(
         let resume = retry.next(failure, None)?;
         if unless_cancelled(cancel, sleep_until(resume)).await.is_none() {
             return Err(cancelled(Some(&request_id), retry.outcome_between()));
+        }
+        if kept.start > 0
+            && let Some(told) = &options.on_resumed
+        {
+            told(kept.start);
         }
         // This offset is a guess. If the service holds less than was handed to the connection, it names its own.
         offset = if upload.can_resume { offset.max(upload.sent_bytes) } else { 0 };
@@ -146,8 +165,8 @@ struct Upload<'a> {
     whole: u64,
     /// How long the answer may take after the last byte.
     answer_max: Duration,
-    /// In this attempt: the source has been read.
-    is_begun: bool,
+    /// Empty for a source that can be read again.
+    window: ReplayWindow,
     /// In this attempt: the empty last chunk was sent, which asks the server to commit.
     is_ended: bool,
     /// In this attempt: how far the source was handed to the connection.
@@ -158,16 +177,19 @@ impl Upload<'_> {
     /// Sends the source from `start` on. When the future is dropped or the source fails, the call is reset: an orderly
     /// end of the requests would ask a replica of version 0.2 to commit a part.
     async fn attempt(&mut self, source: &mut Source, start: u64) -> Result<v1::MutationResult> {
-        (self.is_begun, self.is_ended, self.sent_bytes) = (false, false, 0);
+        (self.is_ended, self.sent_bytes) = (false, 0);
         let (sender, frames) = mpsc::channel(CHUNKS_IN_FLIGHT_MAX);
         let mut request = Request::new(Frames(frames));
         trace_context::inject(request.metadata_mut());
         let _reset = ResetOnDrop(Some(request.cancellation_handle()));
         let mut stub = connection::files(self.caller.channel.clone());
         let mut answer = pin!(stub.upload_file(request));
+        let window = self.window.clone();
+        let confirming = Box::pin(window.confirm(self.caller.channel.clone(), self.header.clone()));
         let early = tokio::select! {
             biased;
             answer = &mut answer => Some(answer),
+            never = confirming => match never {},
             fed = self.feed(source, start, &sender) => {
                 fed?;
                 None
@@ -191,9 +213,10 @@ impl Upload<'_> {
         // Once the header is taken, there is a connection. Before that, a source that can be read only once is not
         // opened.
         drop(self.room(frames.reserve_many(CHUNKS_IN_FLIGHT_MAX)).await?);
-        self.is_begun = true;
         let mut end = start;
-        if start > 0 && start == self.whole {
+        if !source.is_replayable() {
+            end = self.replay_and_read(source, frames).await?;
+        } else if start > 0 && start == self.whole {
             // The service may hold the whole content, so the source is not read yet.
             self.content.is_unread |= self.content.hashed_bytes < start;
         } else {
@@ -218,20 +241,49 @@ impl Upload<'_> {
             let next = offset + data.len() as u64;
             let rest = data.slice(overlap(&data, offset, start)..);
             if !rest.is_empty() {
-                let chunk = v1::ContentChunk {
-                    offset: number(next - rest.len() as u64),
-                    crc32c: Some(crc32c::crc32c(&rest)),
-                    data: rest,
-                };
-                self.send(frames, Part::Chunk(chunk)).await?;
-                end = next;
-                self.sent_bytes = next;
-                if let Some(told) = &self.options.on_progress {
-                    told(next);
-                }
+                end = self.send_chunk(frames, next - rest.len() as u64, rest).await?;
             }
             offset = next;
         }
+    }
+
+    /// Sends the replay window, and then the rest of a source that can be read only once. Returns where it ends.
+    async fn replay_and_read(&mut self, source: &mut Source, frames: &Sender<Frame>) -> Result<u64> {
+        let Kept { chunks, start: mut offset, is_complete, .. } = self.window.kept();
+        for data in chunks {
+            offset = self.send_chunk(frames, offset, data).await?;
+        }
+        if is_complete {
+            return Ok(offset);
+        }
+        let (_, mut reader) = source.begin(0).await.map_err(Error::Source)?;
+        let window = self.window.clone();
+        loop {
+            let mut room = pin!(window.room());
+            while timeout(LINGER_MAX, &mut room).await.is_err() {
+                // An empty chunk with a checksum keeps the call alive.
+                self.send_chunk(frames, offset, Bytes::new()).await?;
+            }
+            let data = reader.chunk(CHUNK_BYTES).await.map_err(Error::Source)?;
+            window.push(data.clone());
+            if data.is_empty() {
+                return Ok(offset);
+            }
+            self.content.add(&data, offset);
+            offset = self.send_chunk(frames, offset, data).await?;
+        }
+    }
+
+    /// Returns the offset behind the chunk.
+    async fn send_chunk(&mut self, frames: &Sender<Frame>, offset: u64, data: Bytes) -> Result<u64> {
+        let end = offset + data.len() as u64;
+        let chunk = v1::ContentChunk { offset: number(offset), crc32c: Some(crc32c::crc32c(&data)), data };
+        self.send(frames, Part::Chunk(chunk)).await?;
+        self.sent_bytes = end;
+        if let Some(told) = &self.options.on_progress {
+            told(end);
+        }
+        Ok(end)
     }
 
     async fn send(&self, frames: &Sender<Frame>, part: Part) -> Result<()> {
@@ -257,6 +309,17 @@ impl Upload<'_> {
         if self.is_ended { Outcome::Unknown } else { Outcome::NotCommitted }
     }
 
+    fn forgotten(&self, held: u64, start: u64) -> Error {
+        let message = format!(
+            "The upload broke and cannot resume: the service holds {held} bytes, and the source cannot be read again \
+             before byte {start}. Upload it again."
+        );
+        ServiceError::new(Code::Unavailable, message)
+            .with_outcome(Outcome::NotCommitted)
+            .with_request_id(self.request_id)
+            .into()
+    }
+
     fn overdue(&self) -> Error {
         let error = ServiceError::new(Code::DeadlineExceeded, "The server took too long for the upload.");
         error.with_outcome(self.unanswered()).with_request_id(self.request_id).into()
@@ -274,46 +337,6 @@ impl Upload<'_> {
         );
         let error = ServiceError::new(Code::DataLoss, message);
         Err(error.with_outcome(Outcome::Committed).with_request_id(self.request_id).into())
-    }
-}
-
-/// How many of the bytes of `data`, which begin at `offset`, lie before `start`.
-fn overlap(data: &Bytes, offset: u64, start: u64) -> usize {
-    usize::try_from(start.saturating_sub(offset)).map_or(data.len(), |before| before.min(data.len()))
-}
-
-/// The digest of the content over all attempts. Bytes that are read again are not hashed again.
-struct SentContent {
-    /// The header has a digest, which the server compares itself.
-    is_declared: bool,
-    /// The service may hold the whole content without this process having read it.
-    is_unread: bool,
-    hashed_bytes: u64,
-    hash: Sha256,
-}
-
-impl SentContent {
-    fn new(is_declared: bool) -> Self {
-        SentContent { is_declared, is_unread: false, hashed_bytes: 0, hash: Sha256::new() }
-    }
-
-    /// Returns where to begin reading the source, which is sent from `start` on.
-    fn needed_from(&self, start: u64) -> u64 {
-        if self.is_declared || self.hashed_bytes >= start { start } else { 0 }
-    }
-
-    fn add(&mut self, data: &Bytes, offset: u64) {
-        self.is_unread = false;
-        if self.is_declared {
-            return;
-        }
-        let fresh = &data[overlap(data, offset, self.hashed_bytes)..];
-        self.hash.update(fresh);
-        self.hashed_bytes += fresh.len() as u64;
-    }
-
-    fn is(&self, sha256: &[u8]) -> bool {
-        self.is_declared || self.is_unread || self.hash.clone().finalize()[..] == *sha256
     }
 }
 
@@ -347,97 +370,4 @@ impl Drop for ResetOnDrop {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::options::ClientOptions;
-    use crate::script::Script;
-    use futures_util::{FutureExt, StreamExt};
-
-    #[test]
-    fn bytes_that_are_read_again_are_hashed_once() {
-        let mut content = SentContent::new(false);
-        content.add(&Bytes::from_static(b"abc"), 0);
-        assert_eq!((content.needed_from(2), content.needed_from(3), content.needed_from(4)), (2, 3, 0));
-        content.add(&Bytes::from_static(b"bc"), 1);
-        content.add(&Bytes::from_static(b"cdef"), 2);
-        assert!(content.is(&crate::digest::sha256(b"abcdef")));
-        assert!(!content.is(&crate::digest::sha256(b"abcde")));
-        assert_eq!(SentContent::new(true).needed_from(9), 9);
-    }
-
-    #[tokio::test]
-    async fn requests_end_only_where_that_was_said() {
-        let (sender, frames) = mpsc::channel(4);
-        let mut frames = Frames(frames);
-        sender.send(Some(v1::UploadFileRequest::default())).await.unwrap();
-        assert!(frames.next().await.is_some());
-        drop(sender);
-        assert!(frames.next().now_or_never().is_none());
-
-        let (sender, frames) = mpsc::channel(4);
-        sender.send(None).await.unwrap();
-        assert!(Frames(frames).next().await.is_none());
-    }
-
-    #[tokio::test]
-    async fn a_source_that_fails_later_settles_nothing() {
-        let script = Script::new(|_| Err(Code::Unavailable)).await;
-        let mut opened = 0;
-        let source = Source::open(move || {
-            opened += 1;
-            let is_first = opened == 1;
-            async move { if is_first { Ok(&b"abc"[..]) } else { Err(std::io::Error::other("the disk is gone")) } }
-        });
-        let error = script.client.upload("a", source, UploadOptions::default()).await.unwrap_err();
-        let Error::Service(error) = error else { panic!("{error}") };
-        assert_eq!((error.code, error.outcome), (Code::Unavailable, Some(Outcome::Unknown)));
-        assert!(error.request_id().is_some());
-        let cause = std::error::Error::source(&*error).unwrap();
-        assert!(cause.to_string().ends_with("the disk is gone"), "{cause}");
-    }
-
-    #[tokio::test]
-    async fn a_stream_that_is_over_took_no_header() {
-        let channel = connection::connect(vec!["127.0.0.1:1".into()], Default::default()).unwrap();
-        let caller = Caller { channel, options: ClientOptions::default().into(), own_locks: Default::default() };
-        let mut upload = Upload {
-            caller: &caller,
-            options: &UploadOptions::default(),
-            request_id: "r-1",
-            can_resume: false,
-            header: v1::UploadHeader::default(),
-            content: SentContent::new(false),
-            whole: OFFSET_UNKNOWN,
-            answer_max: Duration::from_secs(30),
-            is_begun: false,
-            is_ended: false,
-            sent_bytes: 0,
-        };
-        let (sender, frames) = mpsc::channel(CHUNKS_IN_FLIGHT_MAX);
-        let mut source = Source::reader(&b"abc"[..]);
-        let mut fed = Box::pin(upload.feed(&mut source, 0, &sender));
-        assert!((&mut fed).now_or_never().is_none());
-        drop(frames);
-        assert!((&mut fed).now_or_never().is_none());
-        drop(fed);
-        assert!(!upload.is_begun);
-    }
-
-    #[test]
-    fn offsets_that_lead_nowhere_come_to_an_end() {
-        let mut held = Held::default();
-        assert_eq!([0, 3, 0, 3].map(|bytes| held.is_more(bytes)), [false, true, false, false].map(Some));
-        assert_eq!(held.is_more(4), Some(true));
-        assert_eq!([3, 0, 4, 3].map(|bytes| held.is_more(bytes)), [Some(false), Some(false), Some(false), None]);
-    }
-
-    #[test]
-    fn the_offset_that_the_service_holds() {
-        let mut error = ServiceError::new(Code::InvalidArgument, "beyond");
-        assert_eq!(offset_in(&error.clone().into()), None);
-        error.metadata.insert("upload_offset".into(), "262144".into());
-        assert_eq!(offset_in(&error.clone().into()), Some(262_144));
-        error.code = Code::Aborted;
-        assert_eq!(offset_in(&error.into()), None);
-    }
-}
+mod tests;

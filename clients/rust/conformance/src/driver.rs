@@ -14,7 +14,7 @@ use crate::args::Args;
 use crate::failure::Failure;
 use crate::telemetry::instrumented;
 use crate::watches::Watch;
-use crate::{files, golden, history, locks, recovery, trees, upload, watches};
+use crate::{files, golden, history, locks, recipes, recovery, trees, upload, watches};
 
 /// What outlives a single command, by name: clients, watches and locks.
 #[derive(Default)]
@@ -22,6 +22,7 @@ pub struct Driver {
     clients: Mutex<HashMap<String, Client>>,
     watches: Mutex<HashMap<String, Watch>>,
     held: Mutex<HashMap<String, HeldLock>>,
+    recipes: recipes::Recipes,
 }
 
 impl Driver {
@@ -113,6 +114,8 @@ impl Driver {
             "watchStop" => return watches::stop(args, &self.watches),
             "held" => return locks::held(args, &self.held),
             "unhold" => return locks::unhold(args, &self.held).await,
+            "resign" => return self.recipes.resign(args),
+            "threads" => return Ok(json!({"count": tokio::runtime::Handle::current().metrics().num_alive_tasks()})),
             "sleep" => {
                 let time = args.ms("ms")?.unwrap_or_default();
                 args.end()?;
@@ -121,7 +124,9 @@ impl Driver {
             }
             "close" => {
                 args.end()?;
-                lock(&self.clients).remove(name);
+                if let Some(client) = lock(&self.clients).remove(name) {
+                    client.close();
+                }
                 return Ok(json!({}));
             }
             _ => {}
@@ -129,6 +134,11 @@ impl Driver {
         let client = lock(&self.clients).get(name).cloned();
         let client = &client.ok_or_else(|| Failure::other(format!("no client {name:?}")))?;
         match verb {
+            "readFiles" | "readTree" => recipes::read(client, verb, args).await,
+            "nextState" => self.recipes.next_state(client, args).await,
+            "changes" => recipes::changes(client, args).await,
+            "lead" => self.recipes.lead(client, args).await,
+            "leader" => recipes::leader(client, args).await,
             "stat" => files::stat(client, args).await,
             "list" => files::list(client, args).await,
             "read" => files::read(client, args).await,

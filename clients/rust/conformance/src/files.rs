@@ -90,6 +90,7 @@ pub async fn write(client: &Client, mut args: Args) -> Done {
 pub async fn update(client: &Client, mut args: Args) -> Done {
     let (path, suffix) = (args.text_or_empty("path")?, args.text_or_empty("suffix")?);
     let options = UpdateOptions::from(change_options(&mut args)?).initial("");
+    let options = args.number("attempts")?.into_iter().fold(options, UpdateOptions::attempts);
     args.end()?;
     client.update_text(&path, |text| Ok(text + &suffix), options).await?;
     Ok(json!({}))

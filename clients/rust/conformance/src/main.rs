@@ -11,6 +11,7 @@ mod locks;
 mod message;
 mod options;
 mod past;
+mod recipes;
 mod recovery;
 mod telemetry;
 mod trees;

@@ -1,14 +1,17 @@
 use std::io::Write;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
+use futures_util::StreamExt;
 use safefile::{Client, Source, UploadOptions};
 use serde_json::{Value, json};
 use tempfile::{NamedTempFile, TempPath};
 use tokio::io::AsyncReadExt;
+use tokio_util::io::StreamReader;
 
 use crate::args::Args;
-use crate::content::{Content, from_hex};
+use crate::content::{Content, ContentReader, from_hex};
 use crate::driver::lock;
 use crate::failure::Failure;
 use crate::message::result;
@@ -28,6 +31,7 @@ pub async fn upload(client: &Client, mut args: Args) -> Result<Value, Failure> {
         upload_id: args.text("uploadId")?,
         ..Default::default()
     };
+    let (piece_bytes, pause) = (args.number("pieceBytes")?, args.ms("pauseMs")?);
     let extras = write_extras(&mut args)?;
     args.end()?;
     if is_declared {
@@ -53,7 +57,11 @@ pub async fn upload(client: &Client, mut args: Args) -> Result<Value, Failure> {
         "stream" => {
             let mut reader = content.reader();
             reader.fails_at = fails_at;
-            Source::reader(reader)
+            if piece_bytes.is_none() && pause.is_none() {
+                Source::reader(reader)
+            } else {
+                paced(reader, piece_bytes.unwrap_or(1 << 16), pause.unwrap_or_default())
+            }
         }
         _ => return Err(Failure::other(format!("unknown source {kind:?}"))),
     };
@@ -64,6 +72,19 @@ pub async fn upload(client: &Client, mut args: Args) -> Result<Value, Failure> {
         "resumedAt": *lock(&resumed_at),
         "sentBytes": sent_bytes.load(Ordering::Relaxed),
     }))
+}
+
+fn paced(reader: ContentReader, piece_bytes: usize, pause: Duration) -> Source {
+    let pieces = futures_util::stream::try_unfold(reader, move |mut reader| async move {
+        let mut piece = vec![0; piece_bytes];
+        let length = reader.read(&mut piece).await?;
+        if length == 0 {
+            return std::io::Result::Ok(None);
+        }
+        tokio::time::sleep(pause).await;
+        Ok(Some((bytes::Bytes::from(piece).slice(..length), reader)))
+    });
+    Source::reader(StreamReader::new(pieces.boxed()))
 }
 
 fn file_source(path: &TempPath, fails_at: Option<u64>) -> Source {

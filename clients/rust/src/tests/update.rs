@@ -19,14 +19,16 @@ async fn no_update_is_lost() {
     let count = |client: Client, path: String| async move {
         for _ in 0..3 {
             let next = |text: String| Ok((text.parse::<u32>()? + 1).to_string());
-            client.update_text(&path, next, from_zero().attempts(100)).await.unwrap();
+            client.update_text(&path, next, from_zero().attempts(2)).await.unwrap();
         }
     };
-    let tasks: Vec<_> = (0..5).map(|_| tokio::spawn(count(site.client.clone(), site.path("n")))).collect();
+    // The second attempt has the turn lock, so it cannot lose.
+    let clients = [site.client.clone(), Client::new(super::address()).unwrap()];
+    let tasks: Vec<_> = (0..10).map(|at| tokio::spawn(count(clients[at % 2].clone(), site.path("n")))).collect();
     for task in tasks {
         task.await.unwrap();
     }
-    assert_eq!(site.text("n"), "15");
+    assert_eq!(site.text("n"), "30");
 }
 
 #[tokio::test]

@@ -1,0 +1,152 @@
+//! Several files, read as one state.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::timeout;
+use tonic::{Code, Request, Response, Status};
+
+use crate::call::CallContext;
+use crate::connection::files;
+use crate::{CallOptions, Channel, Client, Result, v1};
+
+/// Files as they were at one moment: with all of a transaction or deploy, or with none of it.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct State {
+    /// The entries by their whole paths. Named paths are spelled as they were given.
+    pub files: BTreeMap<String, StateFile>,
+    /// The named paths that hold nothing.
+    pub missing: Vec<String>,
+    /// A watch from this token misses no change after the state.
+    pub resume_token: String,
+}
+
+/// An entry of a [`State`].
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct StateFile {
+    /// What the path holds.
+    pub info: v1::FileInfo,
+    /// The bytes of a regular file. Empty for other types, and [`without_contents`](StateOptions::without_contents).
+    pub content: Bytes,
+}
+
+/// Options of [`Client::read_files`], [`Client::read_tree`] and [`Client::follow`]. Make them by `default`, or from
+/// [`CallOptions`]. A deadline in those is for one read.
+#[derive(Clone, Debug, Default)]
+pub struct StateOptions {
+    pub(crate) call: CallOptions,
+    without_contents: bool,
+}
+
+impl StateOptions {
+    /// Describes the entries, and reads no bytes.
+    pub fn without_contents(self, without_contents: bool) -> Self {
+        StateOptions { without_contents, ..self }
+    }
+}
+
+impl From<CallOptions> for StateOptions {
+    fn from(call: CallOptions) -> Self {
+        StateOptions { call, ..Default::default() }
+    }
+}
+
+impl Client {
+    /// Reads up to 10,000 paths with 64 MiB as one state. A missing path is no error.
+    pub async fn read_files<P: Into<String>>(
+        &self,
+        paths: impl IntoIterator<Item = P>,
+        options: &StateOptions,
+    ) -> Result<State> {
+        let request = v1::ReadFilesRequest { paths: paths.into_iter().map(Into::into).collect(), ..Default::default() };
+        self.read_state(request, &State::default(), options).await
+    }
+
+    /// Reads all that lies below a directory as one state, with the same limits. A missing tree has no entries.
+    pub async fn read_tree(&self, tree: &str, options: &StateOptions) -> Result<State> {
+        self.read_tree_since(tree, &State::default(), options).await
+    }
+
+    /// Transfers only what has changed since `base`, if the service knows that.
+    pub(crate) async fn read_tree_since(&self, tree: &str, base: &State, options: &StateOptions) -> Result<State> {
+        let request = v1::ReadFilesRequest {
+            tree: Some(tree.into()),
+            changed_since: base.resume_token.clone(),
+            ..Default::default()
+        };
+        self.read_state(request, base, options).await
+    }
+
+    async fn read_state(
+        &self,
+        mut request: v1::ReadFilesRequest,
+        base: &State,
+        options: &StateOptions,
+    ) -> Result<State> {
+        request.volume = self.caller.volume(&options.call);
+        request.without_contents = options.without_contents;
+        // Like any stream of content, it has no deadline by default.
+        let context = CallContext {
+            deadline: options.call.deadline.unwrap_or(Duration::MAX),
+            ..self.caller.reading(&options.call)
+        };
+        let stub = |channel, request| receive(channel, request, base, self.caller.options.idle_max);
+        self.caller.unary(context, request, stub).await
+    }
+}
+
+async fn receive(
+    channel: Channel,
+    request: Request<v1::ReadFilesRequest>,
+    base: &State,
+    idle_max: Duration,
+) -> Result<Response<State>, Status> {
+    let asked = request.get_ref().clone();
+    let idle =
+        |_| Status::deadline_exceeded(format!("The server sent nothing for {idle_max:?}. Read the files again."));
+    let mut stream = timeout(idle_max, files(channel).read_files(request)).await.map_err(idle)??.into_inner();
+    let (mut entries, mut trailer) = (Vec::<(String, Option<v1::FileInfo>, Vec<u8>)>::new(), None);
+    while let Some(message) = timeout(idle_max, stream.message()).await.map_err(idle)?? {
+        if trailer.is_some() {
+            return Err(broken("went on after its end"));
+        }
+        trailer = message.trailer;
+        for entry in message.entries {
+            if crc32c::crc32c(&entry.data) != entry.crc32c {
+                return Err(broken("was damaged on the way"));
+            }
+            if !entry.continued {
+                entries.push((entry.path, entry.file, Vec::new()));
+            }
+            // A copy, so that a small file does not keep a whole message in memory.
+            entries.last_mut().ok_or_else(|| broken("began within a file"))?.2.extend_from_slice(&entry.data);
+        }
+    }
+    let v1::StateTrailer { resume_token, delta } = trailer.ok_or_else(|| broken("was cut short"))?;
+    if asked.tree.is_none() && entries.len() != asked.paths.len() {
+        return Err(broken("did not have one entry for each path"));
+    }
+    let mut state =
+        State { files: if delta { base.files.clone() } else { BTreeMap::new() }, missing: Vec::new(), resume_token };
+    let mut spellings = asked.paths.into_iter();
+    for (path, info, content) in entries {
+        let path = spellings.next().unwrap_or(path);
+        let with_content = info.as_ref().filter(|it| it.r#type() == v1::FileType::File && !asked.without_contents);
+        if with_content.map_or(0, |it| it.size_bytes) != content.len() as i64 {
+            return Err(broken(&format!("came with a wrong number of bytes for {path}")));
+        }
+        match info {
+            Some(info) => drop(state.files.insert(path, StateFile { info, content: content.into() })),
+            None if asked.tree.is_some() => drop(state.files.remove(&path)),
+            None => state.missing.push(path),
+        }
+    }
+    Ok(Response::new(state))
+}
+
+fn broken(what: &str) -> Status {
+    Status::new(Code::DataLoss, format!("The state {what}. Read the files again."))
+}
