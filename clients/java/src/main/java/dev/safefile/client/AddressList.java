@@ -5,6 +5,7 @@ import io.grpc.NameResolver;
 import io.grpc.NameResolverProvider;
 import io.grpc.Status;
 import io.grpc.StatusOr;
+import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.SocketAddress;
@@ -23,6 +24,9 @@ import java.util.Set;
 final class AddressList extends NameResolverProvider {
     private static final String SCHEME = "safefile";
     private static final String DNS = "dns:///";
+    /** The query of a target for which the JVM's proxy settings apply, as they do for dns:/// in gRPC. */
+    private static final String PROXIED = "proxied";
+
     private static final int PORT_MAX = 65_535;
 
     static final NameResolver.Args.Key<Lookup> LOOKUP = NameResolver.Args.Key.create("safefile-lookup");
@@ -32,14 +36,14 @@ final class AddressList extends NameResolverProvider {
         InetAddress[] addressesOf(String host) throws UnknownHostException;
     }
 
-    /** The addresses as one target. A single dns:///host:port is left to gRPC. */
+    /** The addresses as one target. gRPC's own resolver for dns:/// would answer a failover from its cache. */
     static String target(List<String> addresses) {
         boolean isName = addresses.size() == 1 && addresses.get(0).startsWith(DNS);
-        addresses.forEach(address -> parse(isName ? address.substring(DNS.length()) : address));
-        if (isName) return addresses.get(0);
+        List<String> plain = isName ? List.of(addresses.get(0).substring(DNS.length())) : addresses;
+        plain.forEach(AddressList::parse);
         try {
             // URI escapes the brackets of IPv6 addresses.
-            return new URI(SCHEME, "", "/" + String.join(",", addresses), null).toString();
+            return new URI(SCHEME, "", "/" + String.join(",", plain), isName ? PROXIED : null, null).toString();
         } catch (URISyntaxException impossible) {
             throw new IllegalArgumentException(impossible);
         }
@@ -64,7 +68,8 @@ final class AddressList extends NameResolverProvider {
     @Override
     public NameResolver newNameResolver(URI target, NameResolver.Args args) {
         if (!SCHEME.equals(target.getScheme())) return null;
-        return new Resolver(Arrays.asList(target.getPath().substring(1).split(",")), args);
+        return new Resolver(
+                Arrays.asList(target.getPath().substring(1).split(",")), PROXIED.equals(target.getQuery()), args);
     }
 
     @Override
@@ -102,11 +107,13 @@ final class AddressList extends NameResolverProvider {
 
     private static final class Resolver extends NameResolver {
         private final List<String> addresses;
+        private final boolean isProxied;
         private final Args args;
         private Listener2 listener;
         private boolean isResolving;
 
-        Resolver(List<String> addresses, Args args) {
+        Resolver(List<String> addresses, boolean isProxied, Args args) {
+            this.isProxied = isProxied;
             this.addresses = addresses;
             this.args = args;
         }
@@ -146,14 +153,18 @@ final class AddressList extends NameResolverProvider {
         /** One unknown name does not prevent the use of the others. */
         private StatusOr<List<EquivalentAddressGroup>> look() {
             List<EquivalentAddressGroup> groups = new ArrayList<>();
-            UnknownHostException failure = null;
+            IOException failure = null;
             for (String address : addresses) {
                 InetSocketAddress named = parse(address);
                 try {
+                    SocketAddress proxy = isProxied && !isLoopback(named)
+                            ? args.getProxyDetector().proxyFor(named)
+                            : null;
+                    if (proxy != null) return StatusOr.fromValue(List.of(new EquivalentAddressGroup(proxy)));
                     for (InetAddress host : args.getArg(LOOKUP).addressesOf(named.getHostString())) {
                         groups.add(new EquivalentAddressGroup(new InetSocketAddress(host, named.getPort())));
                     }
-                } catch (UnknownHostException unknown) {
+                } catch (IOException unknown) {
                     failure = unknown;
                 }
             }

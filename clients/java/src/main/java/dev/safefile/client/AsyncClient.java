@@ -7,12 +7,13 @@ import dev.safefile.v1.MoveFileResponse;
 import dev.safefile.v1.MutationResult;
 import io.grpc.Context;
 import io.grpc.Status;
+import java.util.Collection;
 import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -29,11 +30,10 @@ import java.util.function.Consumer;
  * then: give it a `requestId` to learn that by a repeat.
  */
 public final class AsyncClient {
-    /** Enough to keep a replica busy, and few enough for a small process. */
-    private static final int THREADS_MAX = 64;
+    /** No call queues for a thread: it could be the one for which all others wait. */
+    private static final int THREADS_MAX = 10_000;
 
-    private static final int WAITING_MAX = 10_000;
-    private static final int IDLE_SECONDS_MAX = 10;
+    private static final int IDLE_SECONDS_MAX = 1;
 
     /**
      * Blocking calls. A stream, watch or lock must end within them.
@@ -55,11 +55,16 @@ public final class AsyncClient {
 
     /** A pool without threads while it is idle, so that it need not be closed. */
     static Executor pool() {
-        var waiting = new LinkedBlockingQueue<Runnable>(WAITING_MAX);
-        var pool = new ThreadPoolExecutor(
-                THREADS_MAX, THREADS_MAX, IDLE_SECONDS_MAX, TimeUnit.SECONDS, waiting, Clock.daemons("safefile-async"));
-        pool.allowCoreThreadTimeOut(true);
-        return pool;
+        return new ThreadPoolExecutor(
+                0,
+                THREADS_MAX,
+                IDLE_SECONDS_MAX,
+                TimeUnit.SECONDS,
+                new SynchronousQueue<>(),
+                Clock.daemons("safefile-async"),
+                (task, pool) -> {
+                    throw new RejectedExecutionException("async() runs at most " + THREADS_MAX + " calls");
+                });
     }
 
     /** Makes any calls: {@code async.call(client -> client.rollback("a", 1))}. */
@@ -79,8 +84,9 @@ public final class AsyncClient {
                     future.completeExceptionally(failure);
                 }
             });
-        } catch (RejectedExecutionException refused) {
-            String problem = "The executor takes no more calls: wait for earlier ones.";
+        } catch (RejectedExecutionException | OutOfMemoryError refused) {
+            // The JVM reports the system's limit of threads as an OutOfMemoryError.
+            String problem = "The executor takes no more calls (" + refused.getMessage() + "): wait for earlier ones.";
             future.completeExceptionally(
                     notBegun(Status.Code.RESOURCE_EXHAUSTED, problem).causedBy(refused));
         }
@@ -101,6 +107,22 @@ public final class AsyncClient {
 
     public CompletableFuture<Content> read(String path, Consumer<ReadOptions> fill) {
         return call(blocking -> blocking.read(path, fill));
+    }
+
+    public CompletableFuture<State> readFiles(Collection<String> paths) {
+        return readFiles(paths, given -> {});
+    }
+
+    public CompletableFuture<State> readFiles(Collection<String> paths, Consumer<StateOptions> fill) {
+        return call(blocking -> blocking.readFiles(paths, fill));
+    }
+
+    public CompletableFuture<State> readTree(String tree) {
+        return readTree(tree, given -> {});
+    }
+
+    public CompletableFuture<State> readTree(String tree, Consumer<StateOptions> fill) {
+        return call(blocking -> blocking.readTree(tree, fill));
     }
 
     public CompletableFuture<MutationResult> write(String path, byte[] bytes) {

@@ -1,16 +1,19 @@
 package dev.safefile.client;
 
+import dev.safefile.v1.FileChange;
 import dev.safefile.v1.WatchFilesResponse;
 import io.grpc.Status;
 import java.time.Instant;
 import java.util.Iterator;
+import java.util.List;
 import java.util.Map;
 import java.util.NoSuchElementException;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Function;
 
 /**
  * A {@link Watch} of files without its heartbeats. It can be iterated once. When changes may be missing, it ends with a
- * SafefileException of code DATA_LOSS, whose metadata has a `resume_token` for the changes behind the gap.
+ * SafefileException of DATA_LOSS and WATCH_GAP, with a `resume_token` for the changes behind the gap.
  */
 public final class ChangeWatch implements Iterable<WatchedChange>, AutoCloseable {
     private final Watch<WatchFilesResponse> watch;
@@ -33,9 +36,18 @@ public final class ChangeWatch implements Iterable<WatchedChange>, AutoCloseable
 
     @Override
     public Iterator<WatchedChange> iterator() {
+        return iterator(event -> new WatchedChange(event.revision(), event.time(), event.resumeToken()));
+    }
+
+    /** The same changes, which also say whether the file is gone and whether their operation ends. */
+    public Iterable<ChangeEvent> events() {
+        return () -> iterator(event -> event);
+    }
+
+    private <T> Iterator<T> iterator(Function<ChangeEvent, T> convert) {
         if (taken.getAndSet(true)) throw new IllegalStateException("a watch can be iterated once");
         return new Iterator<>() {
-            private WatchedChange ahead;
+            private ChangeEvent ahead;
 
             @Override
             public boolean hasNext() {
@@ -44,9 +56,9 @@ public final class ChangeWatch implements Iterable<WatchedChange>, AutoCloseable
             }
 
             @Override
-            public WatchedChange next() {
+            public T next() {
                 if (!hasNext()) throw new NoSuchElementException("the watch has ended");
-                WatchedChange change = ahead;
+                T change = convert.apply(ahead);
                 ahead = null;
                 return change;
             }
@@ -60,17 +72,34 @@ public final class ChangeWatch implements Iterable<WatchedChange>, AutoCloseable
     }
 
     /** Null for a heartbeat. */
-    private WatchedChange changeIn(WatchFilesResponse event) {
+    private ChangeEvent changeIn(WatchFilesResponse event) {
         if (event.hasGap()) {
             close();
             String message = "Changes of \"" + path + "\" may be missing, because the watch was too far behind, or"
                     + " the index was rebuilt. Read the files again, then resume with the resume_token of this error.";
             var metadata = Map.of("path", path, "resume_token", event.getResumeToken());
-            throw Failures.own(Status.Code.DATA_LOSS, message, metadata, null);
+            var facts = new SafefileException.Facts("WATCH_GAP", null, metadata, List.of(), List.of(), null, null);
+            throw new SafefileException(Status.Code.DATA_LOSS, message, facts, null);
         }
         if (!event.hasChange()) return null;
-        var time = event.getChange().getEventTime();
+        FileChange change = event.getChange();
+        var time = change.getEventTime();
         Instant noticed = Instant.ofEpochSecond(time.getSeconds(), time.getNanos());
-        return new WatchedChange(event.getChange().getRevision(), noticed, event.getResumeToken());
+        return new ChangeEvent(
+                change.getRevision(), noticed, event.getResumeToken(), isDeleted(change), endsOperation(change));
+    }
+
+    static boolean endsOperation(FileChange change) {
+        return !change.hasEndsOperation() || change.getEndsOperation();
+    }
+
+    /** A replica before 0.6 does not say it. */
+    private static boolean isDeleted(FileChange change) {
+        if (change.hasDeleted()) return change.getDeleted();
+        return switch (change.getRevision().getKind()) {
+            case REVISION_KIND_DELETE, REVISION_KIND_EXTERNAL_DELETE, REVISION_KIND_REMOVE_DIRECTORY -> true;
+            case REVISION_KIND_MOVE -> change.getRevision().getEtag().isEmpty();
+            default -> false;
+        };
     }
 }

@@ -69,7 +69,7 @@ abstract class Changes extends Reads {
 
     /**
      * Creates or replaces a file of any size. The source is read no faster than the server takes its bytes. When the
-     * connection breaks, the upload resumes at the last byte that the server holds, if the source can be read again.
+     * connection breaks, the upload resumes at any replica.
      *
      * An exception of the source is thrown unchanged, and the file is unchanged, too. Only if an earlier attempt may
      * have committed, it is the cause of a SafefileException with the outcome UNKNOWN.

@@ -1,8 +1,9 @@
 package dev.safefile.client;
 
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.ThreadFactory;
+import java.util.concurrent.TimeUnit;
 
 /** The time by which locks run out and addresses are given up. A test replaces it by one that it moves. */
 class Clock {
@@ -11,9 +12,13 @@ class Clock {
         return System.nanoTime();
     }
 
-    /** A timer that keeps no process alive. */
+    /** A timer that keeps no process alive, and has no thread while it is idle. */
     ScheduledExecutorService timer(String threadName) {
-        return Executors.newSingleThreadScheduledExecutor(daemons(threadName));
+        var timer = new ScheduledThreadPoolExecutor(1, daemons(threadName));
+        timer.setRemoveOnCancelPolicy(true);
+        timer.setKeepAliveTime(1, TimeUnit.SECONDS);
+        timer.allowCoreThreadTimeOut(true);
+        return timer;
     }
 
     static ThreadFactory daemons(String threadName) {

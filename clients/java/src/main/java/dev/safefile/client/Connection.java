@@ -18,6 +18,7 @@ import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
 import io.grpc.stub.ClientCalls;
 import java.time.Duration;
 import java.util.Map;
+import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ScheduledFuture;
@@ -48,6 +49,7 @@ final class Connection implements AutoCloseable {
     }
 
     final OwnLocks locks = new OwnLocks();
+    final UpdateQueues updates = new UpdateQueues();
     final Failover failover;
 
     private final ManagedChannel channel;
@@ -68,7 +70,7 @@ final class Connection implements AutoCloseable {
         CertificateFiles files = certificateFiles(options);
         credentials = files == null ? otherCredentials(options) : files.credentials();
         reconnecting = options.clock.timer("safefile-reconnect");
-        failover = new Failover(reconnecting, this::channelTo);
+        failover = new Failover(reconnecting, this::channelTo, () -> channelTo(target, options));
         NettyChannelBuilder builder = NettyChannelBuilder.forTarget(target, credentials);
         if (files != null) builder.intercept(files);
         if (options.serverName != null) builder.overrideAuthority(options.serverName);
@@ -118,6 +120,14 @@ final class Connection implements AutoCloseable {
                 .build();
     }
 
+    private ManagedChannel channelTo(String target, ClientOptions options) {
+        return NettyChannelBuilder.forTarget(target, credentials.withoutBearerTokens())
+                .setNameResolverArg(AddressList.LOOKUP, options.lookup)
+                .overrideAuthority(channel.authority())
+                .disableRetry()
+                .build();
+    }
+
     /** The channel for generated stubs. */
     Channel channel() {
         return channel;
@@ -132,6 +142,14 @@ final class Connection implements AutoCloseable {
 
     boolean isClosed() {
         return channel.isShutdown();
+    }
+
+    Future<?> after(Duration delay, Runnable work) {
+        try {
+            return reconnecting.schedule(work, delay.toNanos(), TimeUnit.NANOSECONDS);
+        } catch (RejectedExecutionException closed) {
+            throw Failures.own(Status.Code.CANCELLED, "The client was closed.", Map.of(), Outcome.NOT_COMMITTED);
+        }
     }
 
     /** The current context with a deadline. The caller cancels it. */
@@ -179,7 +197,7 @@ final class Connection implements AutoCloseable {
         Sent sent = new Sent();
         var requests = new CountingMarshaller<>(method.getRequestMarshaller());
         var counted = method.toBuilder(requests, method.getResponseMarshaller()).build();
-        var replica = new AtomicReference<EquivalentAddressGroup>();
+        var replica = new AtomicReference<Peer>();
         var call =
                 channel.newCall(counted, options.withStreamTracerFactory(sent).withOption(Failover.REPLICA, replica));
         return new MessageCall<>(call, sent, requests, prefetched, () -> failover.leave(replica.get()));
@@ -208,7 +226,7 @@ final class Connection implements AutoCloseable {
                 idleMax);
     }
 
-    /** Closes the connection. Calls under way finish. */
+    /** Closes the connection. Changes under way finish. */
     @Override
     public void close() {
         channel.shutdown();

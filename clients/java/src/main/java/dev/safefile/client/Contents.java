@@ -107,15 +107,16 @@ final class Contents {
 
     private Upload uploadOf(
             String path, String volume, UploadSource source, MutationOptions change, UploadOptions given) {
-        String uploadId = given.uploadId != null
-                ? given.uploadId
-                : source.isReplayable() ? UUID.randomUUID().toString() : "";
+        String uploadId =
+                given.uploadId != null ? given.uploadId : UUID.randomUUID().toString();
         UploadHeader.Builder header = UploadHeader.newBuilder()
                 .setVolume(volume)
                 .setPath(path)
                 .setOptions(change)
                 .setUploadId(uploadId)
                 .setExplicitEnd(true);
+        // With replay_bytes the service keeps a broken upload for minutes, and a caller that names one expects a day.
+        if (!source.isReplayable() && given.uploadId == null) header.setReplayBytes(ReplayWindow.BYTES);
         if (given.mode != null) header.setMode(given.mode);
         if (given.updateTime != null) header.setUpdateTime(Protos.timestamp(given.updateTime));
         // For bytes in memory, size and digest are always known, so the server can check them.

@@ -26,9 +26,10 @@ import java.util.zip.CRC32C;
  */
 public final class Download extends InputStream {
     /** How many messages may be received ahead of the reader. */
-    static final int PREFETCHED = 4;
+    static final int PREFETCHED = 2;
 
     private volatile MessageCall<?, ?> call;
+    private Object anchor;
     private Supplier<ContentPart> parts;
     /** Null when the download cannot go on after its stream broke. */
     private Resumption resumption;
@@ -50,6 +51,7 @@ public final class Download extends InputStream {
     /** Waits for the header, so that a file that cannot be read fails here. */
     Download(MessageCall<?, ?> call, Supplier<ContentPart> parts, Duration idleMax, String path) {
         this.call = call;
+        this.anchor = call.cancelWhenDropped();
         this.parts = parts;
         this.idleMax = idleMax;
         this.path = path;
@@ -231,6 +233,7 @@ public final class Download extends InputStream {
             } catch (SafefileException broke) {
                 Download rest = resumption.after(broke, header, at);
                 call = rest.call;
+                anchor = rest.anchor;
                 parts = rest.parts;
                 streamStart = at;
                 if (closed) throw wasClosed();

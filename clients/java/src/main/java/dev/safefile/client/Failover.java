@@ -1,9 +1,11 @@
 package dev.safefile.client;
 
+import dev.safefile.v1.LockServiceGrpc;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
 import io.grpc.ClientCall;
 import io.grpc.ClientInterceptor;
+import io.grpc.Context;
 import io.grpc.EquivalentAddressGroup;
 import io.grpc.ForwardingClientCall.SimpleForwardingClientCall;
 import io.grpc.ForwardingClientCallListener.SimpleForwardingClientCallListener;
@@ -20,31 +22,39 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /**
  * Keeps a client at one replica while that works, and moves it to the next one when a call is UNAVAILABLE or the
  * replica is silent. As an interceptor it sees the calls of generated stubs, too.
  */
-final class Failover implements ClientInterceptor, SilenceDetector.Replicas<EquivalentAddressGroup> {
+final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Peer> {
     /** Where the balancer records the replica of a call. Empty while the call has no connection. */
-    static final CallOptions.Key<AtomicReference<EquivalentAddressGroup>> REPLICA =
-            CallOptions.Key.create("safefile-replica");
+    static final CallOptions.Key<AtomicReference<Peer>> REPLICA = CallOptions.Key.create("safefile-replica");
+
+    /** Cancelled when the client is closed. */
+    final Context.CancellableContext closed = Context.ROOT.withCancellation();
 
     private final Set<OpenCall<?, ?>> calls = ConcurrentHashMap.newKeySet();
-    private final SilenceDetector<EquivalentAddressGroup> silence;
+    private final SilenceDetector<Peer> silence;
     private final Function<EquivalentAddressGroup, ManagedChannel> connect;
+    private final Supplier<ManagedChannel> connectByName;
     /** The most recent failure is last. */
     private final List<EquivalentAddressGroup> failed = new ArrayList<>();
 
     private volatile List<EquivalentAddressGroup> replicas = List.of();
     private volatile ReplicaBalancer balancer;
     /** Where new calls go. It outlasts a broken connection, and is null from a failover to the next connection. */
-    private volatile EquivalentAddressGroup present;
+    private volatile Peer present;
 
     private volatile long count;
 
-    /** `connect` opens a separate connection to a replica. */
-    Failover(ScheduledExecutorService timer, Function<EquivalentAddressGroup, ManagedChannel> connect) {
+    /** `connect` opens a separate connection to a replica, and `connectByName` one after a new lookup. */
+    Failover(
+            ScheduledExecutorService timer,
+            Function<EquivalentAddressGroup, ManagedChannel> connect,
+            Supplier<ManagedChannel> connectByName) {
+        this.connectByName = connectByName;
         this.connect = connect;
         silence = new SilenceDetector<>(this, timer);
     }
@@ -58,8 +68,17 @@ final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Equi
         return replicas.size();
     }
 
-    boolean isAt(EquivalentAddressGroup replica) {
-        return replica.equals(present);
+    /** Whether the client has ever reached a replica. */
+    synchronized boolean hasConnected() {
+        return present != null || count > 0;
+    }
+
+    boolean uses(Peer peer) {
+        return peer != null && peer == present;
+    }
+
+    private boolean isAt(EquivalentAddressGroup replica) {
+        return present != null && replica.equals(present.address());
     }
 
     /** gRPC makes a new balancer after the channel was idle, so the order of the replicas is kept here. */
@@ -76,30 +95,31 @@ final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Equi
                 .toList();
     }
 
-    synchronized void connected(EquivalentAddressGroup replica) {
+    synchronized void connected(Peer replica) {
         // After GOAWAY the client can reach the next replica before any call has failed.
-        if (present != null && !isAt(replica)) demotePresent();
+        if (present != null && !isAt(replica.address())) demotePresent();
         present = replica;
     }
 
-    /** Does nothing when the client has left that replica already, so calls that fail together cause one failover. */
-    void leave(EquivalentAddressGroup replica) {
+    /** Does nothing when the client has left that connection, so calls that fail together cause one failover. */
+    void leave(Peer replica) {
         synchronized (this) {
-            if (!hasAlternative(replica) || !isAt(replica)) return;
+            if (!uses(replica)) return;
             demotePresent();
         }
-        balancer.leave(replica);
+        balancer.leave(replica.address());
     }
 
     private void demotePresent() {
-        failed.remove(present);
-        failed.add(present);
+        failed.remove(present.address());
+        failed.add(present.address());
         present = null;
         count++;
     }
 
-    private boolean hasAlternative(EquivalentAddressGroup replica) {
-        return replica != null && (replicas.size() > 1 || !replicas.contains(replica));
+    @Override
+    public boolean isOnly(Peer replica) {
+        return replicas.equals(List.of(replica.address()));
     }
 
     @Override
@@ -108,57 +128,82 @@ final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Equi
     }
 
     @Override
-    public List<EquivalentAddressGroup> awaited() {
+    public List<Peer> awaited() {
         return calls.stream()
                 .filter(call -> call.abandoned == null)
                 .map(call -> call.replica.get())
-                .filter(this::hasAlternative)
+                .filter(Objects::nonNull)
                 .toList();
     }
 
     @Override
-    public Runnable check(EquivalentAddressGroup replica, Runnable onAnswer) {
-        ManagedChannel channel = connect.apply(replica);
-        HealthCheck.probe(channel, onAnswer);
+    public Runnable check(Peer replica, Runnable onAnswer) {
+        if (isOnly(replica)) return HealthCheck.probe(replica.channel(), status -> true, onAnswer);
+        ManagedChannel channel = connect.apply(replica.address());
+        HealthCheck.probe(channel, HealthCheck::showsLife, onAnswer);
         return channel::shutdownNow;
     }
 
     @Override
-    public void onSilent(EquivalentAddressGroup replica) {
-        if (!hasAlternative(replica)) return;
+    public Runnable checkAnew(Runnable onAnswer) {
+        ManagedChannel channel = connectByName.get();
+        HealthCheck.probe(channel, HealthCheck::isFromReplica, onAnswer);
+        return channel::shutdownNow;
+    }
+
+    @Override
+    public void onSilent(Peer replica) {
         leave(replica);
-        String problem = "The replica at " + replica.getAddresses().get(0) + " was silent for "
-                + SilenceDetector.SILENT_MS + " ms.";
+        String problem = "The replica at " + replica.address().getAddresses().get(0) + " was silent.";
         for (OpenCall<?, ?> call : calls) {
-            if (replica.equals(call.replica.get())) call.abandon(problem);
+            if (replica.equals(call.replica.get())) call.abandon(Status.UNAVAILABLE.withDescription(problem));
         }
     }
 
+    /** Ends the calls that may last for ever. Changes finish, so that their callers learn the outcome. */
     void close() {
+        closed.cancel(null);
         silence.stop();
+        for (OpenCall<?, ?> call : calls) {
+            if (call.endsAtClose) call.abandon(Status.CANCELLED.withDescription("The client was closed."));
+        }
     }
 
     @Override
     public <Q, A> ClientCall<Q, A> interceptCall(MethodDescriptor<Q, A> method, CallOptions options, Channel next) {
-        AtomicReference<EquivalentAddressGroup> replica =
-                Objects.requireNonNullElseGet(options.getOption(REPLICA), AtomicReference::new);
-        return new OpenCall<>(next.newCall(method, options.withOption(REPLICA, replica)), replica);
+        AtomicReference<Peer> replica = Objects.requireNonNullElseGet(options.getOption(REPLICA), AtomicReference::new);
+        boolean endsAtClose = method.getType() == MethodDescriptor.MethodType.SERVER_STREAMING
+                || method == LockServiceGrpc.getAcquireLockMethod();
+        return new OpenCall<>(next.newCall(method, options.withOption(REPLICA, replica)), replica, endsAtClose);
     }
 
     /** gRPC throws when a cancelled call sends, so sending is synchronized with `abandon`. */
     private final class OpenCall<Q, A> extends SimpleForwardingClientCall<Q, A> {
-        final AtomicReference<EquivalentAddressGroup> replica;
-        /** The status to report, once the call was cancelled because of silence. */
+        final AtomicReference<Peer> replica;
+        final boolean endsAtClose;
+        /** The status to report, once the call was cancelled because of silence or `close`. */
         volatile Status abandoned;
 
-        OpenCall(ClientCall<Q, A> call, AtomicReference<EquivalentAddressGroup> replica) {
+        OpenCall(ClientCall<Q, A> call, AtomicReference<Peer> replica, boolean endsAtClose) {
             super(call);
+            this.endsAtClose = endsAtClose;
             this.replica = replica;
         }
 
         @Override
         public synchronized void start(Listener<A> listener, Metadata headers) {
             Listener<A> observer = new SimpleForwardingClientCallListener<>(listener) {
+                private boolean wasReady;
+
+                /** From the second time on, a message that had to wait was taken. A health check may wait behind it. */
+                @Override
+                public void onReady() {
+                    Peer at = replica.get();
+                    if (wasReady && at != null && isOnly(at)) silence.heard(at);
+                    wasReady = true;
+                    super.onReady();
+                }
+
                 @Override
                 public void onMessage(A message) {
                     silence.heard(replica.get());
@@ -193,16 +238,16 @@ final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Equi
             if (abandoned == null) super.halfClose();
         }
 
-        void abandon(String problem) {
+        void abandon(Status status) {
             synchronized (this) {
-                abandoned = Status.UNAVAILABLE.withDescription(problem);
+                abandoned = status;
             }
-            cancel(problem, null);
+            cancel(status.getDescription(), null);
         }
 
         private void ended(Status status, Metadata trailers) {
-            EquivalentAddressGroup at = replica.get();
-            if (!hasAlternative(at)) return;
+            Peer at = replica.get();
+            if (at == null) return;
             Status.Code code = status.isOk()
                     ? Status.Code.OK
                     : ErrorDetails.of(status, trailers).code();

@@ -60,6 +60,30 @@ final class Failures {
                 last.requestId().map(id -> Map.of("request_id", id)).orElse(Map.of()));
     }
 
+    /** The error of a call that is not repeated after `last`, because its client was closed. */
+    static SafefileException closed(SafefileException last) {
+        return own(
+                        Status.Code.CANCELLED,
+                        "The client was closed.",
+                        last.metadata(),
+                        last.outcome().orElse(null))
+                .causedBy(last);
+    }
+
+    /** Whether a loop that runs until it is cancelled should try again. */
+    static boolean isTransient(SafefileException failure) {
+        return switch (failure.code()) {
+            case UNAVAILABLE, DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED -> true;
+            case ABORTED -> !failure.is(ErrorReason.ERROR_REASON_LOCK_DEADLOCK);
+            default -> false;
+        };
+    }
+
+    /** Whether a change was stopped because one of its locks has ended. */
+    static boolean isFenced(SafefileException failure) {
+        return isLoss(failure) || failure.is(ErrorReason.ERROR_REASON_LOCK_FENCED);
+    }
+
     /** CANCELLED, or LOCK_LOST when the loss of a lock has cancelled the call's context. */
     private static SafefileException cancellation(Throwable cause) {
         if (isLoss(cause))

@@ -11,6 +11,7 @@ import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.channel.ConnectTimeoutException;
 import io.grpc.protobuf.ProtoUtils;
 import java.net.NoRouteToHostException;
+import java.util.function.Predicate;
 
 /** The call grpc.health.v1.Health/Check. */
 final class HealthCheck {
@@ -29,20 +30,34 @@ final class HealthCheck {
 
     private HealthCheck() {}
 
-    /** Calls `onAnswer` at any answer, even an error or a refused connection, as a draining replica gives. */
-    static void probe(Channel channel, Runnable onAnswer) {
+    /** Calls `onAnswer` if the check ends with a status that counts. Returns the function that cancels it. */
+    static Runnable probe(Channel channel, Predicate<Status> counts, Runnable onAnswer) {
         var call = channel.newCall(METHOD, CallOptions.DEFAULT);
         call.start(
                 new ClientCall.Listener<>() {
                     @Override
                     public void onClose(Status status, Metadata trailers) {
-                        if (!isUnreachable(status.getCause())) onAnswer.run();
+                        if (counts.test(status)) onAnswer.run();
                     }
                 },
                 new Metadata());
         call.request(1);
         call.sendMessage(StringValue.getDefaultInstance());
         call.halfClose();
+        return () -> call.cancel("The check is over.", null);
+    }
+
+    /** Any answer does, even an error or a refused connection, as a draining replica gives. */
+    static boolean showsLife(Status status) {
+        return !isUnreachable(status.getCause());
+    }
+
+    /** A balancer without a replica refuses or closes the connection. */
+    static boolean isFromReplica(Status status) {
+        return switch (status.getCode()) {
+            case OK, UNIMPLEMENTED, UNAUTHENTICATED, PERMISSION_DENIED -> true;
+            default -> false;
+        };
     }
 
     /** Java has no exception class for ENETUNREACH. */

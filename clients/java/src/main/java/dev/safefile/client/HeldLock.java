@@ -137,6 +137,12 @@ public final class HeldLock implements AutoCloseable {
         }
     }
 
+    /** The lock is not released, because its holder may still be at work. */
+    void clientClosed() {
+        lose(Failures.lockLost(lockId(), "is not renewed by a closed client", null));
+        renewing.interrupt();
+    }
+
     /** Whether the lock was released in order. */
     boolean isReleased() {
         return isClosed() && loss == null;

@@ -35,7 +35,8 @@ final class ImportCall {
             MessageDigest digest = Protos.sha256();
             long offset = 0;
             byte[] data = new byte[options.chunkBytes];
-            for (int length; (length = archive.readNBytes(data, 0, data.length)) > 0; offset += length) {
+            ChunkReader reader = new ChunkReader(archive);
+            for (int length; (length = reader.read(data, data.length)) > 0; offset += length) {
                 digest.update(data, 0, length);
                 var chunk = ContentChunk.newBuilder()
                         .setData(Protos.view(data).substring(0, length))

@@ -1,6 +1,5 @@
 package dev.safefile.client;
 
-import dev.safefile.v1.AcquireLockRequest;
 import dev.safefile.v1.BreakLockRequest;
 import dev.safefile.v1.BreakLockResponse;
 import dev.safefile.v1.HeldTarget;
@@ -22,6 +21,9 @@ import java.util.function.Consumer;
 
 /** Client locks, which last over several calls. A single change needs none: the service locks what it changes. */
 public final class Locks {
+    /** How long the release of an abandoned lock may take. The lock would also expire. */
+    private static final Duration RELEASE_MAX = Duration.ofSeconds(5);
+
     private final SafefileClient client;
     /** The held locks that are not closed, by id. */
     private final Map<String, HeldLock> open = new ConcurrentHashMap<>();
@@ -37,7 +39,7 @@ public final class Locks {
 
     /** Locks all of the paths or none. The lock expires after its time to live unless it is renewed, as `hold` does. */
     public Lock acquire(Collection<LockWish> wishes, Consumer<LockOptions> options) {
-        return acquire(wishes, filled(options));
+        return new Acquisition(client, wishes, filled(options)).confirmed(false).lock();
     }
 
     private LockOptions filled(Consumer<LockOptions> options) {
@@ -46,22 +48,12 @@ public final class Locks {
         return given;
     }
 
-    private Lock acquire(Collection<LockWish> wishes, LockOptions given) {
-        AcquireLockRequest.Builder request = AcquireLockRequest.newBuilder()
-                .setVolume(client.volume(given))
-                .addAllTargets(wishes.stream().map(LockWish::message).toList())
-                .setPriority(given.priority)
-                .setRequestId(given.requestId)
-                .setOwnerName(given.owner)
-                .setProcessName(OwnerName.DEFAULT)
-                .setSession(given.session)
-                .putAllLabels(given.labels);
-        if (given.ttl != null) request.setTtl(Protos.duration(given.ttl));
-        if (given.lockWait != null) request.setLockWait(Protos.duration(given.lockWait));
-        Duration deadline = client.deadline(given, given.lockWait);
-        return own().note(client.connection
-                .unary(LockServiceGrpc.getAcquireLockMethod(), request.build(), deadline, null)
-                .getLock());
+    /** Locks a path for one term, and returns the id. */
+    String acquireUnrenewed(String path, Consumer<LockOptions> options) {
+        return new Acquisition(client, List.of(LockWish.of(path)), filled(options))
+                .send()
+                .getLock()
+                .getLockId();
     }
 
     /** Extends a lock to `ttl` from now. Null means the server's default. */
@@ -108,15 +100,18 @@ public final class Locks {
      */
     public HeldLock hold(Collection<LockWish> wishes, Consumer<LockOptions> options) {
         LockOptions given = filled(options);
-        Lock acquired = acquire(wishes, given);
-        Duration ttl = Protos.duration(acquired.getRemaining());
-        // The answer does not say how long it was under way, so when the lock ends is not known. After a renewal it is:
-        // the lock lasts for `ttl` from the request on.
-        Clock clock = client.options.clock;
-        long askedNanos = clock.nanos();
-        Lock lock = firstRenewal(acquired.getLockId(), ttl);
-        HeldLock held = new HeldLock(this, clock, lock, ttl, askedNanos, given.session, fencingToken(lock, wishes));
+        Acquisition.Acquired acquired = new Acquisition(client, wishes, given).confirmed(true);
+        long token = fencingToken(acquired.lock(), wishes);
+        HeldLock held = new HeldLock(
+                this,
+                client.options.clock,
+                acquired.lock(),
+                acquired.ttl(),
+                acquired.askedNanos(),
+                given.session,
+                token);
         open.put(held.lockId(), held);
+        if (client.connection.isClosed()) held.clientClosed();
         LockScopes.take(held);
         return held;
     }
@@ -137,26 +132,18 @@ public final class Locks {
         return exclusive.isEmpty() ? 0 : exclusive.get(0).getFencingToken();
     }
 
-    private Lock firstRenewal(String lockId, Duration ttl) {
-        try {
-            return renew(lockId, ttl);
-        } catch (RuntimeException failure) {
-            // No other code knows the id, so without this the lock would stay until it expires.
-            try {
-                releaseAnyway(lockId);
-            } catch (RuntimeException unreleased) {
-                failure.addSuppressed(unreleased);
-            }
-            throw failure;
-        }
+    void close() {
+        open.values().forEach(HeldLock::clientClosed);
     }
 
-    /** Works even if the thread was interrupted or its context cancelled. */
-    private boolean releaseAnyway(String lockId) {
+    /** Releases a lock whose id no other code knows, even if the thread was interrupted or its context cancelled. */
+    void abandon(String lockId) {
         boolean interrupted = Thread.interrupted();
         Context before = Context.ROOT.attach();
         try {
-            return release(lockId);
+            release(lockId, options -> options.deadline(RELEASE_MAX));
+        } catch (RuntimeException unreleased) {
+            // The lock expires by itself.
         } finally {
             Context.ROOT.detach(before);
             if (interrupted) Thread.currentThread().interrupt();

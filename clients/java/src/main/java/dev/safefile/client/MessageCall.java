@@ -3,6 +3,7 @@ package dev.safefile.client;
 import io.grpc.ClientCall;
 import io.grpc.Metadata;
 import io.grpc.Status;
+import java.lang.ref.Cleaner;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -12,6 +13,8 @@ import java.util.function.BooleanSupplier;
 
 /** One call with several messages, for a blocking caller. Messages that it does not ask for stay on the connection. */
 final class MessageCall<Q, A> {
+    private static final Cleaner CLEANER = Cleaner.create();
+
     private final ClientCall<Q, A> call;
     private final Sent sent;
     private final CountingMarshaller<Q> requests;
@@ -82,6 +85,26 @@ final class MessageCall<Q, A> {
     /** Returns when the connection takes more, the call is over, or the call made no progress for `idleMax`. */
     void awaitReady(Duration idleMax) {
         await(() -> status != null || call.isReady(), idleMax);
+    }
+
+    /** Returns an object for the caller's stream to keep. The call is cancelled when that has become garbage. */
+    Object cancelWhenDropped() {
+        Object anchor = new Object();
+        CLEANER.register(anchor, this::cancel);
+        return anchor;
+    }
+
+    /** Like `isAnswered`, but waits for up to `nanos`. The call goes on either way. */
+    boolean isAnsweredWithin(long nanos) {
+        lock.lock();
+        try {
+            while (!isAnswered() && nanos > 0) nanos = changed.awaitNanos(nanos);
+        } catch (InterruptedException interrupted) {
+            Thread.currentThread().interrupt();
+        } finally {
+            lock.unlock();
+        }
+        return isAnswered();
     }
 
     /** Whether a message has come, or the call is over. */

@@ -82,6 +82,21 @@ final class OwnLocks {
                 .findFirst();
     }
 
+    /** The id of the innermost enclosing lock, or "". */
+    String innermostId() {
+        return scope().stream().map(HeldLock::lockId).findFirst().orElse("");
+    }
+
+    /** Whether an enclosing lock covers the path, or lies below it. */
+    boolean encloses(String volume, String path) {
+        LockUse use = new LockUse(volume, List.of(path), "", false);
+        return scope().stream()
+                .map(HeldLock::lock)
+                .flatMap(use::meets)
+                .findAny()
+                .isPresent();
+    }
+
     private List<HeldLock> scope() {
         return LockScopes.current().stream().filter(held -> held.isOf(this)).toList();
     }

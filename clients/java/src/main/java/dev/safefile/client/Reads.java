@@ -15,6 +15,7 @@ import dev.safefile.v1.WatchFilesResponse;
 import io.grpc.Status;
 import java.io.IOException;
 import java.io.InputStream;
+import java.util.Collection;
 import java.util.Map;
 import java.util.function.Consumer;
 
@@ -74,6 +75,33 @@ abstract class Reads extends Calls {
     public Content read(String path, Consumer<ReadOptions> fill) {
         ReadOptions given = filled(new ReadOptions(), fill);
         return contents.whole(() -> contents.file(path, volume(given), given), given);
+    }
+
+    /** Reads up to 10,000 paths with 64 MiB as one state. A missing path is no error. */
+    public State readFiles(Collection<String> paths) {
+        return readFiles(paths, given -> {});
+    }
+
+    public State readFiles(Collection<String> paths, Consumer<StateOptions> fill) {
+        return new StateReader(this, filled(new StateOptions(), fill)).paths(paths);
+    }
+
+    /** Reads all that lies below a directory as one state, with the same limits. A missing tree has no entries. */
+    public State readTree(String tree) {
+        return readTree(tree, given -> {});
+    }
+
+    public State readTree(String tree, Consumer<StateOptions> fill) {
+        return new StateReader(this, filled(new StateOptions(), fill)).tree(tree, State.EMPTY);
+    }
+
+    /** Yields one whole state of a tree after another, and reads only what has changed. */
+    public TreeFollower follow(String tree) {
+        return follow(tree, given -> {});
+    }
+
+    public TreeFollower follow(String tree, Consumer<StateOptions> fill) {
+        return new TreeFollower(this, tree, filled(new StateOptions(), fill));
     }
 
     /**

@@ -38,6 +38,8 @@ final class ReplicaBalancer extends LoadBalancer {
     private static final int DELAY_MS = 500;
     /** The same for a client's first connection, during which the JVM loads classes. */
     private static final int FIRST_DELAY_MS = 1_000;
+    /** How long an incomplete connection to the only address delays another one. */
+    private static final int AGAIN_MS = 2_000;
 
     private final Helper helper;
     private final Failover failover;
@@ -108,10 +110,20 @@ final class ReplicaBalancer extends LoadBalancer {
         var context = helper.getSynchronizationContext();
         context.execute(() -> {
             if (delay != null) delay.cancel();
-            if (untried.isEmpty()) return;
-            delay = context.schedule(
-                    this::connectNext, delayMs, TimeUnit.MILLISECONDS, helper.getScheduledExecutorService());
+            var timer = helper.getScheduledExecutorService();
+            if (!untried.isEmpty()) delay = context.schedule(this::connectNext, delayMs, TimeUnit.MILLISECONDS, timer);
+            else if (resolved.size() == 1) {
+                delay = context.schedule(this::connectAgain, AGAIN_MS, TimeUnit.MILLISECONDS, timer);
+            }
         });
+    }
+
+    /** A balancer at the only address may have given the connection to a dead replica. */
+    private void connectAgain() {
+        if (state != ConnectivityState.CONNECTING) return;
+        helper.refreshNameResolution();
+        untried.addAll(resolved);
+        connectNext();
     }
 
     private void changed(Subchannel subchannel, ConnectivityStateInfo change) {
@@ -134,11 +146,11 @@ final class ReplicaBalancer extends LoadBalancer {
         closeSubchannels();
         subchannels.add(subchannel);
         delayMs = DELAY_MS;
-        EquivalentAddressGroup replica = subchannel.getAddresses();
+        Peer replica = new Peer(subchannel.getAddresses(), subchannel.asChannel());
         failover.connected(replica);
         report(ConnectivityState.READY, call -> {
             // A repeat can come before `leave` has run. It waits for the next picker.
-            if (!failover.isAt(replica)) return PickResult.withNoResult();
+            if (!failover.uses(replica)) return PickResult.withNoResult();
             call.getCallOptions().getOption(Failover.REPLICA).set(replica);
             return PickResult.withSubchannel(subchannel);
         });

@@ -83,6 +83,7 @@ final class Retry {
             return;
         }
         if (error.code() != Status.Code.UNAVAILABLE) throw error;
+        if (closed().isCancelled()) throw Failures.closed(error);
         // Failed replicas come last, so the first attempts each go to another one.
         boolean isUntried = failover != null && failover.count() > failovers && attempts < failover.replicaCount();
         long pauseNanos = isUntried
@@ -109,6 +110,12 @@ final class Retry {
     void persist(boolean isEndless) {
         persists = policy.attemptsMax() > 1;
         endless = isEndless;
+    }
+
+    /** Allows one more attempt, however many have failed. A policy of one attempt still means no repeats. */
+    void extend() {
+        attempts = Math.max(1, Math.min(attempts, policy.attemptsMax() - 1));
+        failedNanos = null;
     }
 
     /** Counts from the first attempt again, because the call made progress. */
@@ -140,14 +147,20 @@ final class Retry {
         return (long) (Math.min(policy.backoffMax().toNanos(), doubled) * (1 - random.getAsDouble() / 2));
     }
 
-    /** Waits. Throws CANCELLED at once when the thread is interrupted or its context is cancelled. */
-    private static void pause(long nanos, SafefileException error) {
+    private Context closed() {
+        return failover == null ? Context.ROOT : failover.closed;
+    }
+
+    /** Waits. An interrupt, a cancelled context or a closed client ends that with CANCELLED. */
+    private void pause(long nanos, SafefileException error) {
         CountDownLatch cancelled = new CountDownLatch(1);
         Context context = Context.current();
         Context.CancellationListener listener = ended -> cancelled.countDown();
         context.addListener(listener, Runnable::run);
+        closed().addListener(listener, Runnable::run);
         try {
             if (cancelled.await(nanos, TimeUnit.NANOSECONDS)) {
+                if (closed().isCancelled()) throw Failures.closed(error);
                 throw Failures.cancelled(error, context.cancellationCause());
             }
         } catch (InterruptedException interrupt) {
@@ -155,6 +168,7 @@ final class Retry {
             throw Failures.cancelled(error, interrupt);
         } finally {
             context.removeListener(listener);
+            closed().removeListener(listener);
         }
     }
 }

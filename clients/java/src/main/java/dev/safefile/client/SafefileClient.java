@@ -4,6 +4,7 @@ import dev.safefile.v1.CloseIncidentRequest;
 import dev.safefile.v1.Incident;
 import dev.safefile.v1.ListIncidentsRequest;
 import dev.safefile.v1.ListIncidentsResponse;
+import dev.safefile.v1.Lock;
 import dev.safefile.v1.MutationResult;
 import dev.safefile.v1.RecoveryServiceGrpc;
 import dev.safefile.v1.Restore;
@@ -18,6 +19,7 @@ import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.Executor;
 import java.util.function.Consumer;
 
@@ -77,7 +79,7 @@ public final class SafefileClient extends History implements AutoCloseable {
         return of(options.andThen(given -> Access.of(given, profile, variables).applyTo(given)));
     }
 
-    /** The calls as futures. 64 of them run at a time, on threads that keep no process alive, and 10,000 may wait. */
+    /** The calls as futures. Up to 10,000 run at a time, each on a thread that keeps no process alive. */
     public AsyncClient async() {
         return async;
     }
@@ -89,8 +91,10 @@ public final class SafefileClient extends History implements AutoCloseable {
 
     /**
      * Reads a file, calls `change` with its content, and writes the result unless the file has changed meanwhile. If it
-     * has, the update pauses and begins again. After `attempts` rounds it throws the last conflict. Any other failure
+     * has, the update begins again. After `attempts` rounds it throws the last conflict. Any other failure
      * ends it at once, also one with the outcome UNKNOWN: read the file to see whether it has the change.
+     *
+     * <p>Updates of one file queue within a client. After two conflicts an update locks the path for each round.
      *
      * <p>An exception of `change` is thrown as it is, and nothing is written. A missing file is PATH_NOT_FOUND unless
      * `initial` is given.
@@ -141,6 +145,28 @@ public final class SafefileClient extends History implements AutoCloseable {
     /** Client locks, which last over several calls. A single change needs none: the service locks what it changes. */
     public Locks locks() {
         return locks;
+    }
+
+    /**
+     * Waits for the exclusive lock of the path `name` as long as it takes, and runs `work` under it. When the lead is
+     * lost, it waits for the work to end and stands again. When the work ends while it leads, it releases the lock, and
+     * returns or throws as the work did. An interrupt ends the work, and then this call with CANCELLED.
+     */
+    public <T, X extends Exception> T lead(String name, Leader<T, X> work) throws X {
+        return lead(name, work, given -> {});
+    }
+
+    public <T, X extends Exception> T lead(String name, Leader<T, X> work, Consumer<LeadOptions> fill) throws X {
+        return new Election(this, name).lead(work, filled(new LeadOptions(), fill));
+    }
+
+    /** The lock of the program that leads under this name, with its owner and labels. Empty when nobody does. */
+    public Optional<Lock> leader(String name) {
+        return leader(name, given -> {});
+    }
+
+    public Optional<Lock> leader(String name, Consumer<CallOptions> fill) {
+        return new Election(this, name).leader(filled(new CallOptions(), fill));
     }
 
     /** Protection for files that other programs write. */
@@ -321,9 +347,10 @@ public final class SafefileClient extends History implements AutoCloseable {
         return connection.channel();
     }
 
-    /** Closes the connection. Calls under way finish. */
+    /** Ends watches, reads, lock waits and renewals. Changes under way finish. Held locks are lost, and expire. */
     @Override
     public void close() {
         connection.close();
+        locks.close();
     }
 }

@@ -88,6 +88,7 @@ final class TreeAttempt {
         long skip = sentBytes;
         byte[] buffer = new byte[options.chunkBytes];
         int filled = 0;
+        Deadline due = Deadline.in(ChunkReader.LINGER);
         for (TreeTransaction.Step step : change.steps()) {
             long left = step.operation().getWrite().getSizeBytes() - skip;
             if (left > 0) {
@@ -98,9 +99,10 @@ final class TreeAttempt {
                         if (length < 0) throw resized(step);
                         left -= length;
                         filled += length;
-                        if (filled < buffer.length) continue;
+                        if (filled < buffer.length && due.leftNanos() > 0) continue;
                         sendChunk(buffer, filled);
                         buffer = call.reusable(buffer);
+                        due = Deadline.in(ChunkReader.LINGER);
                         filled = 0;
                     }
                     if (in.read() >= 0) throw resized(step);

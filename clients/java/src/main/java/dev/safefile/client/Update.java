@@ -14,12 +14,19 @@ import java.util.Arrays;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.TimeUnit;
 
 /** A read-modify-write of one file, with all its rounds. */
-record Update(Changes client, String path, UpdateOptions given) {
+record Update(SafefileClient client, String path, UpdateOptions given) {
     /** The pauses between rounds. The first is about as long as the write that it has lost to. */
     private static final RetryPolicy PAUSES =
             new RetryPolicy(1, Duration.ZERO, Duration.ofMillis(10), Duration.ofSeconds(1));
+    /** After this many conflicts, each round runs under a turn lock: a lock of the path that is never renewed. */
+    private static final int CONFLICTS_BEFORE_TURN = 2;
+    /** A turn lock lasts four times as long as the round before it, within these bounds. */
+    private static final long TURN_MS_MIN = 2_000;
+
+    private static final long TURN_MS_MAX = 10_000;
 
     <X extends Exception> Updated ofText(Updater<String, X> change) throws X {
         return this.<X>ofBytes(content -> bytesOf(change.apply(textOf(content)), "The new text for " + path));
@@ -45,26 +52,69 @@ record Update(Changes client, String path, UpdateOptions given) {
     }
 
     private <X extends Exception> Updated rounds(Updater<byte[], X> change) throws X {
+        WriteOptions write = Calls.filled(new WriteOptions(), given.write);
+        Connection connection = client.connection;
+        String volume = client.volume(given);
+        boolean mayLock = write.lockId.isEmpty() && !connection.locks.encloses(volume, path);
+        String scope = write.lockId.isEmpty() ? connection.locks.innermostId() : write.lockId;
         Retry pauses = new Retry(PAUSES, () -> {});
-        for (int round = 1; ; round++) {
-            Content read = read();
-            // The function gets a copy, because it may change its argument and return that.
-            byte[] changed = Objects.requireNonNull(change.apply(read.bytes().clone()), "the function returned null");
-            Optional<FileInfo> file = read.file();
-            if (file.isPresent() && Arrays.equals(changed, read.bytes())) {
-                return new Updated(file.get(), Optional.empty());
+        try (var ticket = connection.updates.enter(volume, path, scope)) {
+            String turnId = null;
+            for (int round = 1; ; round++) {
+                long startNanos = System.nanoTime();
+                SafefileException conflict;
+                try {
+                    Content read = read();
+                    // The function gets a copy, because it may change its argument and return that.
+                    byte[] changed =
+                            ticket.apply(connection, change, read.bytes().clone());
+                    try {
+                        return write(read, Objects.requireNonNull(changed, "the function returned null"), turnId);
+                    } catch (SafefileException failure) {
+                        if (!isConflict(failure) || round >= given.attempts) throw failure;
+                        conflict = failure;
+                    }
+                } finally {
+                    if (turnId != null) client.locks().abandon(turnId);
+                }
+                if (mayLock && (round >= CONFLICTS_BEFORE_TURN || round + 1 == given.attempts)) {
+                    turnId = turnLock(write, TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - startNanos));
+                    mayLock = turnId != null;
+                }
+                if (turnId == null) pauses.pauseAfter(conflict);
             }
-            try {
-                MutationResult result = client.write(path, changed, given.write.andThen(options -> {
-                    options.volume(given.volume).deadline(given.deadline);
-                    // A file that another program wrote has an etag, but no revision.
-                    file.ifPresentOrElse(found -> options.etag(found.getEtag()), () -> options.ifRevision(0));
-                }));
-                return new Updated(result.getFile(), Optional.of(result));
-            } catch (SafefileException failure) {
-                if (!isConflict(failure) || round >= given.attempts) throw failure;
-                pauses.pauseAfter(failure);
-            }
+        }
+    }
+
+    /** Null when it is refused: such a caller can still win a round. The next pause notices a cancellation. */
+    private String turnLock(WriteOptions write, long roundMs) {
+        Duration ttl = Duration.ofMillis(Math.max(TURN_MS_MIN, Math.min(TURN_MS_MAX, 4 * roundMs)));
+        try {
+            return client.locks().acquireUnrenewed(path, options -> options.volume(given.volume)
+                    .ttl(ttl)
+                    .lockWait(write.lockWait)
+                    .priority(write.priority));
+        } catch (SafefileException refused) {
+            return null;
+        }
+    }
+
+    private Updated write(Content read, byte[] changed, String turnId) {
+        Optional<FileInfo> file = read.file();
+        if (file.isPresent() && Arrays.equals(changed, read.bytes())) return new Updated(file.get(), Optional.empty());
+        try {
+            MutationResult result = client.write(path, changed, given.write.andThen(options -> {
+                options.volume(given.volume).deadline(given.deadline);
+                if (turnId != null) options.lockId(turnId);
+                // A file that another program wrote has an etag, but no revision.
+                file.ifPresentOrElse(found -> options.etag(found.getEtag()), () -> options.ifRevision(0));
+            }));
+            return new Updated(result.getFile(), Optional.of(result));
+        } catch (SafefileException failure) {
+            boolean isUnchanged = failure.outcome().orElse(null) == Outcome.NOT_COMMITTED;
+            if (turnId == null || !isUnchanged || !Failures.isFenced(failure)) throw failure;
+            // The write without the turn lock shows whether the file has changed, or an enclosing lock is lost.
+            return write(read, changed, null);
         }
     }
 
@@ -73,7 +123,9 @@ record Update(Changes client, String path, UpdateOptions given) {
         try {
             return client.read(path, given.read.andThen(options -> options.volume(given.volume)));
         } catch (SafefileException failure) {
-            if (given.initial == null || !failure.is(ErrorReason.ERROR_REASON_PATH_NOT_FOUND)) throw failure;
+            if (given.initial == null || !failure.is(ErrorReason.ERROR_REASON_PATH_NOT_FOUND)) {
+                throw failure.with(Outcome.NOT_COMMITTED, Map.of());
+            }
             return new Content(given.initial, Optional.empty(), Optional.empty());
         }
     }

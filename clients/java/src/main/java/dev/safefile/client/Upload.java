@@ -10,7 +10,7 @@ import java.util.function.LongConsumer;
 
 /**
  * An upload with all its attempts. When the service is UNAVAILABLE or the connection breaks, it resumes at the last
- * byte that the service holds, if the source can be read again.
+ * byte that the service holds. {@link OneShotUpload} sends a source that cannot be read again.
  */
 record Upload(
         Connection connection,
@@ -31,7 +31,8 @@ record Upload(
     private static final int OFFSETS_WITHOUT_PROGRESS_MAX = 3;
 
     MutationResult run() throws IOException {
-        boolean resumable = source.isReplayable() && !header.getUploadId().isEmpty();
+        if (!source.isReplayable()) return new OneShotUpload(this).run();
+        boolean resumable = !header.getUploadId().isEmpty();
         SentContent content = new SentContent(!header.getSha256().isEmpty());
         Retry retry = connection.retry();
         long offset = named && resumable ? sizeOrMax() : 0;
@@ -42,8 +43,7 @@ record Upload(
             try {
                 return attempt.run(offset);
             } catch (SafefileException failure) {
-                if (!source.isReplayable() && attempt.began()) throw failure;
-                OptionalLong held = resumable ? offsetIn(failure) : OptionalLong.empty();
+                OptionalLong held = resumable ? offsetIn(failure, "upload_offset") : OptionalLong.empty();
                 if (held.isPresent() && fruitless < OFFSETS_WITHOUT_PROGRESS_MAX) {
                     offset = held.getAsLong();
                     fruitless = offset > heldBytes ? 0 : fruitless + 1;
@@ -73,13 +73,21 @@ record Upload(
         return header.hasSizeBytes() ? header.getSizeBytes() : OFFSET_MAX;
     }
 
+    /** When a thread is interrupted while it reads a file, Java reports an error of the file. */
+    IOException unlessCancelled(IOException failure) {
+        if (!Failures.isCancelled()) return failure;
+        SafefileException cancelled = Failures.cancelledBefore(requestId());
+        cancelled.addSuppressed(failure);
+        throw cancelled;
+    }
+
     String requestId() {
         return header.getOptions().getRequestId();
     }
 
     /** The offset up to which the service holds the upload, when the error names one. */
-    private static OptionalLong offsetIn(SafefileException failure) {
-        String text = failure.metadata().get("upload_offset");
+    static OptionalLong offsetIn(SafefileException failure, String key) {
+        String text = failure.metadata().get(key);
         boolean said = failure.code() == Status.Code.INVALID_ARGUMENT && text != null && text.matches("\\d{1,16}");
         return said ? OptionalLong.of(Long.parseLong(text)) : OptionalLong.empty();
     }

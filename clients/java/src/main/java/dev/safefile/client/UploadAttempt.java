@@ -22,7 +22,7 @@ final class UploadAttempt {
     private final Upload upload;
     private final SentContent content;
     private MessageCall<UploadFileRequest, UploadFileResponse> call;
-    private boolean began;
+
     private boolean ended;
     private boolean resultSeen;
     private long sentBytes;
@@ -32,9 +32,9 @@ final class UploadAttempt {
         this.content = content;
     }
 
-    /** Whether the source has been read. */
-    boolean began() {
-        return began;
+    /** Whether the service needs no more content, as when the request id was committed before. */
+    boolean hasResult() {
+        return call.hasMessage();
     }
 
     /** How far the source was handed to the connection, or was already held by the service. */
@@ -49,11 +49,7 @@ final class UploadAttempt {
             begin();
             return finish(content(start));
         } catch (IOException failure) {
-            // When a thread is interrupted while it reads a file, Java reports an error of the file.
-            if (!Failures.isCancelled()) throw failure;
-            SafefileException cancelled = Failures.cancelledBefore(upload.requestId());
-            cancelled.addSuppressed(failure);
-            throw cancelled;
+            throw upload.unlessCancelled(failure);
         } finally {
             // When the source failed, the bytes before the failure must not be committed. After an answer this has no
             // effect.
@@ -69,19 +65,19 @@ final class UploadAttempt {
         send(UploadFileRequest.newBuilder().setHeader(upload.header()).build());
     }
 
-    /** Sends the next chunk of a caller that has no source. Returns the buffer for the one after it. */
-    byte[] push(byte[] data, int length) {
-        content.add(data, length, sentBytes);
-        send(chunk(data, length, sentBytes));
-        sentBytes += length;
-        upload.onProgress().accept(sentBytes);
-        return call.reusable(data);
+    /** Sends a chunk for a caller that adds it to the digest itself. An empty one keeps the call alive. */
+    void push(ByteString data, long offset) {
+        UploadFileRequest.Builder message = chunk(data, offset).toBuilder();
+        if (data.isEmpty()) message.getChunkBuilder().setCrc32C(0);
+        send(message.build());
+        sentBytes = offset + data.size();
+        if (!data.isEmpty()) upload.onProgress().accept(sentBytes);
     }
 
     /** Asks for the commit of the content up to `end`, and returns the answer. */
     MutationResult finish(long end) {
         // An answer before the last byte is final: the server has not been asked to commit.
-        ended = send(chunk(new byte[0], 0, end));
+        ended = send(chunk(ByteString.EMPTY, end));
         call.end();
         return answer();
     }
@@ -100,21 +96,20 @@ final class UploadAttempt {
 
     /** Sends the chunks behind `start`. Returns where the last one ended, or `start` when there was none. */
     private long chunks(long start) throws IOException {
-        began = true;
         try (InputStream in = upload.source().open()) {
             long offset = content.opened(start);
             if (!skip(in, offset)) return start;
+            ChunkReader reader = new ChunkReader(in);
             for (byte[] data = new byte[upload.chunkBytes()]; !call.isAnswered(); data = call.reusable(data)) {
                 // Bytes before `start` are read only for the digest.
                 int wanted = (int) Math.min(upload.chunkBytes(), offset < start ? start - offset : Integer.MAX_VALUE);
-                int length = in.readNBytes(data, 0, wanted);
+                int length = reader.read(data, wanted);
                 if (length == 0) break;
                 content.add(data, length, offset);
-                if (offset >= start && !send(chunk(data, length, offset))) break;
+                if (offset >= start && !send(chunk(Protos.view(data).substring(0, length), offset))) break;
                 offset += length;
                 sentBytes = Math.max(sentBytes, offset);
                 if (offset > start) upload.onProgress().accept(offset);
-                if (length < wanted) break;
             }
             return Math.max(start, offset);
         }
@@ -130,10 +125,9 @@ final class UploadAttempt {
         }
     }
 
-    private UploadFileRequest chunk(byte[] data, int length, long offset) {
-        ByteString bytes = Protos.view(data).substring(0, length);
+    private UploadFileRequest chunk(ByteString bytes, long offset) {
         ContentChunk.Builder chunk = ContentChunk.newBuilder().setData(bytes).setOffset(offset);
-        if (upload.withCrc32c() && length > 0) chunk.setCrc32C(Download.crc32c(bytes));
+        if (upload.withCrc32c() && !bytes.isEmpty()) chunk.setCrc32C(Download.crc32c(bytes));
         return UploadFileRequest.newBuilder().setChunk(chunk).build();
     }
 

@@ -47,8 +47,8 @@ public final class UploadOptions extends AbstractChangeOptions<UploadOptions> {
     }
 
     /**
-     * The name under which the service keeps the bytes when the stream breaks. Default: a random one, or none for a
-     * source that cannot be read again. Give a name to resume an upload of an earlier process: the client then first
+     * The name under which the service keeps the bytes when the stream breaks. Default: a random one.
+     * Give a name to resume an upload of an earlier process: the client then first
      * asks how much the service holds. A name stands for one content; uploads that use the same name at once end each
      * other.
      */

@@ -31,7 +31,10 @@ public abstract sealed class UploadSource {
         return new Opened(opener);
     }
 
-    /** A stream that cannot be read again, so the upload is sent once. The caller closes the stream. */
+    /**
+     * A stream that cannot be read again. The upload keeps up to 16 MiB that the service has not confirmed, so that it
+     * can resume. The caller closes the stream.
+     */
     public static UploadSource once(InputStream stream) {
         return new Once(stream);
     }

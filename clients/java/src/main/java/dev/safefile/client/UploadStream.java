@@ -11,9 +11,9 @@ import java.util.Objects;
  * The new content of a file as a stream. The file changes by {@link #commit} alone, because try-with-resources closes a
  * stream after an exception, too. One thread at a time may use it.
  *
- * <p>It keeps one chunk in memory, and a write waits for a slow server. Content of up to one chunk is sent by the
- * commit, with the usual repeats. More is sent once: a broken connection fails the stream, and so does a pause for
- * longer than the server lets an upload be idle. Failures are those of {@link SafefileException#toIOException}.
+ * <p>A write waits for a slow server. Content of up to one chunk is sent by the commit. More is sent while it is
+ * written, as from {@link UploadSource#once}. A pause for longer than the server lets an upload be idle then fails the
+ * stream. Failures are those of {@link SafefileException#toIOException}.
  *
  * <p>The stream is open until `commit`, `abort` or `close` ends it, or until a write fails. Then it stays ended.
  */
@@ -30,7 +30,9 @@ public final class UploadStream extends OutputStream {
     private byte[] buffer;
     private int filled;
     /** Null until the first chunk is sent. */
-    private UploadAttempt attempt;
+    private OneShotUpload sender;
+    /** From then on, a write sends the buffer although it is not full. */
+    private Deadline due = Deadline.NEVER;
 
     private boolean ended;
     private SafefileException failure;
@@ -72,7 +74,7 @@ public final class UploadStream extends OutputStream {
         if (result != null) return result;
         checkOpen();
         try {
-            sending(() -> result = attempt == null ? whole.upload(Arrays.copyOf(buffer, filled)) : finish());
+            sending(() -> result = sender == null ? whole.upload(Arrays.copyOf(buffer, filled)) : finish());
             return result;
         } finally {
             abort();
@@ -83,7 +85,8 @@ public final class UploadStream extends OutputStream {
     public void abort() {
         ended = true;
         buffer = null;
-        if (attempt != null) attempt.cancel();
+        if (sender != null) sender.cancel();
+        sender = null;
     }
 
     /**
@@ -109,32 +112,18 @@ public final class UploadStream extends OutputStream {
 
     private void makeRoom() throws IOException {
         checkOpen();
-        if (filled < buffer.length) return;
+        if (filled < buffer.length && due.leftNanos() > 0) return;
         sending(() -> {
-            if (attempt == null) begin();
-            buffer = attempt.push(buffer, filled);
+            if (sender == null) sender = new OneShotUpload(upload);
+            sender.push(buffer, filled);
             filled = 0;
+            due = Deadline.in(ChunkReader.LINGER);
         });
     }
 
-    /** Until the header is sent, no byte is lost to a failure, so the call can be repeated. */
-    private void begin() {
-        for (Retry retry = upload.connection().retry(); ; ) {
-            attempt = new UploadAttempt(
-                    upload, new SentContent(!upload.header().getSha256().isEmpty()));
-            try {
-                attempt.begin();
-                return;
-            } catch (SafefileException refused) {
-                attempt.cancel();
-                retry.after(refused);
-            }
-        }
-    }
-
     private MutationResult finish() {
-        attempt.push(buffer, filled);
-        return attempt.finish(attempt.sentBytes());
+        sender.push(buffer, filled);
+        return sender.finish();
     }
 
     private interface Step {

@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.Iterator;
 import java.util.Map;
 import java.util.NoSuchElementException;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
 /**
@@ -20,6 +21,9 @@ public final class Watch<E> implements Iterable<E>, AutoCloseable {
     /** How many messages may be received ahead of the reader. */
     static final int PREFETCHED = 16;
 
+    /** How long gRPC may take to hand over a message that it has received. */
+    private static final long HAND_OVER_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
+
     private final Function<String, MessageCall<?, E>> open;
     private final Function<E, String> positionOf;
     private final Retry retry;
@@ -29,6 +33,7 @@ public final class Watch<E> implements Iterable<E>, AutoCloseable {
     private final Context context = Context.current();
     private String position;
     private MessageCall<?, E> call;
+    private Object anchor;
     private boolean taken;
     private volatile boolean closed;
 
@@ -45,6 +50,7 @@ public final class Watch<E> implements Iterable<E>, AutoCloseable {
         this.retry = retry;
         this.position = from;
         this.call = open.apply(from);
+        this.anchor = call.cancelWhenDropped();
     }
 
     @Override
@@ -70,13 +76,22 @@ public final class Watch<E> implements Iterable<E>, AutoCloseable {
         Context before = context.attach();
         try {
             call = open.apply(position);
+            anchor = call.cancelWhenDropped();
         } finally {
             context.detach(before);
         }
     }
 
+    /** Skips the messages that have come already, but not beyond `end`. */
+    void skipWaiting(Deadline end) {
+        while (!closed
+                && end.leftNanos() > 0
+                && current().isAnsweredWithin(HAND_OVER_NANOS)
+                && current().hasMessage()) take();
+    }
+
     /** The next message. Null at the end of the stream. */
-    private E take() {
+    E take() {
         while (!closed) {
             MessageCall<?, E> now = current();
             E message = now.next(idleMax);

@@ -14,6 +14,19 @@ class SilenceDetectorTest implements SilenceDetector.Replicas<String> {
     private final SilenceDetector<String> detector = new SilenceDetector<>(this, timer);
     private final List<String> events = new ArrayList<>();
     private Runnable answer;
+    private Runnable answerAnew;
+    private boolean isOnly;
+
+    @Override
+    public boolean isOnly(String replica) {
+        return isOnly;
+    }
+
+    @Override
+    public Runnable checkAnew(Runnable onAnswer) {
+        answerAnew = onAnswer;
+        return () -> {};
+    }
 
     @Override
     public boolean hasOpenCalls() {
@@ -44,6 +57,18 @@ class SilenceDetectorTest implements SilenceDetector.Replicas<String> {
     @AfterEach
     void stop() {
         timer.shutdownNow();
+    }
+
+    @Test
+    void theOnlyAddressIsLeftASecondAfterANewConnectionHasAnswered() throws Exception {
+        isOnly = true;
+        detector.start();
+        tick(100);
+        answerAnew.run();
+        tick(4);
+        assertEquals(List.of("check"), events);
+        tick(1);
+        assertEquals(List.of("check", "end", "silent"), events);
     }
 
     @Test

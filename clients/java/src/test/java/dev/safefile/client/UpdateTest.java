@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
@@ -26,6 +27,23 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 
 class UpdateTest {
+    @Test
+    void functionsThatWaitForEachOtherDoNotDeadlock() {
+        try (Place p = new Place()) {
+            CountDownLatch both = new CountDownLatch(2);
+            Updater<String, InterruptedException> meeting = text -> {
+                both.countDown();
+                both.await();
+                return text + "x";
+            };
+            Stream.generate(() -> p.client.async().updateText(p.at("a"), meeting, o -> o.initial("")))
+                    .limit(2)
+                    .toList()
+                    .forEach(CompletableFuture::join);
+            assertEquals("xx", p.text("a"));
+        }
+    }
+
     @Test
     void updatesAtOnceLoseNothing() {
         try (Place p = new Place()) {

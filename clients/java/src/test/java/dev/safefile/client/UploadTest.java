@@ -22,6 +22,7 @@ import java.io.InputStream;
 import java.io.SequenceInputStream;
 import java.nio.channels.ClosedByInterruptException;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
@@ -78,7 +79,9 @@ class UploadTest {
                         answer.onError(FakeServer.error(Status.Code.INVALID_ARGUMENT, "ARGUMENT_INVALID", found));
                         return;
                     }
-                    held.writeBytes(chunk.getData().toByteArray());
+                    int overlap = (int) Math.min(
+                            held.size() - chunk.getOffset(), chunk.getData().size());
+                    held.writeBytes(chunk.getData().substring(overlap).toByteArray());
                     if (breaks > 0 && held.size() >= 2 * CHUNK_BYTES) {
                         breaks--;
                         over = true;
@@ -145,6 +148,7 @@ class UploadTest {
         UploadSource source = UploadSource.of(() -> new ByteArrayInputStream(content));
         assertTrue(arrivedWhole(fake.client.upload("a", source, options -> options.onResumed(resumedAt::add))));
         // No byte was sent twice.
+        assertEquals(1, chunks.stream().filter(chunk -> chunk.getOffset() == 0).count());
         assertEquals(content.length, held.size());
         assertEquals(headers.get(0).getUploadId(), headers.get(1).getUploadId());
         assertEquals(headers.get(0).getOptions(), headers.get(1).getOptions());
@@ -173,21 +177,11 @@ class UploadTest {
     }
 
     @Test
-    void aStreamIsSentOnceAndWithoutAName() {
-        breaks = 1;
-        // An endless source, so that the break is noticed before the requests end.
-        UploadSource once = UploadSource.once(new InputStream() {
-            @Override
-            public int read() {
-                return 0;
-            }
-        });
-        var error = assertThrows(SafefileException.class, () -> fake.client.upload("a", once));
-        assertEquals(Status.Code.UNAVAILABLE, error.code());
-        // The requests did not end, so the server was not asked to commit.
-        assertEquals(Outcome.NOT_COMMITTED, error.outcome().orElseThrow());
-        assertEquals(1, headers.size());
-        assertTrue(headers.get(0).getUploadId().isEmpty());
+    void anOutputStreamThatBreaksGoesOn() throws IOException {
+        breaks = 2;
+        assertTrue(arrivedWhole(fake.client.writeStream("a", out -> out.write(content))));
+        assertEquals(Collections.nCopies(3, headers.get(0)), headers);
+        assertEquals(ReplayWindow.BYTES, headers.get(0).getReplayBytes());
     }
 
     @Test

@@ -3,8 +3,10 @@ package dev.safefile.conformance;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import java.io.ByteArrayInputStream;
+import java.io.FilterInputStream;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.InterruptedIOException;
 import java.nio.charset.StandardCharsets;
 import java.util.Base64;
 import java.util.Objects;
@@ -50,6 +52,23 @@ record Bytes(byte[] held, long sizeBytes, long seed) {
                 if (left == 0) throw new IOException("the source fails here");
                 int count = in.read(target, offset, (int) Math.min(length, left));
                 left -= Math.max(0, count);
+                return count;
+            }
+        };
+    }
+
+    /** Yields pieces of at most `pieceBytes`, each after `pauseMs`. */
+    static InputStream paced(InputStream source, Args args) {
+        return new FilterInputStream(source) {
+            @Override
+            public int read(byte[] target, int offset, int length) throws IOException {
+                int count = in.read(target, offset, (int) Math.min(length, args.numberOr("pieceBytes", length)));
+                try {
+                    if (count > 0) Thread.sleep(args.numberOr("pauseMs", 0));
+                } catch (InterruptedException cancelled) {
+                    Thread.currentThread().interrupt();
+                    throw new InterruptedIOException();
+                }
                 return count;
             }
         };

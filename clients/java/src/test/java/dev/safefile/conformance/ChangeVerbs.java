@@ -52,6 +52,8 @@ final class ChangeVerbs {
                 "sha256",
                 "sizeBytes",
                 "uploadId",
+                "pieceBytes",
+                "pauseMs",
                 "failAfterBytes");
         change("changeTree", new TreeVerbs(verbs)::changeTree, "steps");
         change("append", this::append, "content", "mode");
@@ -63,7 +65,7 @@ final class ChangeVerbs {
         change("remove", this::remove, "recursive");
         change("transaction", this::transaction, "steps");
         change("rollback", this::rollback, "revision");
-        verbs.add("update", this::update, "path", "suffix");
+        verbs.add("update", this::update, "path", "suffix", "attempts");
     }
 
     private void change(String name, Verb.Action action, String... arguments) {
@@ -109,7 +111,7 @@ final class ChangeVerbs {
         Path file = null;
         try {
             UploadSource source;
-            if (kind.equals("stream")) source = UploadSource.once(open(args, content));
+            if (kind.equals("stream")) source = UploadSource.once(Bytes.paced(open(args, content), args));
             else if (args.has("failAfterBytes")) source = UploadSource.of(() -> open(args, content));
             else if (kind.equals("bytes")) source = UploadSource.of(content.all());
             else if (kind.equals("file")) {
@@ -305,11 +307,10 @@ final class ChangeVerbs {
     }
 
     private JsonObject update(Args args) {
-        verbs.client(args)
-                .updateText(
-                        args.text("path"),
-                        text -> text + args.text("suffix"),
-                        options -> ReadVerbs.fill(args, options.initial("")));
+        verbs.client(args).updateText(args.text("path"), text -> text + args.text("suffix"), options -> {
+            ReadVerbs.fill(args, options.initial(""));
+            args.ifNumber("attempts", rounds -> options.attempts((int) rounds));
+        });
         return new JsonObject();
     }
 }

@@ -44,11 +44,13 @@ final class Verbs {
                 "tokens",
                 "tokenFile");
         add("close", this::close);
+        add("threads", Verbs::threads);
         add("sleep", Verbs::sleep, "ms");
         add("golden", Golden::decode, "kind", "file");
         new ReadVerbs(this).add();
         new ChangeVerbs(this).add();
         new LockVerbs(this).add();
+        new RecipeVerbs(this).add();
         new HistoryVerbs(this).add();
         new PastVerbs(new HistoryVerbs(this)).add();
     }
@@ -123,6 +125,17 @@ final class Verbs {
         client(args).close();
         clients.remove(args.client());
         return new JsonObject();
+    }
+
+    /** Leaves out the pools of gRPC and the one cleaner, which all clients of a process share. */
+    private static JsonObject threads(Args args) {
+        JsonObject value = new JsonObject();
+        value.addProperty(
+                "count",
+                Thread.getAllStackTraces().keySet().stream()
+                        .filter(thread -> !thread.getName().matches("grpc-.*|Cleaner-0|cancelling"))
+                        .count());
+        return value;
     }
 
     private static JsonObject sleep(Args args) throws InterruptedException {

@@ -1,0 +1,105 @@
+package dev.safefile.client;
+
+import dev.safefile.v1.AcquireLockRequest;
+import dev.safefile.v1.AcquireLockResponse;
+import dev.safefile.v1.Lock;
+import dev.safefile.v1.LockServiceGrpc;
+import dev.safefile.v1.RenewLockRequest;
+import io.grpc.MethodDescriptor;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.function.Supplier;
+
+/** The wait for a lock, over all its attempts. */
+final class Acquisition {
+    /** How long a lock lasts until its first renewal. A caller that is cancelled before it has the id leaves no more. */
+    private static final Duration FIRST_TTL = Duration.ofSeconds(3);
+    /** How often a lock that expired before its first renewal is acquired again, even when the wait is over. */
+    private static final int REPEATS_MIN = 2;
+
+    /** A lock that lasts for at least `ttl` from `askedNanos` on, if it was renewed. */
+    record Acquired(Lock lock, Duration ttl, long askedNanos) {}
+
+    private final SafefileClient client;
+    private final AcquireLockRequest.Builder request;
+    private final Deadline end;
+    private final Deadline waitEnd;
+    private boolean isRepeat;
+    private Duration firstTtl;
+
+    Acquisition(SafefileClient client, Collection<LockWish> wishes, LockOptions given) {
+        this.client = client;
+        request = AcquireLockRequest.newBuilder()
+                .setVolume(client.volume(given))
+                .addAllTargets(wishes.stream().map(LockWish::message).toList())
+                .setPriority(given.priority)
+                .setRequestId(given.requestId)
+                .setOwnerName(given.owner)
+                .setProcessName(OwnerName.DEFAULT)
+                .setSession(given.session)
+                .putAllLabels(given.labels);
+        if (given.ttl != null) request.setTtl(Protos.duration(given.ttl));
+        if (given.lockWait != null) request.setLockWait(Protos.duration(given.lockWait));
+        end = Deadline.in(client.deadline(given, given.lockWait));
+        waitEnd = given.lockWait == null ? end : Deadline.in(given.lockWait);
+    }
+
+    /**
+     * Acquires the lock for a short first term, and renews it. A replica before 0.6 grants the whole term at once. A
+     * lock that `isHeld` is renewed even then, because the answer does not say how long it was under way.
+     */
+    Acquired confirmed(boolean isHeld) {
+        firstTtl = FIRST_TTL;
+        for (int repeats = 0; ; repeats++) {
+            AcquireLockResponse answer = send();
+            Lock lock = answer.getLock();
+            Duration ttl = Protos.duration(answer.hasTtl() ? answer.getTtl() : lock.getRemaining());
+            long askedNanos = client.options.clock.nanos();
+            try {
+                if (isHeld || answer.hasTtl()) lock = renew(lock.getLockId(), ttl);
+                return new Acquired(client.connection.locks.note(lock), ttl, askedNanos);
+            } catch (RuntimeException failure) {
+                boolean hasExpired = answer.hasTtl() && Failures.isLoss(failure) && !Failures.isCancelled();
+                if (!hasExpired) client.locks().abandon(lock.getLockId());
+                if (!hasExpired || (repeats >= REPEATS_MIN && waitEnd.leftNanos() == 0)) throw failure;
+                if (firstTtl.compareTo(ttl) < 0) firstTtl = firstTtl.multipliedBy(2);
+            }
+        }
+    }
+
+    /** Acquires the lock, and does not renew it. */
+    AcquireLockResponse send() {
+        return call(LockServiceGrpc.getAcquireLockMethod(), this::nextRequest, end);
+    }
+
+    private AcquireLockRequest nextRequest() {
+        if (isRepeat && request.hasLockWait()) {
+            request.setLockWait(Protos.duration(Duration.ofNanos(waitEnd.leftNanos())));
+        }
+        if (firstTtl != null) request.setFirstTtl(Protos.duration(firstTtl));
+        isRepeat = true;
+        return request.build();
+    }
+
+    private Lock renew(String lockId, Duration ttl) {
+        var renewal = RenewLockRequest.newBuilder().setLockId(lockId).setTtl(Protos.duration(ttl));
+        // A lock that was granted just before the deadline still gets its renewal.
+        Deadline limit = end.leftNanos() > FIRST_TTL.toNanos() ? end : Deadline.in(FIRST_TTL);
+        return call(LockServiceGrpc.getRenewLockMethod(), renewal::build, limit).getLock();
+    }
+
+    /** Once a replica has been reached, attempts are not limited while the wait lasts. */
+    private <Q, A> A call(MethodDescriptor<Q, A> method, Supplier<Q> requests, Deadline limit) {
+        Connection connection = client.connection;
+        Retry retry = connection.retry();
+        while (true) {
+            Q sent = requests.get();
+            try {
+                return connection.once(method, sent, limit, null);
+            } catch (SafefileException failure) {
+                if (waitEnd.leftNanos() > 0 && connection.failover.hasConnected()) retry.extend();
+                retry.after(connection.locks.explained(failure, sent), limit);
+            }
+        }
+    }
+}

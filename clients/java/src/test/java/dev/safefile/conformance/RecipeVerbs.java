@@ -1,0 +1,133 @@
+package dev.safefile.conformance;
+
+import com.google.gson.JsonArray;
+import com.google.gson.JsonObject;
+import dev.safefile.client.ChangeEvent;
+import dev.safefile.client.ChangeWatch;
+import dev.safefile.client.Leader;
+import dev.safefile.client.SafefileClient;
+import dev.safefile.client.SafefileException;
+import dev.safefile.client.State;
+import dev.safefile.client.StateOptions;
+import io.grpc.Status;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.Iterator;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
+
+/** The verbs for states, changes and leaders. */
+final class RecipeVerbs {
+    private final Verbs verbs;
+    private final Map<String, Iterator<State>> followers = new ConcurrentHashMap<>();
+    private final Map<String, Thread> leads = new ConcurrentHashMap<>();
+
+    RecipeVerbs(Verbs verbs) {
+        this.verbs = verbs;
+    }
+
+    void add() {
+        verbs.add(
+                "readFiles",
+                args -> state(verbs.client(args).readFiles(args.texts("paths"), options(args))),
+                "paths",
+                "withoutContents");
+        verbs.add(
+                "readTree",
+                args -> state(verbs.client(args).readTree(args.textOr("path", ""), options(args))),
+                "path",
+                "withoutContents");
+        verbs.add("nextState", this::nextState, "path", "handle");
+        verbs.add("changes", this::changes, "path", "recursive", "resumeToken", "count");
+        verbs.add("lead", this::lead, "path", "ttlMs", "owner", "handle", "target", "pauseMs", "appends");
+        verbs.add("resign", this::resign, "handle");
+        verbs.add("leader", this::leader, "path");
+    }
+
+    private static Consumer<StateOptions> options(Args args) {
+        return options -> ReadVerbs.fill(args, options.withoutContents(args.flag("withoutContents")));
+    }
+
+    private JsonObject nextState(Args args) {
+        var states = followers.computeIfAbsent(args.text("handle"), absent -> verbs.client(args)
+                .follow(args.textOr("path", ""), options(args))
+                .iterator());
+        return state(states.next());
+    }
+
+    private static JsonObject state(State state) {
+        JsonArray found = new JsonArray();
+        state.files().forEach((path, entry) -> {
+            JsonObject value = Values.with("file", entry.file());
+            value.addProperty("path", path);
+            value.add("content", Values.content(entry.content().toByteArray()));
+            found.add(value);
+        });
+        JsonArray missing = new JsonArray();
+        state.missing().forEach(missing::add);
+        JsonObject value = new JsonObject();
+        value.add("found", found);
+        value.add("missing", missing);
+        value.addProperty("resumeToken", state.resumeToken());
+        return value;
+    }
+
+    private JsonObject changes(Args args) {
+        JsonArray changes = new JsonArray();
+        try (ChangeWatch watch = verbs.client(args).changes(args.textOr("path", ""), options -> {
+            options.recursive(args.flag("recursive"));
+            args.ifText("resumeToken", options::resumeToken);
+        })) {
+            for (ChangeEvent event : watch.events()) {
+                JsonObject change = new JsonObject();
+                change.addProperty("path", event.revision().getPath());
+                change.addProperty("deleted", event.deleted());
+                change.addProperty("endsOperation", event.endsOperation());
+                changes.add(change);
+                if (changes.size() >= args.number("count")) break;
+            }
+        }
+        JsonObject value = new JsonObject();
+        value.add("changes", changes);
+        return value;
+    }
+
+    private JsonObject lead(Args args) throws InterruptedException {
+        SafefileClient client = verbs.client(args);
+        AtomicInteger terms = new AtomicInteger();
+        Leader<Void, InterruptedException> work = held -> {
+            terms.incrementAndGet();
+            for (long count = 0; count < args.numberOr("appends", Long.MAX_VALUE); count++) {
+                if (count > 0) Thread.sleep(args.numberOr("pauseMs", 0));
+                client.append(args.text("target"), (held.fencingToken() + "\n").getBytes(StandardCharsets.UTF_8));
+            }
+            return null;
+        };
+        leads.put(args.text("handle"), Thread.currentThread());
+        try {
+            client.lead(args.text("path"), work, options -> {
+                args.ifNumber("ttlMs", ms -> options.ttl(Duration.ofMillis(ms)));
+                args.ifText("owner", options::owner);
+            });
+        } catch (SafefileException failure) {
+            if (failure.code() != Status.Code.CANCELLED || leads.containsKey(args.text("handle"))) throw failure;
+        }
+        JsonObject value = new JsonObject();
+        value.addProperty("terms", terms.get());
+        return value;
+    }
+
+    private JsonObject resign(Args args) {
+        leads.remove(args.text("handle")).interrupt();
+        return new JsonObject();
+    }
+
+    private JsonObject leader(Args args) {
+        return verbs.client(args)
+                .leader(args.textOr("path", ""), options -> ReadVerbs.fill(args, options))
+                .map(lock -> Values.with("lock", lock))
+                .orElseGet(JsonObject::new);
+    }
+}
