@@ -17,6 +17,8 @@ use crate::silence::{PATIENCE, TICK};
 /// On a slow link a health check waits behind other bytes. So the patience doubles after each failover at the only
 /// address, and is reset after this time.
 const PATIENCE_KEPT: Duration = Duration::from_secs(30);
+/// The least time between failovers at the only address, so that refused calls cause no flood of connections.
+const LEAVE_PAUSE: Duration = Duration::from_millis(250);
 const CLOSED: &str = "the client was closed";
 
 /// The result of one attempt to connect, which all waiting calls share. None while it is under way.
@@ -36,6 +38,7 @@ struct State {
     present: Option<Connecting>,
     count: u64,
     has_connected: bool,
+    left_at: Option<Instant>,
     /// A raised patience, and when it was raised.
     patience: Option<(Duration, Instant)>,
 }
@@ -90,7 +93,9 @@ impl Failover {
     /// those that fail together cause one failover.
     pub(crate) fn leave(&self, peer: &Arc<Peer>) {
         let mut state = self.state();
-        if !peer.has_failed.swap(true, Relaxed) {
+        let is_due = self.connector.replicas.count() > 1 || state.left_at.is_none_or(|it| it.elapsed() >= LEAVE_PAUSE);
+        if is_due && !peer.has_failed.swap(true, Relaxed) {
+            state.left_at = Some(Instant::now());
             self.connector.replicas.demote(&peer.replica);
             state.count += 1;
             state.retire(peer);

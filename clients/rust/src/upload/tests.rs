@@ -1,4 +1,3 @@
-
 use super::*;
 use crate::options::ClientOptions;
 use crate::script::Script;

@@ -13,6 +13,7 @@ import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -32,6 +33,9 @@ final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Peer
     /** Where the balancer records the replica of a call. Empty while the call has no connection. */
     static final CallOptions.Key<AtomicReference<Peer>> REPLICA = CallOptions.Key.create("safefile-replica");
 
+    /** The least time between failovers at the only address, so that refused calls cause no flood of connections. */
+    private static final Duration LEAVE_PAUSE = Duration.ofMillis(250);
+
     /** Cancelled when the client is closed. */
     final Context.CancellableContext closed = Context.ROOT.withCancellation();
 
@@ -48,6 +52,7 @@ final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Peer
     private volatile Peer present;
 
     private volatile long count;
+    private Deadline nextLeave = Deadline.in(Duration.ZERO);
 
     /** `connect` opens a separate connection to a replica, and `connectByName` one after a new lookup. */
     Failover(
@@ -104,7 +109,8 @@ final class Failover implements ClientInterceptor, SilenceDetector.Replicas<Peer
     /** Does nothing when the client has left that connection, so calls that fail together cause one failover. */
     void leave(Peer replica) {
         synchronized (this) {
-            if (!uses(replica)) return;
+            if (!uses(replica) || (isOnly(replica) && nextLeave.leftNanos() > 0)) return;
+            nextLeave = Deadline.in(LEAVE_PAUSE);
             demotePresent();
         }
         balancer.leave(replica.address());
