@@ -136,6 +136,7 @@ builders:
   python:
     StartRestoreRequest: [requests.start_restore(]
   java:
+    ReadFilesRequest: [read(request()]
     StartRestoreRequest: [public RestoreOptions, given.request., static Message withLocks]
   rust:
     UploadFileRequest: [Part::Header(self.header]
