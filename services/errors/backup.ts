@@ -29,6 +29,20 @@ export class BackupVersionError extends BackupError {
   }
 }
 
+export class WasDirectoryError extends BackupError {
+  constructor({ path }: { path: string }) {
+    super(
+      "BACKUP_VERSION",
+      "NOT_FOUND",
+      `${path} was a directory, and this call brings back one file. Nothing was changed; restore it as a tree, to the time that the summary of ListDeleted gives, or run \`safefile restore\` for it.`,
+      {
+        metadata: { path, revision: 0, what: "directory" },
+        resource: { type: "safefile/revision", name: `${path}@0` },
+      },
+    );
+  }
+}
+
 export class RevisionCorruptError extends BackupError {
   constructor(details: { path: string; revision: number | string; where: string }, cause?: unknown) {
     super(

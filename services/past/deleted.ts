@@ -49,13 +49,15 @@ export class DeletedPaths {
   /** Resumes after the path `after`. */
   async *scan(isRecursive: boolean, after: FilePath | undefined): AsyncGenerator<ScannedPath> {
     const top = await this.walk.nodeAt(this.walk.tree);
-    if (!top.hasBelow) {
+    // A path that once was a directory may have been a file or a link afterwards.
+    if (!top.hasBelow || (!top.live && after === undefined)) {
       const [own] = await this.probeOne(this.readable([top]));
-      if (!top.live && !own?.deleted) throw new PathNotFoundError({ path: top.path });
+      if (!top.hasBelow && !top.live && !own?.deleted) throw new PathNotFoundError({ path: top.path });
       if (own && own.deleted?.type !== "directory") yield own;
-      return;
     }
-    const position = after === undefined ? [] : positionIn(top.path, Buffer.from(isRecursive ? `${after}/` : after));
+    if (!top.hasBelow) return;
+    const isAtStart = after === undefined || after === top.path;
+    const position = isAtStart ? [] : positionIn(top.path, Buffer.from(isRecursive ? `${after}/` : after));
     const runs = this.walk.below(top, position, ({ hasBelow }) => isRecursive && hasBelow);
     for await (const walked of rebatched(runs, WALKED_MAX)) {
       const nodes = this.readable(walked).filter(({ live }, at, all) => !live || at === all.length - 1);

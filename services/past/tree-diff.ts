@@ -81,6 +81,23 @@ export class TreeDiff {
     yield [...this.leftOut].map(([path, why]) => ({ path, kind: "UNKNOWN", why }));
   }
 
+  /** Yields all that the tree has at the base point, in listing order, for a comparison with another tree. */
+  async *states(): AsyncGenerator<PastState> {
+    const {
+      walk,
+      points: [point],
+    } = this;
+    await this.heads.prepare(this.points);
+    const top = await walk.nodeAt(walk.tree);
+    yield* (await this.statesOf(this.readable([top]), point)).filter((each) => each !== undefined);
+    if (!walk.hasEntries(top)) return;
+    for await (const batch of rebatched(walk.below(top), BATCH)) {
+      const nodes = this.readable(batch);
+      const states = await this.statesOf(nodes, point);
+      yield* batch.flatMap((each) => (isObstacle(each) ? (each as PastState) : (states[nodes.indexOf(each)] ?? [])));
+    }
+  }
+
   /**
    * Yields the paths below `top` that may differ, in batches. It yields empty batches too: the consumer reads ahead,
    * and would otherwise hold back finished results during a long series of unchanged paths.
@@ -148,7 +165,7 @@ export class TreeDiff {
     return states;
   }
 
-  private async compare(
+  async compare(
     path: string,
     base: PastState | undefined,
     target: PastState | undefined,
@@ -173,7 +190,8 @@ export class TreeDiff {
     if (base.file.type !== target.file.type) return "TYPE";
     if (base.file.type === "directory") return haveOtherRights(base, target) ? "ATTRIBUTES" : undefined;
     const { revision } = base.file;
-    if (revision > 0 ? revision === target.file.revision : base.stamp && base.stamp === target.stamp) return undefined;
+    const isSame = revision > 0 ? revision === target.file.revision : base.stamp && base.stamp === target.stamp;
+    if (isSame && base.path === target.path) return undefined;
     const older = await sideOf(this.parts, base);
     const newer = await sideOf(this.parts, target);
     if (older.sizeBytes !== newer.sizeBytes || !sameBytes(await older.sha256(), await newer.sha256()))

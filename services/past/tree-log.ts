@@ -4,6 +4,7 @@ import { allOf } from "../model/async/each.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import type { OperationId } from "../model/operation.js";
 import { byBytes, type FilePath, isWithin } from "../model/paths/path.js";
+import { shownOf } from "../model/paths/release.js";
 import { bare, changeOf, type OperationRecord, type PathChange, withoutBytes } from "../model/record.js";
 import { RevisionLostError } from "../read/query/lost.js";
 import { revisionsOf } from "../read/query/revisions.js";
@@ -67,10 +68,14 @@ export class TreeLog {
     private readonly receipts: Receipts,
     private readonly tree: FilePath | "",
     private readonly reader: Reader,
+    /** The link, if `tree` is deployed. The log then covers that path in all releases, too. */
+    private readonly link?: FilePath,
   ) {
     const { rights } = reader;
     const isFree = rights.mayReadAll(tree);
-    this.shows = (path) => isWithin(path, tree) && (isFree || rights.mayRead(path));
+    const isReleased = (path: string): boolean => link !== undefined && isWithin(shownOf(path)?.path ?? "", tree);
+    this.shows = (path) =>
+      isWithin(path, tree) ? isFree || rights.mayRead(path) : isReleased(path) && rights.mayRead(path);
   }
 
   /**
@@ -119,7 +124,7 @@ export class TreeLog {
       const { operation, timeMs, changes } = record;
       return summary && { operation, timeMs, summaries: new Map([[changes[0]!.path, summary]]) };
     };
-    const { tree, reader } = this;
+    const { link: tree = this.tree, reader } = this;
     const onDamage = () => (this.hasMetDamage = true);
     const reached = await this.receipts.search({ tree, newest, itemOf, untilMs, signal: reader.signal, onDamage });
     const candidates = newest.sorted().filter((each) => !reached || newestFirst(each, reached) < 0);

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { rowNamed } from "../access/rpc-table.js";
 import type { Logger } from "pino";
+import { rowNamed } from "../access/rpc-table.js";
 import type { Drained } from "../api/dependencies.js";
 import type { Config } from "../config/config.js";
 import {

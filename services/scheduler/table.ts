@@ -45,8 +45,6 @@ export interface TaskRow extends Partial<TaskPeriod> {
   readonly isSingle?: true;
   /** Set if only one replica of the volume does this work. duty.ts elects that replica. */
   readonly isDuty?: true;
-  /** The RPCs that run as this task. */
-  readonly calls?: readonly string[];
 }
 
 const beat = { every: ["heartbeatMs"], from: "serving" } as const;
@@ -240,23 +238,21 @@ const OF_THE_HISTORY = {
 } as const satisfies Record<string, TaskRow>;
 
 const LONG = {
-  snapshot: { does: "captures a tree, then takes an *instant*", calls: ["CreateSnapshot"] },
+  snapshot: { does: "captures a tree, then takes an *instant*" },
   instant: { does: "has all replicas end their journals at one moment, and packs up to there", isSingle: true },
   "large transaction": { does: "changes up to 250,000 paths at once" },
   restore: { does: "runs a restore, an undo or an import" },
   capture: { does: "runs a capture of a caller or of a schedule" },
   "tree job": { does: "moves, deletes or copies a tree by a series of large transactions" },
-  "transfer of a tree": { does: "receives or sends many files", calls: ["ChangeTree", "ImportTree", "ExportTree"] },
-  "survey of a tree": { does: "reads the state of many paths", calls: ["GetStatus", "DiffTree", "GetUsage"] },
+  "transfer of a tree": { does: "receives or sends many files" },
+  "survey of a tree": { does: "reads the state of many paths" },
   "prune or purge": {
     does: "passes barriers, and starts a *prune* or a *purge*",
-    calls: ["ApplyRetention", "PurgeRevisions"],
   },
-  verify: { does: "checks the store or the mirror for a caller", calls: ["VerifyStore", "VerifyMirror"] },
-  "rebuild of the index": { does: "fills Redis anew for a caller", calls: ["RebuildIndex"] },
+  verify: { does: "checks the store or the mirror for a caller" },
+  "rebuild of the index": { does: "fills Redis anew for a caller" },
   "mirror wait": {
     does: "takes the duty of the mirror, and waits for *shipping*",
-    calls: ["WaitForMirror", "PruneMirror"],
   },
   shipping: { does: "takes an *instant*, and sends what the mirror lacks", isDuty: true },
   "expiry of the mirror": { does: "removes old states", isDuty: true },

@@ -7,25 +7,23 @@ import { FileOpsService, isReason, type PathResolution, SafefileError } from "@s
 import { releaseOf } from "@safefile/client/internal/paths/release-link";
 import { pointMessage } from "@safefile/client/internal/point";
 import type { Command } from "commander";
+import { RPC_TABLE, type RpcName } from "#services/access/rpc-table.js";
+import type { DeployedUse } from "#services/access/rpcs/row.js";
 import { baseName, type CommandContext, volumePath } from "./command-context.js";
 import { asOfFrom, type PointFlags } from "./commands/point.js";
 import { CliError, EXIT } from "./failure.js";
 
 /**
- * The commands whose path argument is always replaced by the path in the release, for example `site/a` by
- * `site.releases/3/a`.
+ * The RPC that a command sends its path to. The row of that RPC decides what is printed for a deployed path. A command
+ * that names none prints only what the service answers.
  */
-const OF_RELEASE = ["du", "status", "capture", "export", "snapshot create", "get -r"];
-/**
- * The commands that read a path. For live files the service follows the link itself. For a past state, the path
- * argument is first replaced by the path in the release that was current then.
- */
-const READS = ["cat", "get", "ls", "stat"];
-/**
- * The commands whose path argument is never replaced. They print a warning if they would reach only the link and miss
- * the deployed files.
- */
-const OF_LINK = ["retention", "prune", "purge", "watch", "cp -r"];
+export type PathUse = RpcName | ((flags: Flags) => PathCall | undefined);
+
+interface PathCall {
+  readonly rpc: RpcName;
+  /** Set if the command copies a tree. It then stays in one release, and has the paths of that release. */
+  readonly isCopy?: boolean | undefined;
+}
 
 interface Flags extends PointFlags {
   readonly every?: number;
@@ -90,10 +88,22 @@ export function noteRelease({ output }: CommandContext, path: string, releasePat
   return releasePath;
 }
 
-function nameOf(command: Command, { recursive }: Flags): string {
-  if (command.parent?.parent) return `${command.parent.name()} ${command.name()}`;
-  return ["cp", "get"].includes(command.name()) && recursive ? `${command.name()} -r` : command.name();
-}
+/**
+ * - `release`: the path is replaced by that in the release, such as `site/a` by `site.releases/3/a`.
+ * - `read`: the same for a past state. For live files the service follows the link itself.
+ * - `link`: the path stays, with a warning if the call would miss the deployed files.
+ */
+const TREATMENTS: Readonly<Record<DeployedUse, "release" | "read" | "link" | undefined>> = {
+  release: "release",
+  follow: "read",
+  entry: "read",
+  "opt-in": "link",
+  releases: "link",
+  warn: "link",
+  link: "link",
+  name: undefined,
+  none: undefined,
+};
 
 /**
  * Runs the action of a command. If the command needs it, a deployed path in `args` is first replaced by the path of its
@@ -102,44 +112,45 @@ function nameOf(command: Command, { recursive }: Flags): string {
 export async function withRelease(
   context: CommandContext,
   args: readonly unknown[],
+  use: PathUse | undefined,
   action: (args: readonly unknown[]) => Promise<void>,
 ): Promise<void> {
-  await action(await argumentsFor(context, args, false)).catch(async (error: unknown) => {
+  const call = typeof use === "string" ? { rpc: use } : use?.(args.at(-2) as Flags);
+  if (!call) return await action(args);
+  await action(await argumentsFor(context, args, call, false)).catch(async (error: unknown) => {
     // A replica before version 0.5 does not follow the link, and fails the read. In that case, resolve the link here
     // and retry with the release's path. Doing so before the first attempt would cost every read an extra RPC.
-    const isRead = READS.includes((args.at(-1) as Command).name());
-    const resolved = isRead && hasMetLink(error) ? await argumentsFor(context, args, true) : args;
+    const resolved = hasMetLink(error) ? await argumentsFor(context, args, call, true) : args;
     if (resolved === args) throw error;
     await action(resolved);
   });
 }
 
-async function argumentsFor(context: CommandContext, args: readonly unknown[], isRefusedRead: boolean) {
+async function argumentsFor(context: CommandContext, args: readonly unknown[], call: PathCall, isRefusedRead: boolean) {
   const { output } = context;
   const command = args.at(-1) as Command;
   const flags = args.at(-2) as Flags;
-  const name = nameOf(command, flags);
+  const { deployed, audit } = RPC_TABLE[call.rpc];
+  const treatment = call.isCopy ? "release" : TREATMENTS[deployed];
   const at = command.registeredArguments.findIndex((each) => ["path", "source"].includes(each.name()));
   const typed = args[at];
-  const isAtPoint = [...READS, "restore"].includes(name) && asOfFrom(flags) !== undefined;
-  // This is a `restore` without --as-of or the like, for example with --revision. `restore PATH/file` is then
-  // redirected to that file in the current release, while `restore PATH` restores the link itself.
-  const isOfHistory = name === "restore" && !isAtPoint;
-  const takesLink = isOfHistory || OF_LINK.includes(name);
-  const asksFirst = isAtPoint || takesLink || OF_RELEASE.includes(name);
-  if (typeof typed !== "string" || asksFirst === isRefusedRead) return args;
+  const isAtPoint = asOfFrom(flags) !== undefined;
+  const isChange = audit === "change";
+  const asksFirst = isAtPoint || isChange || treatment !== "read";
+  if (!treatment || typeof typed !== "string" || asksFirst === isRefusedRead) return args;
   const path = volumePath(typed);
   const found = await resolutionOf(context, path, flags);
   if (!found) return args;
   const { linkPath, currentRelease, releasePath, linkWarning, isOfOldReplica } = found;
-  if (OF_LINK.includes(name) || !releasePath) {
-    const missesReleases = isOfOldReplica || name === "cp -r" || (name === "watch" && !flags.followReleases);
-    const isOfLink = OF_LINK.includes(name) && missesReleases;
-    const isMissed = isOfLink ? currentRelease > 0n : OF_RELEASE.includes(name) && linkPath === path;
+  if (treatment === "link" || !releasePath) {
+    const missesReleases = isOfOldReplica || deployed === "link" || (deployed === "opt-in" && !flags.followReleases);
+    // The service itself warns of a restore that reaches only a link.
+    const isOfLink = treatment === "release" && linkPath === path && !(isChange && isAtPoint);
+    const isMissed = treatment === "link" ? missesReleases && currentRelease > 0n : isOfLink;
     if (isMissed) output.doubt(linkPath, linkWarning);
     return args;
   }
-  if ((name === "stat" || isOfHistory) && linkPath === path) return args;
+  if (deployed === "entry" && !call.isCopy && linkPath === path) return args;
   if (isOfOldReplica && (isAtPoint || flags.every !== undefined)) {
     const what = isAtPoint ? "find the release of a point" : "schedule its releases";
     const advice = `Nothing was done; upgrade it, or name ${isAtPoint ? "a release in " : ""}${linkPath}.releases.`;
@@ -147,5 +158,6 @@ async function argumentsFor(context: CommandContext, args: readonly unknown[], i
   }
   if (flags.every !== undefined) return args;
   noteRelease(context, path, releasePath);
-  return name === "restore" && isAtPoint ? args : args.with(at, releasePath);
+  // A restore to a point also switches the link, so the service must get the deployed path.
+  return isChange && isAtPoint ? args : args.with(at, releasePath);
 }

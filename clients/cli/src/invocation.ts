@@ -2,7 +2,7 @@ import { ADDRESS_DEFAULT, clientOptionsOf, SafefileClient } from "@safefile/clie
 import type { Command } from "commander";
 import { accessFor, accessWords } from "./access.js";
 import type { CommandContext } from "./command-context.js";
-import { withRelease } from "./deployed-path.js";
+import { type PathUse, withRelease } from "./deployed-path.js";
 import { EXIT } from "./failure.js";
 import { lockScopeOf } from "./lock-scope.js";
 import { Output, type Streams } from "./output.js";
@@ -51,13 +51,13 @@ export class Invocation {
    * typed paths to volume paths, and adds a more helpful message to errors.
    */
   readonly connected =
-    <A extends unknown[]>(action: (context: CommandContext, ...args: A) => Promise<void>) =>
+    <A extends unknown[]>(action: (context: CommandContext, ...args: A) => Promise<void>, pathUse?: PathUse) =>
     (...args: [...A, Command]): Promise<void> =>
       this.withClient((context) => {
         const command = args.at(-1) as Command;
         return new TypedPaths(context, command, this.around.env.PWD).run(args, async (meant) => {
           try {
-            await withRelease(context, meant, (given) => action(context, ...(given as A)));
+            await withRelease(context, meant, pathUse, (given) => action(context, ...(given as A)));
           } catch (error) {
             throw await withRealCause(error, context, command);
           }

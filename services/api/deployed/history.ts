@@ -9,6 +9,7 @@ import { type FilePath, problemOfPath, treesAbove } from "../../model/paths/path
 import { deploymentOf, inRelease } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { Handler } from "../grpc/services.js";
+import { everDeployed } from "./former-link.js";
 
 /** The approximate limit on the total length of the paths in an error, which must fit into the gRPC trailers. */
 const NAMES_LENGTH_MAX = 500;
@@ -18,11 +19,14 @@ const NAMES_LENGTH_MAX = 500;
  * empty list if `path` is not deployed.
  */
 export async function releasePathsOf(on: ApiDependencies, path: string, signal: AbortSignal): Promise<FilePath[]> {
-  const above = await deploymentOf(on.mutations.files, path);
+  const above = await everDeployed(on, path);
   if (!above) return [];
   const releases = `${above.link}.releases` as FilePath;
   if (above.rest === "") return [releases];
-  const numbers = new Set([above.current]);
+  const numbers = new Set(above.current ? [above.current] : []);
+  if (!above.current)
+    for (const each of await on.restores.managed.page(releases, releases, 1))
+      numbers.add(Number.parseInt(each.slice(releases.length + 1), 10));
   for await (const head of on.history.headsIn(releases)) {
     signal.throwIfAborted();
     numbers.add(Number.parseInt(head.path.slice(releases.length + 1), 10));

@@ -5,12 +5,12 @@
  */
 import { isMessage } from "@bufbuild/protobuf";
 import { FileInfoSchema, type Point } from "#gen/common_pb.js";
-import { SafeOperationError } from "../../errors/index.js";
+import { BackupVersionError, PathNotPlainError, SafeOperationError } from "../../errors/index.js";
 import { isWithin } from "../../model/paths/path.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { Several } from "../grpc/answer-stream.js";
 import type { CallContext } from "../grpc/call.js";
-import { redirected, resolve } from "./resolution.js";
+import { inReleaseUnlessKnown, redirected, resolve } from "./resolution.js";
 
 interface Read {
   readonly path: string;
@@ -52,6 +52,10 @@ async function afterFailure<Request extends Read>(
   context: CallContext,
   error: unknown,
 ) {
+  if (!sent.point && error instanceof BackupVersionError) {
+    const { path } = await inReleaseUnlessKnown(on, sent, context);
+    if (path !== sent.path) throw new PathNotPlainError({ path: sent.path, what: "symlink" }, `name ${path}`);
+  }
   const reasons = sent.point ? PAST_REASONS : LIVE_REASONS;
   // Never redirect a read by revision number: each release numbers its revisions separately.
   if (!(error instanceof SafeOperationError && reasons.includes(error.reason)) || sent.revision) throw error;

@@ -2,7 +2,7 @@
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Point } from "#gen/common_pb.js";
-import { isWithin } from "../../model/paths/path.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { releaseOf } from "../../model/paths/release.js";
 import { spelled } from "../../model/paths/spelling.js";
 import { NothingThenError } from "../../past/errors.js";
@@ -11,6 +11,7 @@ import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
 import { findSnapshot } from "../grpc/point.js";
 import { entryAt } from "../history/stat-past.js";
+import { formerLinkAbove } from "./former-link.js";
 
 export interface PathResolution extends LinkAbove {
   /** The number of the release that the symlink led to ("served") at the requested point. */
@@ -22,12 +23,15 @@ export interface PathResolution extends LinkAbove {
   readonly path?: string | undefined;
 }
 
-export const linkWarning = ({ link, target, current }: LinkAbove): string =>
-  current
+export const linkWarning = ({ link, target, current, release }: PathResolution): string =>
+  current || release
     ? `this reaches only the link; the deployed files lie in ${link}.releases`
     : `this reaches only the link, and not ${spelled(target)}, to which it leads`;
 
-/** Resolves the symlink at or above `path`. Undefined if there is none, or the caller may not read it. */
+/**
+ * Resolves the symlink at or above `path`. Undefined if there is none, or the caller may not read it. With a `point`,
+ * it also finds a deployed path whose link has since been deleted, or leads elsewhere.
+ */
 export async function resolve(
   on: ApiDependencies,
   path: string,
@@ -35,11 +39,19 @@ export async function resolve(
   context: CallContext,
 ): Promise<PathResolution | undefined> {
   const above = await linkAbove(on.mutations.files, path);
-  if (!above || !context.rights.mayRead(above.link)) return undefined;
-  return above.current ? await releaseAt(on, above, point, context) : above;
+  if (above && !context.rights.mayRead(above.link)) return undefined;
+  if (above?.current) return await releaseAt(on, above, point, context);
+  if (!point?.kind.case) return above;
+  // If the link's past target cannot be read, treat the path as not deployed. The call then reports what is missing.
+  const then = await formerLinkAbove(on, path)
+    .then((former) =>
+      former && context.rights.mayRead(former.link) ? releaseAt(on, former, point, context) : undefined,
+    )
+    .catch(() => undefined);
+  return then?.release ? then : above;
 }
 
-export async function releaseAt(
+async function releaseAt(
   on: ApiDependencies,
   above: LinkAbove,
   point: Pick<Point, "kind"> | undefined,
@@ -88,4 +100,19 @@ export function redirected<Request extends Paths>(sent: Request, change: Paths, 
 export async function inServedRelease<Request extends Paths>(on: ApiDependencies, sent: Request, context: CallContext) {
   const { path } = (await resolve(on, sent.path, undefined, context)) ?? {};
   return path ? redirected(sent, { path }, context) : sent;
+}
+
+/**
+ * Like `inServedRelease`, for a request with revision numbers. The link keeps its own numbers, and so does a path that
+ * has revisions from before the first deploy.
+ */
+export async function inReleaseUnlessKnown<Request extends Paths>(
+  on: ApiDependencies,
+  sent: Request,
+  context: CallContext,
+) {
+  // Ignore errors here. If the path is inaccessible, the handler reports that.
+  const { path, rest } = (await resolve(on, sent.path, undefined, context).catch(() => undefined)) ?? {};
+  if (!path || !rest || (await on.restores.isKnown(sent.path as FilePath))) return sent;
+  return redirected(sent, { path }, context);
 }

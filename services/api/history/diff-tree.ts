@@ -2,8 +2,12 @@ import { create } from "@bufbuild/protobuf";
 import { type DiffEntry, DiffEntrySchema, DiffKind } from "#gen/history_service_pb.js";
 import { noteOn } from "../../past/lacking.js";
 import { Patch } from "../../past/patch.js";
+import type { PastEntry } from "../../past/state.js";
 import { TreeDiff, type TreeDifference } from "../../past/tree-diff.js";
+import { differencesBetween } from "../../past/two-trees.js";
 import type { ApiDependencies } from "../dependencies.js";
+import { comparedTrees } from "../deployed/diff.js";
+import { renamed } from "../deployed/reads.js";
 import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import { readPoint } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
@@ -22,22 +26,36 @@ export const diffTree = (dependencies: ApiDependencies): Handler<"diffTree"> =>
     checkVolume(request.volume, volumeName);
     const path = canonicalDirectory(request.path);
     const contextLines = checkContextLines(request.contextLines);
-    const base = await readPoint(request.base, "base", path, context.rights, dependencies);
-    const target = await readPoint(request.target, "target", path, context.rights, dependencies);
+    const trees = await comparedTrees(dependencies, request, context);
+    const base = await readPoint(request.base, "base", trees.base, context.rights, dependencies);
+    const target = await readPoint(request.target, "target", trees.target, context.rights, dependencies);
     if (!base && !target) refuse("base", "must be set, unless target is");
     const permit = context.rights.permit(context.caller);
     const patch = request.patch ? new Patch(past, path, contextLines, permit, context.signal) : undefined;
 
     const entries: DiffEntry[] = [];
     const pieces: Uint8Array[] = [];
-    const pointNotes = [...new Set([base, target].map(noteOn))].filter(Boolean);
+    const pointNotes = [...new Set([base, target].map(noteOn)), trees.note].filter(Boolean);
     let dataBytes = 0;
     const taken = () => {
       dataBytes = 0;
       return { entries: entries.splice(0), data: Buffer.concat(pieces.splice(0)), pointNotes: pointNotes.splice(0) };
     };
-    for await (const batch of new TreeDiff(past, path, [base, target], context).differences()) {
-      for (const difference of batch) {
+    const isOneTree = trees.base === trees.target;
+    const differences = isOneTree
+      ? new TreeDiff(past, trees.base, [base, target], context).differences()
+      : differencesBetween(
+          past,
+          path,
+          [
+            { tree: trees.base, point: base },
+            { tree: trees.target, point: target },
+          ],
+          context,
+        );
+    for await (const batch of differences) {
+      for (const found of batch) {
+        const difference = isOneTree ? { ...found, path: path + found.path.slice(trees.base.length) } : found;
         const lines = difference.kind === "UNKNOWN" ? undefined : await patch?.of(difference);
         const isLacking = lines !== undefined && "why" in lines;
         entries.push(toDiffEntry(volumeName, isLacking ? { ...difference, why: lines.why } : difference));
@@ -51,12 +69,17 @@ export const diffTree = (dependencies: ApiDependencies): Handler<"diffTree"> =>
     }
   };
 
+function toSide(volume: string, entry: PastEntry, path: string) {
+  const file = toListedEntry(volume, entry);
+  return entry.path === path ? file : renamed(file, entry.path, path);
+}
+
 const toDiffEntry = (volume: string, { path, kind, base, target, why }: TreeDifference): DiffEntry =>
   create(DiffEntrySchema, {
     path,
     kind: DiffKind[kind],
-    base: base && toListedEntry(volume, base),
-    target: target && toListedEntry(volume, target),
+    base: base && toSide(volume, base, path),
+    target: target && toSide(volume, target, path),
     problem: why === undefined ? "" : sentenceOf(why),
     note: base?.note ?? target?.note ?? "",
   });

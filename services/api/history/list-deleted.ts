@@ -27,7 +27,8 @@ export const listDeleted =
     const tree = canonicalDirectory(request.path);
     const size = checkPageSize(request.pageSize);
     const [id = randomBytes(12).toString("base64url"), after] = fromToken(request.pageToken, TOKEN) ?? [];
-    if (after !== undefined && problemOfPath(checkPagePosition(Buffer.from(after), tree).toString())) refuseToken();
+    if (after !== undefined && after !== tree && problemOfPath(checkPagePosition(Buffer.from(after), tree).toString()))
+      refuseToken();
     const deleted = new DeletedPaths(past, new TreeWalk(past, tree, [undefined], context, id), context);
     const shown = (info: RevisionInfo | undefined) => info && toRevision(volumeName, info, context.rights);
     async function* found(isRecursive: boolean, from?: string) {

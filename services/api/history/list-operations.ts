@@ -7,6 +7,7 @@ import { Receipts } from "../../past/receipts.js";
 import { type Logged, TreeLog } from "../../past/tree-log.js";
 import { restoreIdIn } from "../../restore/job.js";
 import type { ApiDependencies } from "../dependencies.js";
+import { everDeployed } from "../deployed/former-link.js";
 import { ANSWER_BYTES_MAX, AnswerBudget } from "../grpc/answer-size.js";
 import { canonicalDirectory, checkPageSize, checkVolume } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
@@ -21,11 +22,13 @@ const TOKEN = /^(-?\d{1,16}) (\S*)$/;
 const DAMAGED =
   "A part of the store is damaged, so operations may be missing here. Have an administrator run `safefile verify`.";
 
-export function listOperations({ volumeName, past, history }: ApiDependencies): Handler<"listOperations"> {
+export function listOperations(on: ApiDependencies): Handler<"listOperations"> {
+  const { volumeName, past, history } = on;
   const receipts = new Receipts(past.archive);
   return async (request, context) => {
     checkVolume(request.volume, volumeName);
-    const log = new TreeLog(past, receipts, canonicalDirectory(request.path), context);
+    const tree = canonicalDirectory(request.path);
+    const log = new TreeLog(past, receipts, tree, context, (await everDeployed(on, tree))?.link);
     const [timeMs, operation] = fromToken(request.pageToken, TOKEN) ?? [];
     if (operation && !isOperationId(operation)) refuseToken();
     const after = timeMs ? { timeMs: Number(timeMs), operation: (operation || undefined) as OperationId } : undefined;

@@ -1,6 +1,7 @@
-import { AlreadyExistsError, BackupVersionError } from "../../errors/index.js";
+import { AlreadyExistsError, BackupVersionError, PathNotFoundError, WasDirectoryError } from "../../errors/index.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/paths/path.js";
+import { releaseOf } from "../../model/paths/release.js";
 import { RevisionLostError } from "../../read/query/lost.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import { withRecordedParents } from "../../restore/recorded-parents.js";
@@ -17,7 +18,7 @@ import { rollbackTo } from "./rollback-file.js";
 const PAGE = 2;
 
 export const undeleteFile =
-  ({ mutations, revisions }: ApiDependencies): Handler<"undeleteFile"> =>
+  ({ mutations, revisions, restores }: ApiDependencies): Handler<"undeleteFile"> =>
   async (request, context) => {
     const { path, options } = fromEdit(request, mutations);
     const wanted = checkPosition(request.revision, "revision");
@@ -25,8 +26,19 @@ export const undeleteFile =
     const info = wanted > 0 ? await revisions.find(path, wanted) : await newestWithContent(revisions, path);
     if (!info) {
       const found = await mutations.files.peek(path);
-      throw found ? new AlreadyExistsError({ path, found }) : new BackupVersionError({ path, revision: wanted });
+      if (found) throw new AlreadyExistsError({ path, found });
+      const below = await restores.managed.page(path, path, 1).catch(() => []);
+      const wasDirectory =
+        below.some((each) => context.rights.mayRead(each)) ||
+        (await revisions.head(path))?.change.kind.endsWith("_DIRECTORY");
+      throw wasDirectory ? new WasDirectoryError({ path }) : new BackupVersionError({ path, revision: wanted });
     }
+    const release = wanted === 0 && context.rights.mayRead(path) && releaseOf(path, info.content?.link);
+    if (release && !(await mutations.files.peekAll([path, `${path}.releases/${release}` as FilePath])).some(Boolean))
+      throw new PathNotFoundError(
+        { path: `${path}.releases/${release}` },
+        `the link alone would lead nowhere. Restore ${path}, which brings back both.`,
+      );
     const { precondition } = options;
     const intents = [{ ...rollbackTo(path, info), createOnly: true, precondition }];
     // Identify the request by its arguments, and not by the revision that was found. A retry finds a different newest

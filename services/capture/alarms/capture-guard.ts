@@ -1,10 +1,11 @@
 import { memory } from "../../memory/budget.js";
 import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
-import { isWithin } from "../../model/paths/path.js";
+import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { openAlarmsIn } from "../../model/snapshot.js";
 import { isFull, unlessFull } from "../../volume/reserve/reserve-use.js";
 import { sharesSpace } from "../../volume/store/history-root.js";
 import type { CaptureDifference } from "../engine/difference.js";
+import type { Item } from "../engine/item.js";
 import type { CaptureEstimate, CaptureRequest, CaptureSummary, CompleteState } from "../engine/outcome.js";
 import { noSpaceForCapture } from "../engine/space.js";
 import type { ScheduleStore } from "../schedule-store.js";
@@ -16,6 +17,7 @@ import {
   treesOverlap,
   type Watched,
 } from "./loss-assessment.js";
+import { LostDeployments } from "./lost-deployments.js";
 import { asNeededBy, provisionalSnapshotsOf } from "./provisional-snapshots.js";
 
 interface GuardedCaptureRequest extends Omit<CaptureRequest, "found" | "hasContents" | "filter"> {
@@ -73,13 +75,36 @@ export class CaptureGuard {
   async judge(request: CaptureRequest): Promise<AssessmentResult | undefined> {
     const { captures, history, limits } = this.dependencies;
     if (limits.alarmPercent === 0 || !(await history.tryExactTrees(request.signal))) return undefined;
+    const deployments = new LostDeployments(this.dependencies);
+    for (const path of await deployments.above(request.tree)) await this.judgeDeployed(request, path);
     if (await this.hasNothingToLose(request.tree)) return undefined;
     const watched = await this.watchedBy(request);
     using assessment = new LossAssessment(this.dependencies, request, watched);
-    const estimate = await captures.estimate(request, assessment.see);
+    const estimate = await captures.estimate(request, (item) => {
+      assessment.see(item);
+      deployments.see(item);
+    });
     await assessment.run(estimate.found);
     const { filter, versions, pendingBytes } = assessment;
+    for (const path of await deployments.seen()) {
+      if (versions.has(path)) continue;
+      const { tree, version } = await this.judgeDeployed(request, path);
+      watched.push(tree);
+      versions.set(path, version);
+    }
     return { watched, estimate, filter, versions, pendingBytes };
+  }
+
+  /** Assesses a lost link or release as a tree of its own. Losses that an open alarm has reported do not count again. */
+  private async judgeDeployed(outer: CaptureRequest, path: FilePath) {
+    const tree: Watched = { path, exclude: [], intervalMs: 0, isDeployed: true };
+    const request = { ...outer, tree: path, exclude: [] };
+    using assessment = new LossAssessment(this.dependencies, request, [tree]);
+    // A walk yields its top even without a stat, which would mean "unknown". This top is known to be gone.
+    const see = (item: Item) => assessment.see(item.walked?.stat ? item : Object.assign(item, { walked: undefined }));
+    if (await this.dependencies.captures.hasHistory(path))
+      await assessment.run((await this.dependencies.captures.estimate(request, see)).found);
+    return { tree, version: assessment.versions.get(path) ?? "" };
   }
 
   /**

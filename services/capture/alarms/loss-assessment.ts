@@ -42,6 +42,8 @@ export interface Watched {
   readonly exclude: readonly string[];
   /** The interval of the tree's capture schedule, or 0 if the tree has no schedule. */
   readonly intervalMs: number;
+  /** Set for the link or the served release of a deployed path. */
+  readonly isDeployed?: boolean;
 }
 
 /** What the walk has seen of a watched tree. */
@@ -247,11 +249,14 @@ export class LossAssessment implements Disposable {
     }
   }
 
-  /** Whether another program has removed the whole tree. A single file qualifies only if it has a schedule. */
-  private async isTakenAway({ path, intervalMs }: Watched): Promise<boolean> {
+  /** Whether another program has removed the whole tree. A single file qualifies only if scheduled or deployed. */
+  private async isTakenAway({ path, intervalMs, isDeployed = false }: Watched): Promise<boolean> {
     if (path === "" || !(await isTreeGone(this.dependencies.volume, path))) return false;
     const change = (await this.dependencies.revisions.head(path))?.change;
-    return !change || (change.content ? intervalMs > 0 : change.captured !== undefined || !leavesNothing(change));
+    return (
+      !change ||
+      (change.content ? intervalMs > 0 || isDeployed : change.captured !== undefined || !leavesNothing(change))
+    );
   }
 }
 

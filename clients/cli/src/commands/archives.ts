@@ -13,7 +13,7 @@ export function addArchives(program: Command, { connected, around }: Invocation)
     .addOption(excludeFrom())
     .option("--allow-incomplete", "leave out and name what cannot be exported, such as sockets and pipes")
     .option("-o, --output <file>", "write this file, which appears only when complete; .gz and .tgz are compressed")
-    .action(connected(exportTree));
+    .action(connected(exportTree, () => ({ rpc: "ExportTree", isCopy: true })));
   program
     .command("import <local> <path>")
     .description("unpack a tar archive (plain, gzip or zstd; - is stdin) in a directory, as one job that can be undone")

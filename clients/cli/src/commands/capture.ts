@@ -39,7 +39,7 @@ export function addCapture(program: Command, invocation: Invocation): void {
     .option("--request-id <id>", "the id of an earlier call, to repeat it safely")
     .option("--label <key=value>", "stored with the revisions; may be repeated", pair)
     .option("--no-watch", "start the capture and return")
-    .action(connected(capture));
+    .action(connected(capture, "StartCapture"));
   program
     .command("status [path]")
     .description(
@@ -56,7 +56,7 @@ export function addCapture(program: Command, invocation: Invocation): void {
     .action(
       connected(async (context, path: string | undefined, flags: StatusFlags) => {
         invocation.exitCode = await status(context, path, flags);
-      }),
+      }, "GetStatus"),
     );
   program
     .command("captures [capture-id]")

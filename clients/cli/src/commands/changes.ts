@@ -140,7 +140,7 @@ export function addChanges(program: Command, { connected, around }: Invocation):
     .option("-f, --force", "replace a file at the target; it stays as a revision")
     .option("--revision <number>", "an earlier revision of the source", positive)
     .option("--if-target-revision <number>", "only if the target is at this revision", whole)
-    .action(connected(move.cp));
+    .action(connected(move.cp, ({ recursive }) => (recursive ? { rpc: "ChangeTree" } : undefined)));
   changing(program.command("ln <target> <path>"))
     .description("make a symbolic link, or replace one atomically; a relative target counts from the link's directory")
     .option("-s, --symbolic", "required, since Safefile makes no hard links")

@@ -50,7 +50,7 @@ export function addHistory(program: Command, { connected, around }: Invocation):
   withRules(program.command("retention [path]"))
     .description("list the retention policies; with rules, replace the policy of a path (/ is the whole volume)")
     .option("--remove", "remove the policy of the path, so that the one above it applies")
-    .action(connected(retention));
+    .action(connected(retention, "SetRetention"));
   withRules(program.command("prune [path]"))
     .description("remove the revisions that the retention policies do not keep, now and for good")
     .option("--dry-run", "only list what would be removed; with rules, as if they were the policy of the path")
@@ -58,7 +58,7 @@ export function addHistory(program: Command, { connected, around }: Invocation):
       "--trust-clock",
       "agree that the clock is right after it has jumped ahead, so that what was held back expires",
     )
-    .action(connected(prune));
+    .action(connected(prune, "ApplyRetention"));
   program
     .command("purge <path>")
     .description("remove the revisions of a path from every file of the store, for good; a live file stays")
@@ -67,7 +67,7 @@ export function addHistory(program: Command, { connected, around }: Invocation):
     .option("--keep-live", "also the newest revisions: the live files stay, without a history")
     .option("--dry-run", "only list what would go, and what would still hold the content")
     .option("--yes", "do not ask")
-    .action(connected(purge));
+    .action(connected(purge, "PurgeRevisions"));
 }
 
 function diffAny(

@@ -23,11 +23,11 @@ export function addReads(program: Command, { connected, around }: Invocation): v
     .option("-t, --keep-times", "give local files and directories the modification times that they have on the volume")
     .option("--links", "with -r: also make the symbolic links, with their targets as they are")
     .addOption(parallel())
-    .action(connected(get));
+    .action(connected(get, ({ recursive }) => ({ rpc: "ReadFile", isCopy: recursive })));
   atPoint(program.command("cat <path>"), around)
     .description("write a file to stdout")
     .addOption(revision())
-    .action(connected(cat));
+    .action(connected(cat, "ReadFile"));
   atPoint(program.command("ls [path]"), around)
     .description("list a directory")
     .option("-r, --recursive", "list everything below, too")
@@ -36,8 +36,10 @@ export function addReads(program: Command, { connected, around }: Invocation): v
       new Option("--deleted", "list what is gone; with -l: size, last revision, when and by whom").conflicts(POINT),
     )
     .action(
-      connected((context, path: string | undefined, options: browse.LsOptions & { deleted?: boolean }) =>
-        (options.deleted ? lsDeleted : browse.ls)(context, path ?? "", options),
+      connected(
+        (context, path: string | undefined, options: browse.LsOptions & { deleted?: boolean }) =>
+          (options.deleted ? lsDeleted : browse.ls)(context, path ?? "", options),
+        "ListFiles",
       ),
     );
   program
@@ -46,10 +48,15 @@ export function addReads(program: Command, { connected, around }: Invocation): v
     .option("-r, --recursive", "report changes at any depth, not only of the path and its direct entries")
     .option("--follow-releases", "at a deployed path, also show changes of the served release, and a gap at a switch")
     .option("--resume-token <token>", "continue after this event; --json prints its token")
-    .action(connected((context, path: string | undefined, options: WatchFlags) => watch(context, path ?? "", options)));
+    .action(
+      connected(
+        (context, path: string | undefined, options: WatchFlags) => watch(context, path ?? "", options),
+        "WatchFiles",
+      ),
+    );
   atPoint(program.command("stat <path>"), around)
     .description("describe the file or directory at a path")
-    .action(connected(browse.stat));
+    .action(connected(browse.stat, "StatFile"));
   program
     .command("log <path>")
     .description("list the revisions of a file or the operations on a directory, newest first, and who made them")
@@ -69,5 +76,5 @@ export function addReads(program: Command, { connected, around }: Invocation): v
     .description("show what live files and their history take, by directory")
     .option("-d, --depth <levels>", "how many levels below the path get a line", whole, 1)
     .option("-a, --all", "give files a line, too")
-    .action(connected(du));
+    .action(connected(du, "GetUsage"));
 }

@@ -7,7 +7,7 @@ import { parseRevisionName } from "../revision-name.js";
 import { undo } from "../undo/undo.js";
 import { parseWhen } from "../when.js";
 import { excludeFrom, pair, repeated, underLock } from "./options.js";
-import { atPoint } from "./point.js";
+import { asOfFrom, atPoint } from "./point.js";
 
 const RESTORE_HELP = `
 Examples:
@@ -51,7 +51,7 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .option("--no-watch", "start the restore and return")
     .addOption(underLock())
     .addHelpText("after", RESTORE_HELP)
-    .action(connected(restore));
+    .action(connected(restore, (flags) => ({ rpc: asOfFrom(flags) ? "StartRestore" : "UndeleteFile" })));
   program
     .command("watch-restore <restore-id>")
     .description("show the progress of a restore until it ends")

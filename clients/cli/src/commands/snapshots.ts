@@ -20,7 +20,7 @@ export function addSnapshots(program: Command, { connected, around }: Invocation
     .option("--no-capture", "take only what has a history already, without the changes of other programs since")
     .option("--request-id <id>", "the id of an earlier call, to repeat it safely")
     .addOption(underLock())
-    .action(connected(createSnapshot));
+    .action(connected(createSnapshot, "CreateSnapshot"));
   snapshot
     .command("list [path]")
     .description("list the snapshots, oldest first; with a path, those that have it or lie below it")

@@ -22,6 +22,14 @@ export async function restore(context: CommandContext, typed: string, flags: Fla
   const live = await client.stat(path, { signal }).catch((error: unknown) => {
     if (!isReason(error, "PATH_NOT_FOUND")) throw error;
   });
+  const deletion = () => client.history.deletion(path, { signal, deadlineMs: context.timeoutMs });
+  if (live && releaseOf(path, live.linkTarget)) {
+    // The link exists, but its release may be deleted. If it is not, the service refuses the question.
+    const gone = await deletion().catch((error: unknown) => {
+      if (!isReason(error, "ARGUMENT_INVALID")) throw error;
+    });
+    if (gone?.restoreTime) return await restoreDirectory(context, path, gone, flags);
+  }
   if (live) {
     const details = [`${output.proposal`log ${path}`} lists its changes.`];
     const isDirectory = live.type === FileType.DIRECTORY;
@@ -32,7 +40,7 @@ export async function restore(context: CommandContext, typed: string, flags: Fla
     const sentence = `${shownName(path || ".")} exists. Give the point to go back to with ${ways}.`;
     throw new CliError(sentence, EXIT.usage, { details });
   }
-  const gone = await client.history.deletion(path, { signal, deadlineMs: context.timeoutMs });
+  const gone = await deletion();
   if (gone.file) return await restoreFile(context, gone.file, flags);
   await restoreDirectory(context, path, gone, flags);
 }
