@@ -9,6 +9,7 @@ import { type Config, ConfigError, loadConfig } from "./config/config.js";
 import { VolumeUnavailableError } from "./errors/index.js";
 import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_LEFT } from "./model/exit-codes.js";
 import { shutdownTelemetry } from "./monitoring/telemetry/register.js";
+import { timeCommandsInSteps } from "./redis/command-timeout.js";
 import { runMoveHistory } from "./replica/offline/move-history-command.js";
 import { runRecover } from "./replica/offline/recover-command.js";
 import { REPAIR_FLAGS, runRepair } from "./replica/offline/repair-command.js";
@@ -138,4 +139,7 @@ if (asOwner) {
 if (command === "recover") exit(await runRecover(config));
 else if (command === "repair") exit(await runRepair(config, others));
 else if (command === "move-history") exit(await runMoveHistory(config, others.length > 0));
-else await serve(config);
+else {
+  timeCommandsInSteps();
+  await serve(config);
+}

@@ -69,7 +69,12 @@ Each resource below has a quota (\`services/access/quotas.ts\`). A call takes a 
 authorized, and an identity's share is half of the limit. A \`strict\` quota caps each identity at its share. A \`lent\`
 quota lets an identity use the unused shares of others; at the limit, a reserve of an eighth serves only identities
 within their share. Anonymous callers have no strict share, and two identities together can exhaust a quota.
-\`callsMax\` is the sum of \`operationsMax\`, \`readsMax\` and \`watchersMax\`.
+\`pendingOperationsMax\` is \`operationsMax\` plus 10,240. \`callsMax\` adds \`operationsMax\`, \`readsMax\`, \`watchersMax\` and
+\`lockWaitersMax\` to that.
+
+Operations, reads and queries wait for a slot while their queue moves (\`access/quota-queue.ts\`). All other quotas refuse
+at once. An operation that waits for a lock gives its slots up (\`write/pipeline/operation-slots.ts\`). The bytes of large
+requests wait in the client, by flow control (\`api/grpc/intake.ts\`).
 
 [Rate limits](../security.md#limit-each-caller) apply before quotas. A caller may use one second's worth in a burst, and
 callers take turns with their bursts. Renewals and releases of locks are counted separately, so that a busy caller keeps

@@ -2,13 +2,14 @@
  * Reserves memory for calls and jobs. The part of the replica's memory that calls may use is divided among identities
  * like any other quota (shares.ts), so that one identity cannot starve the others.
  */
-import { LimitExceededError, OverloadedError } from "../errors/index.js";
+import { LimitExceededError } from "../errors/index.js";
 import { memory } from "../memory/budget.js";
-import { CALLS } from "../memory/consumers.js";
-import { retry } from "../model/async/waiting.js";
+import { CALLS, type WorkKind } from "../memory/consumers.js";
+import { QuotaQueue } from "./quota-queue.js";
 import { type Permit, type QuotaGrant, Shares } from "./shares.js";
 
-const WAIT = { msMax: 30_000, pauseMs: 100 };
+const STALLED_MS_MAX = 30_000;
+const queues = new Map<string, QuotaQueue>();
 
 let quota: Shares<"memory"> | undefined;
 
@@ -20,7 +21,7 @@ let quota: Shares<"memory"> | undefined;
 export function drawFor(permit: Permit, name: keyof typeof CALLS, units = 0): QuotaGrant {
   const callKibMax = Math.floor(memory.callBytesMax / 1024);
   if (quota?.limit !== callKibMax) quota = new Shares("memory", { callKibMax });
-  const { what, unitBytes } = CALLS[name];
+  const { what, unitBytes, sparedPart = 0 }: WorkKind = CALLS[name];
   const held = quota.take(permit, 0);
   const drawn = memory.draw(name, 0);
   const resize = (wanted: number): void => {
@@ -31,6 +32,8 @@ export function drawFor(permit: Permit, name: keyof typeof CALLS, units = 0): Qu
         limit: `${callKibMax >> 10} MiB of memory that this replica has for calls`,
         advice: "do it in smaller parts, or ask an administrator to raise memoryBytesMax",
       });
+    // Taking the spared part for an instant proves that it is free.
+    if (kib > 0 && sparedPart > 0) held.resize(Math.min(callKibMax, kib + Math.floor(sparedPart * callKibMax)));
     held.resize(kib);
     drawn.resize(wanted);
   };
@@ -42,14 +45,16 @@ export function drawFor(permit: Permit, name: keyof typeof CALLS, units = 0): Qu
  * Like `drawFor`, but waits for memory. Meant for file transfers. Waiting cannot deadlock them, because a waiting
  * transfer holds no memory, and running transfers end soon.
  */
-export const awaitMemory = (
+export async function awaitMemory(
   permit: Permit,
   name: keyof typeof CALLS,
   units: number,
   signal?: AbortSignal,
-): Promise<QuotaGrant> =>
-  retry(
-    { ...WAIT, signal },
-    (error) => error instanceof OverloadedError,
-    async () => drawFor(permit, name, units),
-  );
+): Promise<QuotaGrant> {
+  const queue = queues.get(name) ?? new QuotaQueue(STALLED_MS_MAX);
+  queues.set(name, queue);
+  let drawn: QuotaGrant;
+  const take = () => (drawn = drawFor(permit, name, units));
+  const slot = await queue.enter({ identity: permit.identity, take, call: { signal } });
+  return { resize: (wanted) => drawn.resize(wanted), [Symbol.dispose]: () => slot[Symbol.dispose]() };
+}

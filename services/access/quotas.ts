@@ -24,6 +24,8 @@ export interface Quota {
    */
   readonly kept?: { readonly field: string; readonly advice: string };
   readonly retryAfterMs?: number;
+  /** If set, work waits for a slot, and is refused only when nothing has moved for this long (quota-queue.ts). */
+  readonly stalledMsMax?: number;
 }
 
 const DELETE_SNAPSHOTS = "delete snapshots that you no longer need, or ask an administrator to";
@@ -48,7 +50,17 @@ export const QUOTAS = {
     share: "lent",
   },
   // Each path of an operation takes one slot. This bounds memory and open files (I14).
-  operations: { what: "operations under way", limit: "operationsMax", share: "strict" },
+  operations: { what: "operations under way", limit: "operationsMax", share: "strict", stalledMsMax: 30_000 },
+  // Counted in paths as well. It includes the operations that wait for a slot above, or for a lock.
+  pendingOperations: {
+    what: "operations that run or wait",
+    limit: "pendingOperationsMax",
+    setting: "operationsMax",
+    share: "strict",
+  },
+  // The reads with a single answer, such as StatFile and ListFiles.
+  queries: { what: "queries under way", limit: 512, share: "strict", stalledMsMax: 30_000 },
+  lockWaiters: { what: "waits for locks", limit: "lockWaitersMax", share: "strict" },
   // The limit is above TREE_PATHS_MAX, so that smaller transactions can run beside one of the largest size.
   treePaths: { what: "paths of large transactions", limit: TREE_PATHS_MAX + 30_000, share: "lent" },
   // The memory budget of calls. memory/consumers.ts lists what uses it.
@@ -56,6 +68,7 @@ export const QUOTAS = {
   reads: {
     what: "reads under way",
     limit: "readsMax",
+    stalledMsMax: 5_000,
     share: "strict",
   },
   // Exports have a low limit, because each keeps all its paths in memory.
@@ -95,6 +108,13 @@ export const QUOTAS = {
     kept: { field: "pinned", advice: "unpin revisions that you no longer need, or ask an administrator to" },
   },
 } as const satisfies Record<string, Quota>;
+
+/** How many operations may wait. One identity's half of it holds a burst of 5,000 writes. */
+export const WAITING_OPERATIONS_MAX = 10_240;
+
+/** The limit of `calls`: so high that watches, lock waiters and waiting changes always leave slots for other calls. */
+export const callsMaxOf = (limits: LimitOf<"operations" | "reads" | "fileWatches" | "lockWaiters">): number =>
+  2 * limits.operationsMax + WAITING_OPERATIONS_MAX + limits.readsMax + limits.watchersMax + limits.lockWaitersMax;
 
 export type QuotaName = keyof typeof QUOTAS;
 

@@ -13,6 +13,7 @@ import type { ClientLocks, NamedLocks } from "../locks/client-locks/client-locks
 import { endedUnder } from "../locks/client-locks/ended.js";
 import type { Leases } from "../locks/leases/leases.js";
 import { leaseTrees } from "../locks/leases/tree-lease.js";
+import { WRITE_BYTES_MIN } from "../memory/consumers.js";
 import type { LargeChange } from "../model/large-change.js";
 import { type Check, type Intent, isShortLived, type Lease, type Precondition } from "../model/operation-request.js";
 import type { FilePath } from "../model/paths/path.js";
@@ -69,8 +70,6 @@ export const plain = { source: undefined, mode: undefined, precondition: UNCONDI
  */
 const KNOWN_CONTENT: ReadonlySet<Intent["kind"]> = new Set(["WRITE", "COPY", "MOVE"]);
 
-const HELD_BYTES_MIN = 32 * 1024;
-
 /** What all handlers that change files share. */
 export class Mutations {
   constructor(
@@ -94,7 +93,7 @@ export class Mutations {
 
   /** Reserves memory for a request's data until disposal. Throws if the budget is exhausted. */
   hold(sizeBytes: number, { rights, caller }: CallContext): Disposable | undefined {
-    return sizeBytes < HELD_BYTES_MIN ? undefined : drawFor(rights.permit(caller), "writes", sizeBytes);
+    return sizeBytes < WRITE_BYTES_MIN ? undefined : drawFor(rights.permit(caller), "writes", sizeBytes);
   }
 
   get isDraining(): boolean {

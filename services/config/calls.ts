@@ -88,7 +88,7 @@ export const callSettings = {
     1024,
     1,
     100_000,
-    "Concurrent changes in one replica. More are refused with RESOURCE_EXHAUSTED, so that memory stays bounded.",
+    "Concurrent changes in one replica. Another 10,240 may wait for their turn or for a lock. More are refused with RESOURCE_EXHAUSTED, so that memory stays bounded.",
   ),
   groupChangesMax: number(
     64,
@@ -100,7 +100,7 @@ export const callSettings = {
     512,
     1,
     100_000,
-    "Concurrent reads in one replica. Each holds a file descriptor and a chunk in memory.",
+    "Concurrent reads in one replica. Each holds a file descriptor and a chunk in memory. More wait for their turn, and are refused when no read has moved for 5 s.",
   ),
   listEntriesMax: number(
     1_000_000,

@@ -75,6 +75,12 @@ export const lockSettings = {
     1_000_000,
     "How many client locks a volume may have at once. Each is a small file, and each new lock reads all of them.",
   ),
+  lockWaitersMax: number(
+    4_096,
+    1,
+    100_000,
+    "Concurrent AcquireLock calls in one replica. Each asks the lock servers again every few seconds.",
+  ),
   lockCleanMs: number(
     60_000,
     50,

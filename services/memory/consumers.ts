@@ -67,21 +67,51 @@ export const CACHES = {
 
 export interface WorkKind extends Consumer {
   readonly atLimit: string;
+  /** The part of the memory for calls that this kind leaves free, so that calls which last long shut out no write. */
+  readonly sparedPart?: number;
 }
 
+/** The size from which the data of a write count by themselves. */
+export const WRITE_BYTES_MIN = 32 * KIB;
+
 const refused = { atLimit: "is refused" } as const;
-const waits = { atLimit: "waits up to 30 s, and is then refused" } as const;
+const waits = { atLimit: "waits, and is refused when none has ended for 30 s" } as const;
 
 /**
  * The kinds of call and job that reserve memory. Their total is limited, and is divided among identities so that none
  * can starve the others (access/call-memory.ts).
  */
 export const CALLS = {
-  // Writes below 32 KiB are not counted: `operationsMax` bounds their memory.
+  // The first 256 calls of each kind are not counted (api/grpc/crowd.ts).
+  bursts: {
+    what: "a short call in a burst",
+    unit: "byte of a small request, and of 16 KiB more",
+    unitBytes: 1,
+    ...refused,
+  },
+  waiters: {
+    what: "one of many watches or waits for locks",
+    unit: "call",
+    unitBytes: 24 * KIB,
+    sparedPart: 1 / 8,
+    ...refused,
+  },
   writes: { what: "a write, append, patch or transaction from 32 KiB on", unit: "byte", unitBytes: 1, ...refused },
-  uploads: { what: "an upload, with its read-ahead", unit: "byte of `receiveWindowBytes`", unitBytes: 1.25, ...waits },
-  downloads: { what: "a download of more than 64 KiB", unit: "call", unitBytes: 400 * KIB, ...waits },
   states: { what: "a ReadFiles call", unit: "byte of its answer", unitBytes: 1, ...waits },
+  uploads: {
+    what: "an upload, with its read-ahead",
+    unit: "byte of `receiveWindowBytes`",
+    unitBytes: 1.25,
+    sparedPart: 1 / 16,
+    ...waits,
+  },
+  downloads: {
+    what: "a download of more than 64 KiB",
+    unit: "call",
+    unitBytes: 400 * KIB,
+    sparedPart: 1 / 8,
+    ...waits,
+  },
   diffs: { what: "a large diff", unit: "byte of its sides, and of 4 MiB more", unitBytes: 3, ...refused },
   treePaths: { what: "a large transaction", unit: "path", unitBytes: 720, ...refused },
   plans: { what: "the plan of a restore, undo or import", unit: "byte that has not spilled", unitBytes: 1, ...refused },

@@ -134,17 +134,9 @@ test("without any setting, an identity gets half of a replica, and a caller with
   assert.equal(await limitOf(lock(modest, "third")), "locksMax");
   await greedy.startRestore("second", { asOf });
   assert.equal(await limitOf(greedy.startRestore("second", { asOf })), "restoresMax");
-  const refused: string[] = [];
-  const writes = times(12, async () => {
-    const limit = await limitOf(greedy.write("busy", DATA, { lockWaitMs: WAIT_MS }));
-    if (limit) refused.push(limit);
-  });
-  await until(() => refused.length >= 8, WAIT_MS);
-  await modest.write("free", DATA);
+  // Writes that wait for a lock take nobody's share of `operationsMax`.
+  const writes = times(12, () => greedy.write("busy", DATA, { lockWaitMs: WAIT_MS }));
+  for (const each of [greedy, modest]) await each.write("free", DATA);
   await modest.call(releaseLock, held);
   await Promise.all(writes);
-  assert.deepEqual(
-    refused,
-    times(8, () => "operationsMax"),
-  );
 });

@@ -30,6 +30,8 @@ const ALL_QUOTAS = Object.entries(QUOTAS) as [QuotaName, Quota][];
 const SETTINGS = {
   ...schema.parse({}),
   callsMax: 40,
+  pendingOperationsMax: 40,
+  lockWaitersMax: 6,
   eventWatchesMax: 6,
   callKibMax: 1_000,
   readsMax: 12,
@@ -104,7 +106,9 @@ function start(t: TestContext) {
   t.after(() => over.reject(new DrainingError()));
   /** Makes calls until one is refused. Returns how many stay open, and that refusal. */
   return async (identity: string, method: DescMethod, first = FIRST[method.name] ?? { path: "a" }) => {
+    let started = 0;
     const handler = async (input: unknown) => {
+      started += 1;
       if (streamsRequests(method)) for await (const _ of input as AsyncIterable<object>);
       return await over.promise;
     };
@@ -118,13 +122,13 @@ function start(t: TestContext) {
       const wire = Object.assign(stream, { request, metadata, session: { socket: {} } });
       calls.run(method, handler, wire as unknown as Wire, method.methodKind === "unary" ? refused : undefined);
       for (let turn = 0; turn < 5; turn++) await setImmediate();
-      if (refusal) return { open, refusal: refusal.details };
+      if (refusal) return { open, started, refusal: refusal.details };
     }
     return assert.fail("no call was refused");
   };
 }
 
-for (const [name, { what, share }] of ALL_QUOTAS)
+for (const [name, { what, share, stalledMsMax }] of ALL_QUOTAS)
   for (const rpc of rpcsWhere(({ quotas }) => name !== "calls" && quotas.includes(name)))
     test(`${rpc} takes ${name} only with a right, and leaves some to others`, async (t) => {
       const method = METHODS.find((each) => each.name === rpc);
@@ -136,9 +140,10 @@ for (const [name, { what, share }] of ALL_QUOTAS)
       // An export takes a slot of two quotas, and the smaller quota rejects it.
       if (name === "reads" && rpc === "ExportTree") return;
       const { limit } = new Shares(name, SETTINGS);
-      assert.equal(greedy.open, share === "lent" ? limit : Math.ceil(limit / 2));
-      assert.match(greedy.refusal, new RegExp(what));
-      if (limit > 1) assert((await flood("modest", method)).open > 0);
+      // Where calls queue, more are open than have started, until the quota of all calls refuses them.
+      assert.equal(stalledMsMax ? greedy.started : greedy.open, share === "lent" ? limit : Math.ceil(limit / 2));
+      assert.match(greedy.refusal, new RegExp(stalledMsMax ? QUOTAS.calls.what : what));
+      if (limit > 1) assert((await flood("modest", method))[stalledMsMax ? "started" : "open"] > 0);
     });
 
 for (const method of METHODS.filter(streamsRequests))

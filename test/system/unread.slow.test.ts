@@ -13,7 +13,7 @@ const READS_MAX = 2;
 
 test("I14: downloads that the client does not read free their places after a while", async (t) => {
   const cleanup = Cleanup.of(t);
-  const env = { SAFEFILE_READS_MAX: String(READS_MAX), SAFEFILE_READ_IDLE_MS: "1500" };
+  const env = { SAFEFILE_READS_MAX: String(READS_MAX), SAFEFILE_READ_IDLE_MS: "8000" };
   const { client, replica } = await startWorld(cleanup, env);
   await client.write("large", Buffer.alloc(SIZE_BYTES, 7));
   const message = toBinary(ReadFileRequestSchema, create(ReadFileRequestSchema, { path: "large" }));
@@ -34,7 +34,7 @@ test("I14: downloads that the client does not read free their places after a whi
     await once(stream, "response");
   }
   const read = () => client.read("large").then(({ bytes }) => bytes.length);
-  await assert.rejects(read(), (error) => isReason(error, "LIMIT_EXCEEDED"));
+  await assert.rejects(read(), (error) => isReason(error, "LIMIT_EXCEEDED") && /readsMax/.test(String(error)));
   for (let attempt = 0; ; attempt++) {
     const length = await read().catch(() => undefined);
     if (length === SIZE_BYTES) break;

@@ -10,7 +10,7 @@ export const LOCK_RPCS = {
           need("lock", path, `targets[${index}].path`, scope === SUBTREE ? "tree" : "path"),
         ),
     uses: { request_id: "own" },
-    quotas: ["calls"],
+    quotas: ["calls", "lockWaiters"],
     traffic: "plain",
     audit: "change",
     isInConsole: false,

@@ -11,11 +11,18 @@ export type Several<T> = AsyncIterable<T> | readonly [T, ...T[]];
 
 const isComplete = <T>(messages: Several<T>): messages is readonly [T, ...T[]] => Array.isArray(messages);
 
+interface Sending {
+  readonly ended: Ended;
+  readonly admission: Admission | undefined;
+  readonly idleMs: number | undefined;
+  readonly onSent?: (() => void) | undefined;
+}
+
 /** Sends the messages of a stream. A download whose caller takes no message for `idleMs` is ended. */
 export async function sendStream(
   output: Several<object>,
   call: Wire,
-  { ended, admission, idleMs }: { ended: Ended; admission: Admission | undefined; idleMs: number | undefined },
+  { ended, admission, idleMs, onSent }: Sending,
 ): Promise<void> {
   if (isComplete(output)) {
     if (ended.reason !== undefined) throw ended.reason;
@@ -29,6 +36,7 @@ export async function sendStream(
     const verifying = admission?.check();
     if (verifying) await verifying;
     signal.throwIfAborted();
+    onSent?.();
     if (call.write(message)) continue;
     await within(idleMs ?? Infinity, new Promise<void>((resolve) => call.once("drain", resolve)), signal, stalled);
   }

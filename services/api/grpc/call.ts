@@ -207,6 +207,8 @@ export class Calls {
       // is cancelled if the caller's rights are revoked.
       if (call.allowance?.waitMs) await turnOf(call, call.allowance.waitMs);
       this.checkVolume(call);
+      const turn = call.holdings?.turn(call.rights, ended);
+      if (turn) await turn;
       const recorded = call.audit?.begin();
       if (recorded) await recorded.then(() => ended.signal.throwIfAborted());
       renewal = this.scheduleRenewal(call);
@@ -262,7 +264,7 @@ export class Calls {
     // The call may have been answered with an error during authentication. Stop here, because starting a change now
     // would contradict that answer.
     if (ended.reason !== undefined) throw ended.reason;
-    call.holdings = this.quotas.enter(caller, method);
+    call.holdings = this.quotas.enter(caller, method, call.wire);
     if (this.callerLimits.isSet)
       call.allowance = this.callerLimits.admit(caller, host, method, () => decodeEarly(call));
   }
@@ -317,7 +319,12 @@ export class Calls {
     const isDownload = !streamsRequests(method) && !isWatch(method);
     const pace = isDownload ? call.allowance?.pace : undefined;
     const idleMs = isDownload ? this.limits.readIdleMs : undefined;
-    await sendStream(pace ? paced(messages, pace, ended.signal) : messages, wire, { ended, admission, idleMs });
+    await sendStream(pace ? paced(messages, pace, ended.signal) : messages, wire, {
+      ended,
+      admission,
+      idleMs,
+      onSent: call.holdings?.progress,
+    });
     if (isWatch(method)) call.drained?.signal.throwIfAborted();
     call.audit?.succeeded();
     if (this.open.delete(call)) wire.end();

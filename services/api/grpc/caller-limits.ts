@@ -1,4 +1,5 @@
 import type { DescMethod } from "@bufbuild/protobuf";
+import { type UploadFileRequest, UploadFileRequestSchema } from "#gen/file_ops_service_pb.js";
 import type { Caller } from "../../access/caller.js";
 import type { Callers, Credentials } from "../../access/callers.js";
 import { Rate } from "../../access/rate.js";
@@ -8,6 +9,7 @@ import { forEachInSlices } from "../../model/async/event-loop.js";
 import { CallerTally } from "../../model/tally.js";
 import { hasManyChanges } from "./method-kind.js";
 import { rowOf } from "./rights.js";
+import { mayBeProbe } from "./upload-probe.js";
 
 export interface CallerLimitSettings {
   /** The limits per caller. For each of the three, 0 means no limit. */
@@ -65,7 +67,25 @@ export class CallerLimits {
    * Counts a call against its caller's limits, and throws CallerLimitError if one is exceeded. `request` returns the
    * decoded request, or undefined for a request stream.
    */
-  admit({ identity }: Caller, host: string, method: DescMethod, request: () => object | undefined): Allowance {
+  admit(caller: Caller, host: string, method: DescMethod, request: () => object | undefined): Allowance {
+    try {
+      return this.count(caller, host, method, request);
+    } catch (refusal) {
+      // A caller's uploads may use up its streams or bytes, and cannot go on without their probes. So an upload gets the
+      // refusal only when a message shows that it is no probe.
+      const key = `probes ${caller.identity || `address ${host}`}`;
+      const isUpload = method.input.typeName === UploadFileRequestSchema.typeName;
+      if (!isUpload || this.streams.of(key) >= (this.streamsMax || Infinity)) throw refusal;
+      this.calls?.take(key, 1);
+      const held = this.streams.add(key);
+      const pace = async (message: object): Promise<void> => {
+        if (!mayBeProbe(message as UploadFileRequest)) throw refusal;
+      };
+      return { waitMs: 0, pace, charge: () => undefined, [Symbol.dispose]: () => held[Symbol.dispose]() };
+    }
+  }
+
+  private count({ identity }: Caller, host: string, method: DescMethod, request: () => object | undefined): Allowance {
     const { traffic } = rowOf(method);
     const key = `${traffic === "upkeep" ? "locks" : "calls"} ${identity || `address ${host}`}`;
     const isCounted = this.streamsMax > 0 && method.methodKind !== "unary";

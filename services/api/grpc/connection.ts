@@ -48,7 +48,7 @@ function readPeer({ socket: { remoteAddress: host, remotePort } }: Session): Pee
  * Returns the call's HTTP/2 session. It reads a private field of grpc-js, whose public API exposes neither the
  * connection nor the reason why a certificate was not trusted.
  */
-const sessionOf = (call: Wire) =>
+export const sessionOf = (call: Wire) =>
   call.session ?? (call as Wire & { call: { stream: { session?: Session } } }).call.stream.session;
 
 function connectionOf(call: Wire): Connection {

@@ -18,7 +18,7 @@ const UNITS_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S:
 /** The longest delay that Node's timers support. A timer with a longer delay fires at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-type OnStream = (interceptors: unknown, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
+export type OnStream = (interceptors: unknown, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
 
 /** Parses the `grpc-timeout` header. Returns undefined if it is absent, and NaN if it is malformed. */
 function timeoutMsOf(header: unknown): number | undefined {

@@ -40,7 +40,9 @@ export async function* readable(
   const end = (): void => leave();
   drained.addEventListener("abort", end, { once: true });
   let needsTrueEnd = false;
-  let readAhead: ReadAhead | undefined;
+  const readAhead = schema.typeName === UploadFileRequestSchema.typeName ? new ReadAhead(call) : undefined;
+  // Adjust before the first read, so that an upload that waits for memory holds only its header.
+  readAhead?.adjust();
   try {
     for (;;) {
       const next = await new Promise<IteratorResult<object>>((resolve, reject) => {
@@ -53,7 +55,6 @@ export async function* readable(
         next.value instanceof Undecoded ? await readInSlices(schema, next.value) : next.value,
       );
       needsTrueEnd ||= isOpenEnded(message);
-      if (isMessage(message, UploadFileRequestSchema)) readAhead ??= new ReadAhead(call);
       readAhead?.adjust();
       const paced = admit(message);
       if (paced) await paced;

@@ -11,9 +11,11 @@ import { ConsoleServer, type Route } from "../web/console-server.js";
 import { ANSWER_BYTES_MAX } from "./answer-size.js";
 import type { AnyHandler, Calls, Handlers } from "./call.js";
 import { definitionOf } from "./definition.js";
-import { serveDirectly } from "./direct.js";
+import { type OnStream, serveDirectly } from "./direct.js";
 import { Health } from "./health.js";
+import { Intake } from "./intake.js";
 import { ListenError } from "./listen-error.js";
+import { streamsRequests } from "./method-kind.js";
 import { addReflection } from "./reflection.js";
 import { SERVICE_BY_KEY, type Services } from "./services.js";
 import { TlsCredentials } from "./tls-credentials.js";
@@ -91,6 +93,7 @@ export class Server {
     this.health.addTo(this.healthServer);
     addReflection(this.server);
     serveDirectly(this.server, calls, routes, limits.messageBytesMax);
+    boundIntake(this.server, routes, limits);
     this.console = new ConsoleServer(calls, routes, limits, tls, onConsole);
   }
 
@@ -153,6 +156,23 @@ export class Server {
 
 const routesOf = <S extends DescService>(service: S, handlers: Handlers<S>): Route[] =>
   service.methods.map((method) => ({ method, handler: handlers[method.localName] as AnyHandler | undefined }));
+
+/** Gives each stream to the `Intake` of its connection, by the same private method as the direct path. */
+function boundIntake(server: grpc.Server, routes: readonly Route[], limits: Config): void {
+  const uploads = routes.filter(({ method }) => streamsRequests(method));
+  const uploadPaths = new Set(uploads.map(({ method }) => `/${method.parent.typeName}/${method.name}`));
+  const intakes = new WeakMap<object, Intake>();
+  const inner = server as unknown as { _streamHandler: OnStream };
+  const serve = inner._streamHandler;
+  inner._streamHandler = (interceptors, stream, headers) => {
+    serve.call(server, interceptors, stream, headers);
+    const { session } = stream;
+    if (!session) return;
+    if (!intakes.has(session)) intakes.set(session, new Intake(session, limits));
+    if (uploadPaths.has(headers[":path"] ?? "")) intakes.get(session)?.addUpload(stream);
+    else intakes.get(session)?.addRequest(stream);
+  };
+}
 
 /** Binds an address and returns it with its port. */
 async function bind(server: grpc.Server, address: string, credentials: grpc.ServerCredentials): Promise<string> {

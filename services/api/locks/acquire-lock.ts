@@ -13,7 +13,7 @@ const NAME_LENGTH_MAX = 128;
 
 export const acquireLock =
   ({ volumeName, limits, clientLocks, mutations }: ApiDependencies): Handler<"acquireLock"> =>
-  async (request, { caller, rights, signal, traceId, facts, deadlineMs }) => {
+  async (request, { caller, rights, signal: ended, traceId, facts, deadlineMs }) => {
     checkVolume(request.volume, volumeName);
     const targets = fromTargets(request.targets, limits);
     const ttlMs = fromTtl(request.ttl, limits);
@@ -28,6 +28,8 @@ export const acquireLock =
     const session = checkName(request.session, NAME_LENGTH_MAX, "session");
     const labels = checkLabels(request.labels, "labels");
     mutations.enter();
+    // A replica that drains ends these waits at once, so that they go on at another one.
+    const signal = AbortSignal.any([ended, mutations.uploads.leaving]);
     const requestId = given || randomUUID();
     facts.set("volume", volumeName).set("path", errorPathOf(targets)).set("request_id", requestId);
     // A repeated request may have another wait or first term, so these are left out.

@@ -7,6 +7,7 @@ import {
   LockUnavailableError,
   RequestIdReusedError,
 } from "../../errors/index.js";
+import { Semaphore } from "../../model/async/serial.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { Operation } from "../../model/operation-request.js";
 import { isSameRequest } from "../../model/owned-id.js";
@@ -19,6 +20,9 @@ import type { OuterLock } from "../leases/tree-lease.js";
 import { askAll, errorPathOf, getLease, listLeases, releaseAll } from "./lease-queries.js";
 import { isLockId, type LockRecord } from "./record.js";
 import type { LockRecords } from "./records.js";
+
+/** How many new locks flush their files at once. A renewal's calls to the volume queue behind those flushes. */
+const ESTABLISHING_MAX = 32;
 
 /** A client's request for a lock. */
 export interface ClientLockRequest {
@@ -77,6 +81,7 @@ export interface HeldLock {
 export class ClientLocks {
   /** Counts, for each caller identity, the lock requests that are waiting at this replica. */
   private readonly waiting = new CallerTally();
+  private readonly establishing = new Semaphore(ESTABLISHING_MAX);
   private readonly shares: Shares<"locks">;
 
   constructor(
@@ -123,7 +128,7 @@ export class ClientLocks {
       },
     });
     try {
-      return { lock: await this.establish(wanted, hold), waitedMs: hold.waitedMs };
+      return { lock: await this.establishing.run(() => this.establish(wanted, hold)), waitedMs: hold.waitedMs };
     } catch (error) {
       await this.records.remove([hold.id]).catch(() => undefined);
       hold.release();
@@ -137,6 +142,7 @@ export class ClientLocks {
    * fenced by raising the epochs of the paths' batons. Only then is the new lock's file written.
    */
   private async establish(wanted: ClientLockRequest, hold: HeldLease): Promise<HeldLock> {
+    wanted.signal.throwIfAborted();
     const { entry } = hold;
     const { ttlMs, requestId, identity, requestSha256, labels } = wanted;
     const over = await this.records.conflicting(entry.targets, entry.id);

@@ -1,4 +1,5 @@
 import { ulid } from "ulid";
+import { coalesced } from "../../model/async/serial.js";
 import type { LeaseId } from "../../model/operation.js";
 import { renameOnce } from "../../volume/network/repeats.js";
 import { readWhole } from "../../volume/network/stale-names.js";
@@ -45,14 +46,19 @@ export class LockRecords {
     return (await this.volume.list(this.volume.control(DIRECTORY))) ?? [];
   }
 
-  /** All locks that have a file. */
-  async all(): Promise<LockRecord[]> {
+  /** All locks that have a file. Concurrent calls share a listing, since thousands of lock calls may each need one. */
+  readonly all: () => Promise<readonly LockRecord[]> = coalesced(() => this.readAll());
+
+  /** The names of the time-to-live markers, by the id of their lock. */
+  private readonly markers = coalesced(async () => Map.groupBy(await this.leaves(), (leaf) => TERM.exec(leaf)?.[1]));
+
+  private async readAll(): Promise<LockRecord[]> {
     const ids = (await this.leaves()).filter(isLockId);
     const listed = new Set<LeaseId>(ids);
     for (const id of this.read.keys()) if (!listed.has(id)) this.read.delete(id);
     const found: LockRecord[] = [];
     for (const id of ids) {
-      const record = await this.recordOf(id);
+      const record = this.read.get(id) ?? (await this.recordOf(id));
       if (record) found.push(record);
     }
     return found;
@@ -121,10 +127,9 @@ export class LockRecords {
     }
     if (removed.length === 0) return removed;
     await this.volume.syncDirectory(this.volume.control(DIRECTORY));
-    for (const leaf of await this.leaves()) {
-      const [, id] = TERM.exec(leaf) ?? [];
-      if (removed.some((each) => each === id)) await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);
-    }
+    const markers = await this.markers();
+    for (const leaf of removed.flatMap((id) => markers.get(id) ?? []))
+      await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);
     return removed;
   }
 
@@ -145,10 +150,7 @@ export class LockRecords {
     const record = await this.recordOf(id);
     const stats = record && (await this.volume.stat(this.name(id)));
     if (!record || !stats) return undefined;
-    const terms = (await this.leaves()).flatMap((leaf) => {
-      const [, of, ms] = TERM.exec(leaf) ?? [];
-      return of === id ? [Number(ms)] : [];
-    });
+    const terms = ((await this.markers()).get(id) ?? []).map((leaf) => Number(TERM.exec(leaf)?.[2]));
     return {
       record,
       touchedMs: Number(stats.ctimeNs / 1_000_000n),
@@ -162,9 +164,8 @@ export class LockRecords {
     if (ttlMs === knownMs) return true;
     const term = `${entry.id}.${ttlMs}`;
     await succeeded(this.volume.createWith(this.name(term), "", false), ["EEXIST"]);
-    for (const leaf of await this.leaves())
-      if (leaf !== term && TERM.exec(leaf)?.[1] === entry.id)
-        await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);
+    for (const leaf of (await this.markers()).get(entry.id) ?? [])
+      if (leaf !== term) await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);
     return true;
   }
 

@@ -15,6 +15,10 @@ export interface DeadlockLimits {
   readonly deadlockConfirmMs: number;
 }
 
+/** A search costs more the more entries there are. Each beyond this number delays the next search. */
+const FREE_ENTRIES = 500;
+const REST_MS_PER_ENTRY = 1;
+
 /**
  * Finds deadlock cycles across all replicas. A cycle is broken by aborting the wait of one member, its victim. Every
  * replica computes the same victims from the lock tables, and aborts only those that wait locally.
@@ -25,6 +29,8 @@ export interface DeadlockLimits {
  * listing, the victim is aborted needlessly and has to retry.
  */
 export class Deadlocks {
+  private restsUntilMs = 0;
+
   constructor(
     private readonly leases: Pick<Leases, "quorum" | "waiting">,
     private readonly limits: DeadlockLimits,
@@ -48,8 +54,9 @@ export class Deadlocks {
       ({ waitedMs, mayDeadlock, entry }) =>
         waitedMs > this.limits.deadlockAfterMs && (mayDeadlock || entry.under !== ""),
     );
-    if (!isDue) return 0;
+    if (!isDue || performance.now() < this.restsUntilMs) return 0;
     const before = await listAll(this.leases.quorum);
+    this.restsUntilMs = performance.now() + REST_MS_PER_ENTRY * Math.max(0, before.length - FREE_ENTRIES);
     if (this.ownOf(waitGraph(before)).length === 0) return 0;
     await sleep(this.limits.deadlockConfirmMs, undefined, { ref: false });
     if (signal.aborted) return 0;

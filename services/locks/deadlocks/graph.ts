@@ -16,8 +16,8 @@ export interface WaitGraph {
    */
   readonly edges: readonly Edge[];
   /**
-   * The deadlock cycles. Every deadlocked party is in at least one. Each cycle names a victim, and aborting the waits
-   * of all victims leaves no cycle.
+   * The deadlock cycles. Every deadlocked party is in at least one, except for those that `searched` leaves out. Each
+   * cycle names a victim, and aborting the waits of all victims leaves no cycle.
    */
   readonly cycles: readonly DeadlockCycle[];
 }
@@ -51,7 +51,9 @@ export function waitGraph(lines: readonly LockRow[]): WaitGraph {
   for (const line of sorted) linesOf.get(partyOf(line.entry.id))?.push(line);
   // Search each strongly connected component with all its edges, and not only the edges to the nearest waiters.
   // Otherwise a cycle could include bystanders in a queue, and one of them could be aborted needlessly.
-  const cycles = [...new Set(linesOf.values())].flatMap((inside) => cyclesOf(edgesOf(inside, partyOf, "all"), parties));
+  const cycles = [...new Set(linesOf.values())].flatMap((inside) =>
+    cyclesOf(edgesOf(searched(inside, partyOf), partyOf, "all"), parties),
+  );
   const seen = new Set(edges.flatMap(({ waiter, holder }) => [waiter, holder]));
   const shown = [...parties.values()].filter(({ id }) => seen.has(id));
   return { parties: shown.sort((left, right) => byText(left.id, right.id)), edges, cycles };
@@ -80,6 +82,33 @@ function partiesOf(lines: readonly LockRow[]): (id: LeaseId) => string {
  * operation acts under a restore's lease, which acts under a client's lock.
  */
 const UNDER_MAX = 4;
+
+/** A queue of N waiters has N² / 2 edges, so a component with more entries than this is searched only in part. */
+const SEARCHED_MAX = 200;
+
+/**
+ * The entries of a component among which cycles are searched. A *bystander* is a waiter whose party holds nothing and
+ * waits for nothing else. Bystanders for the same targets that follow each other block and are blocked alike, so in a
+ * large component the first and last of them stand for all. Leaving entries out never adds a cycle.
+ */
+function searched(lines: readonly LockRow[], partyOf: (id: LeaseId) => string): readonly LockRow[] {
+  if (lines.every(({ state }) => state === "waiting")) return [];
+  if (lines.length <= SEARCHED_MAX) return lines;
+  const targetsOf = ({ entry }: LockRow): string => JSON.stringify(entry.targets);
+  const parties = [...Map.groupBy(lines, ({ entry }) => partyOf(entry.id)).values()];
+  const bystanders = new Set(
+    parties
+      .filter((own) => own.every((line) => line.state === "waiting" && targetsOf(line) === targetsOf(own[0]!)))
+      .flat(),
+  );
+  let others = 0;
+  const runs = Map.groupBy(
+    lines.toSorted((left, right) => left.entry.rank - right.entry.rank),
+    (line) => (bystanders.has(line) ? `${others} ${targetsOf(line)}` : ++others),
+  );
+  const kept = new Set([...runs.values()].flatMap((run) => [run[0], run.at(-1)]));
+  return lines.filter((line) => kept.has(line));
+}
 
 function edgesOf(lines: readonly LockRow[], partyOf: (id: LeaseId) => string, which: "nearest" | "all"): Edge[] {
   const blockers = new Blockers(lines);

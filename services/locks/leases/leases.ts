@@ -195,6 +195,9 @@ export class Leases {
       const mayAsk = path === undefined || this.queues.mayAsk(path, waiter);
       const maySublease = mayAsk && waiter.isShortLived && path !== undefined && !this.queues.isAskedFor(path, waiter);
       const subleased = maySublease ? this.trees.over(path)?.sublease(path) : undefined;
+      // The servers keep the request's place for three of these intervals. A crowd that arrives meanwhile must not
+      // lengthen the sleep below.
+      const { pollMs } = this;
       const held = subleased ?? (mayAsk ? await this.ask(waiter, request, waitMs) : undefined);
       if (held) return this.use(waiter, path, held);
       if (waitMs < waiter.leastWaitMs) {
@@ -205,7 +208,7 @@ export class Leases {
       if (waitedMs >= waitMs && !waiter.handed)
         throw timeoutOf(waiter, path && this.queues.first(path, 1)[0], request.path, waitedMs);
       // Add jitter. Replicas that ask at the same time can split the servers' votes, and must not retry in lockstep.
-      const againMs = mayAsk ? this.pollMs * (0.5 + Math.random() / 2) : Number.POSITIVE_INFINITY;
+      const againMs = mayAsk ? pollMs * (0.5 + Math.random() / 2) : Number.POSITIVE_INFINITY;
       await waiter.sleep(Math.min(waitMs - waitedMs, againMs), signal);
       waiter.arm();
     }

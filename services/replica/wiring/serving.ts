@@ -1,5 +1,6 @@
 import type { Logger } from "pino";
 import type { Access } from "../../access/access.js";
+import { callsMaxOf } from "../../access/quotas.js";
 import { adminService } from "../../api/admin/service.js";
 import { captureService } from "../../api/capture/service.js";
 import { ContentSender } from "../../api/content-sender.js";
@@ -169,7 +170,7 @@ export function serve(
     admin: adminService(on),
   });
   const calls = new Calls(
-    { ...config, callsMax: config.operationsMax + config.readsMax + config.watchersMax },
+    { ...config, callsMax: callsMaxOf(config) },
     {
       error: (error, method) => log.error({ err: error, method }, "unexpected failure"),
       failed: (failure, traceId) => {

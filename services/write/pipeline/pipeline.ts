@@ -1,4 +1,3 @@
-import { OWN_WORK, permitOf, Shares } from "../../access/shares.js";
 import { RequestIdReusedError, SafeOperationError } from "../../errors/index.js";
 import { sameBytes } from "../../model/content.js";
 import type { Operation } from "../../model/operation-request.js";
@@ -9,6 +8,7 @@ import { completingLeaseWaits } from "../../volume/kernel-lease.js";
 import type { Base } from "./base.js";
 import { GroupFollower } from "./group.js";
 import type { LockedOperation } from "./locked-operation.js";
+import { OperationSlots } from "./operation-slots.js";
 import type { Plan } from "./plan.js";
 import type { Prepared } from "./prepare.js";
 import type { Staged } from "./staged.js";
@@ -71,7 +71,7 @@ export interface Finished {
 /** Runs operations through the stages, a bounded number at a time. */
 export class Pipeline {
   private operations = 0;
-  private readonly paths: Shares<"operations">;
+  private readonly slots: OperationSlots;
   private endedMs = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -79,7 +79,7 @@ export class Pipeline {
     private readonly observer: Observer,
     operationsMax: number,
   ) {
-    this.paths = new Shares("operations", { operationsMax });
+    this.slots = new OperationSlots(operationsMax);
   }
 
   get size(): number {
@@ -92,16 +92,14 @@ export class Pipeline {
   }
 
   async run(operation: Operation): Promise<Finished> {
-    // The operation takes one of the `operationsMax` slots per path. It takes at most half of all slots, so that other
-    // operations can run beside a large one.
-    const paths = Math.min(operation.intents.length + operation.checks.length, this.paths.share);
-    // The slots of a restore do not count towards its caller's quota. Restores already limit themselves to a quarter of
-    // all slots.
-    using _slot = this.paths.take(operation.isRestore ? OWN_WORK : permitOf(operation), paths);
+    using slot = this.slots.enter(operation);
     this.operations += 1;
     const timings: StageTiming[] = [];
-    const stage = observedStages(this.observer, operation, timings);
+    const observed = observedStages(this.observer, operation, timings);
+    const stage: Stage = (name, call) => observed(name, name === "lock" ? () => slot.whileLocking(call) : call);
     try {
+      const waiting = slot.take();
+      if (waiting) await waiting.catch(untouched);
       const receipt = await run(operation, this.stages, stage).catch((error: unknown) => earlier(operation, error));
       return { receipt, timings };
     } finally {

@@ -1,5 +1,5 @@
 import type { Permit } from "../../access/shares.js";
-import { DrainingError, SafeOperationError } from "../../errors/index.js";
+import { CallEndedError, DrainingError, SafeOperationError } from "../../errors/index.js";
 import { givenId } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/paths/path.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
@@ -97,6 +97,8 @@ export class Uploads {
       await upload.takeOver(signal);
       return await work(upload).catch(async (error: unknown) => {
         const { reason = "", status = "" } = (error instanceof SafeOperationError ? error : volumeError(error)) ?? {};
+        // A broken call has the reason LOCK_TIMEOUT, too.
+        if (signal.aborted || error instanceof CallEndedError) throw error;
         if (isOneShot && (FINAL_REASONS.has(reason) || FINAL_STATUSES.has(status))) upload.drop();
         if (reason === "VOLUME_FULL") await this.files.removeBroken(0).catch(() => undefined);
         throw error;

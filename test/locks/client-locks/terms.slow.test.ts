@@ -10,7 +10,7 @@ import { startWorld } from "../../support/world.js";
 const { acquireLock, renewLock } = LockService.method;
 
 test("the first term of a lock, and the end of a wait", async (t) => {
-  const { raw } = await startWorld(Cleanup.of(t));
+  const { raw, replica } = await startWorld(Cleanup.of(t));
   const request = (path: string, firstMs: number, waitMs: number, requestId = "") =>
     ask(acquireLock, {
       targets: [{ path }],
@@ -45,5 +45,12 @@ test("the first term of a lock, and the end of a wait", async (t) => {
     const calls = [request("kept", 0, 60_000), ask(writeFile, change), ask(appendFile, change)];
     for (const { info } of await Promise.all(calls.map((call) => raw.send(call, { deadlineMs: 2_500 }))))
       assert.deepEqual([info?.reason, info?.metadata.outcome], ["LOCK_TIMEOUT", "NOT_COMMITTED"]);
+  });
+
+  await t.test("a drain does not wait for a waiter", async () => {
+    const waiting = raw.send(request("kept", 0, 5_000));
+    await raw.send(request("kept", 0, 100));
+    process.kill(replica.pid, "SIGTERM");
+    assert.equal((await waiting).info?.reason, "REPLICA_DRAINING");
   });
 });

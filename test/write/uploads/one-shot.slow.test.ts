@@ -1,9 +1,14 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { readFile, utimes } from "node:fs/promises";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import path from "node:path";
 import { test } from "node:test";
+import { AdminService, type ListAuditEventsResponse } from "#gen/admin_service_pb.js";
+import { ErrorReason } from "#gen/errors_pb.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { ask } from "../../support/raw.js";
 import { startWorld } from "../../support/world.js";
 import { type Header, keptFiles, received, UploadStream, until } from "../../system/upload-stream.js";
 
@@ -19,8 +24,8 @@ test("uploads from a source that can be read only once", { timeout: 60_000 }, as
     SAFEFILE_UPLOADS_KEPT_MAX: "2",
     SAFEFILE_UPLOAD_CLEAN_MS: "50",
   });
-  const stream = (uploadId: string, more: Header = {}) =>
-    new UploadStream(cleanup, replica.address, {
+  const stream = (uploadId: string, more: Header = {}, address = replica.address) =>
+    new UploadStream(cleanup, address, {
       path: uploadId,
       uploadId,
       replayBytes: BigInt(4 * MIB),
@@ -46,6 +51,48 @@ test("uploads from a source that can be read only once", { timeout: 60_000 }, as
     await b.cut();
     assert.equal((await (await stream("b").send(BYTES.subarray(MIB), MIB)).end()).code, "OK");
     for (const id of "ab") assert(BYTES.equals(await readFile(path.join(volume, id))));
+  });
+
+  await t.test("probes pass the limit of a caller's streams, and are no failures", async () => {
+    const env = { SAFEFILE_CALLER_STREAMS_MAX: "1", SAFEFILE_AUDIT: "on" };
+    const limited = await startWorld(cleanup, env);
+    const open = () =>
+      new UploadStream(cleanup, limited.replica.address, { path: "a", uploadId: "a", replayBytes: 1n });
+    const upload = await open().send(BYTES);
+    await received(limited.volume, BYTES.length);
+    const [probe, second] = [{ offset: BigInt(Number.MAX_SAFE_INTEGER) }, { data: Buffer.from("x") }].map(
+      (chunk) => () => {
+        const each = open();
+        each.sendChunk(chunk);
+        return each.end();
+      },
+    );
+    assert(Number((await probe!()).info?.metadata.upload_durable_offset) >= MIB);
+    assert.equal((await second!()).info?.metadata.setting, "callerStreamsMax");
+    assert.equal((await upload.end()).code, "OK");
+    const trail = await until(async () => {
+      const { messages, code, message } = await limited.raw.send(ask(AdminService.method.listAuditEvents, {}));
+      assert.equal(code, "OK", message);
+      const reasons = (messages[0] as ListAuditEventsResponse).events.map(({ reason }) => reason);
+      return reasons.includes(ErrorReason.LIMIT_EXCEEDED) ? reasons : undefined;
+    });
+    assert(!trail.includes(ErrorReason.ARGUMENT_INVALID));
+  });
+
+  await t.test("a broken connection keeps the bytes", async () => {
+    const proxy = createServer().listen(0, "127.0.0.1").unref();
+    await once(proxy, "listening");
+    const broken = stream("c", {}, `127.0.0.1:${(proxy.address() as AddressInfo).port}`);
+    const [near] = (await once(proxy, "connection")) as [Socket];
+    proxy.close();
+    const far = connect(Number(replica.address.split(":")[1]), "127.0.0.1");
+    near.pipe(far).pipe(near);
+    await broken.send(BYTES.subarray(0, MIB / 2));
+    await received(volume, MIB / 2);
+    for (const socket of [near, far]) socket.resetAndDestroy();
+    // The replica flushes these bytes when it sees the break.
+    await until(async () => (await durableBytes("c")) > 0 || (await keptFiles(volume)).length === 0 || undefined);
+    assert.equal((await (await stream("c").send(BYTES.subarray(MIB / 2), MIB / 2)).end()).code, "OK");
   });
 
   await t.test("a refused one leaves nothing", async () => {

@@ -1,0 +1,122 @@
+import type { Http2Session, ServerHttp2Stream } from "node:http2";
+import { memory } from "../../memory/budget.js";
+import { HEAD_BYTES } from "./frames.js";
+
+const KIB = 1024;
+/** A request up to this size never waits here. It fits the narrowest window. */
+const SMALL_BYTES_MAX = 4 * KIB;
+/** The total size of the larger requests that a connection receives and serves at once. */
+const ADMITTED_BYTES_MAX = 32 * KIB * KIB;
+/** When no admitted call has ended for this long, they count as waiting for a lock, and further ones are admitted. */
+const BLOCKED_MS = 500;
+/** The same for a request that has not arrived in full, and for all while the memory for calls is short. */
+const STALLED_MS = 10_000;
+/** The flow-control window of each stream, by the number of streams that may hold a window of unread bytes. */
+const WINDOWS = [
+  { streamsMin: 1_024, bytes: SMALL_BYTES_MAX },
+  { streamsMin: 384, bytes: 16 * KIB },
+  { streamsMin: 96, bytes: 64 * KIB },
+] as const;
+
+/**
+ * Bounds the memory of one connection's requests while they arrive. A client may open thousands of calls, and send a
+ * whole window on each. So large requests are read a few at a time, and the windows narrow while many streams are not
+ * read. The bytes of a burst then wait in the client, and small calls such as renewals pass them.
+ */
+export class Intake {
+  /** The large requests that are read or served, and those that wait in order, with their sizes. */
+  private readonly admitted = new Map<ServerHttp2Stream, number>();
+  private readonly waiting = new Map<ServerHttp2Stream, number>();
+  private admittedBytes = 0;
+  private uploads = 0;
+  private windowBytes: number;
+  private isAdjusting = false;
+  private ticking: NodeJS.Timeout | undefined;
+  private stalledMs = 0;
+
+  constructor(
+    private readonly session: Http2Session,
+    private readonly limits: { readonly receiveWindowBytes: number; readonly messageBytesMax: number },
+  ) {
+    this.windowBytes = limits.receiveWindowBytes;
+  }
+
+  /** Counts a call that streams its requests. Its handler decides when they are read. */
+  addUpload(stream: ServerHttp2Stream): void {
+    this.uploads += 1;
+    if (this.wantedBytes < this.limits.receiveWindowBytes) stopBuffering(stream);
+    this.adjust();
+    stream.once("close", () => {
+      this.uploads -= 1;
+      this.adjust();
+    });
+  }
+
+  /** Pauses a call with one large request until it is its turn. Call it after the stream has got its reader. */
+  addRequest(stream: ServerHttp2Stream): void {
+    stream.once("data", (piece: Buffer) => {
+      // A message whose length is split over two pieces is rare, and passes.
+      const sizeBytes = piece.length < HEAD_BYTES ? 0 : piece.readUInt32BE(1);
+      const isWhole = piece.length >= HEAD_BYTES + sizeBytes;
+      if (isWhole || sizeBytes <= SMALL_BYTES_MAX || sizeBytes > this.limits.messageBytesMax) return;
+      this.waiting.set(stream, sizeBytes);
+      stream.once("close", () => {
+        if (!this.waiting.delete(stream)) this.stalledMs = 0;
+        this.discount(stream);
+        this.admit();
+      });
+      this.admit();
+      if (this.waiting.has(stream)) stopBuffering(stream.pause());
+    });
+  }
+
+  private admit(): void {
+    for (const [stream, sizeBytes] of this.waiting) {
+      if (this.admittedBytes >= ADMITTED_BYTES_MAX) break;
+      this.waiting.delete(stream);
+      this.admitted.set(stream, sizeBytes);
+      this.admittedBytes += sizeBytes;
+      this.stalledMs = 0;
+      stream.resume();
+    }
+    if (this.waiting.size > 0) this.ticking ??= setTimeout(() => this.tick(), BLOCKED_MS).unref();
+    this.adjust();
+  }
+
+  private discount(stream: ServerHttp2Stream): void {
+    this.admittedBytes -= this.admitted.get(stream) ?? 0;
+    this.admitted.delete(stream);
+  }
+
+  /** Lets requests pass those that wait for a lock, whose handlers have drawn their memory from the budget by now. */
+  private tick(): void {
+    this.ticking = undefined;
+    const isBlocked = this.stalledMs >= BLOCKED_MS && memory.freeBytes >= memory.availableBytes / 2;
+    for (const stream of this.admitted.keys())
+      if (this.stalledMs >= STALLED_MS || (isBlocked && stream.readableEnded)) this.discount(stream);
+    this.stalledMs += BLOCKED_MS;
+    this.admit();
+  }
+
+  private get wantedBytes(): number {
+    const streams = this.waiting.size + this.uploads;
+    const narrow = WINDOWS.find(({ streamsMin }) => streams >= streamsMin);
+    return Math.min(this.limits.receiveWindowBytes, narrow?.bytes ?? Infinity);
+  }
+
+  /** Sends one change at a time, because Node ends a connection with ten unconfirmed ones. */
+  private adjust(): void {
+    if (this.isAdjusting || this.wantedBytes === this.windowBytes || this.session.destroyed) return;
+    this.isAdjusting = true;
+    this.windowBytes = this.wantedBytes;
+    this.session.settings({ initialWindowSize: this.windowBytes }, () => {
+      this.isAdjusting = false;
+      this.adjust();
+    });
+  }
+}
+
+/** Keeps Node from reading 64 KiB beyond the window of a paused stream. There is no public way to do so. */
+function stopBuffering(stream: ServerHttp2Stream): void {
+  Object.assign(Reflect.get(stream, "_readableState"), { highWaterMark: 1 });
+}

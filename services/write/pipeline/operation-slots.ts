@@ -1,0 +1,91 @@
+import { QuotaQueue } from "../../access/quota-queue.js";
+import { QUOTAS, WAITING_OPERATIONS_MAX } from "../../access/quotas.js";
+import { OWN_WORK, permitOf, Shares } from "../../access/shares.js";
+import { namesLocks } from "../../locks/client-locks/client-locks.js";
+import type { Operation } from "../../model/operation-request.js";
+import { GroupFollower } from "./group.js";
+
+/** An operation that has waited this long for its lease gives its slots to operations that can run. */
+const BLOCKED_MS = 100;
+
+/** The slots of one operation. */
+export interface OperationSlot extends Disposable {
+  /** Takes the slots. Returns a promise if it has to wait for them. */
+  take(): Promise<void> | undefined;
+  /** Runs the stage `lock`, during which the slots may go to others. */
+  whileLocking<Turn>(lock: () => Promise<Turn>): Promise<Turn>;
+}
+
+/**
+ * Bounds the operations that run at once by `operationsMax`, and lets a burst wait. Operations that wait for a lock
+ * never keep its holder from writing: they lose their slots, and get them back before others once they have the lease.
+ * So slots are held only by operations that end without another operation's help, and the queue cannot deadlock.
+ */
+export class OperationSlots {
+  private readonly running: Shares<"operations">;
+  private readonly pending: Shares<"pendingOperations">;
+  private readonly queue = new QuotaQueue(QUOTAS.operations.stalledMsMax);
+  /** For each operation in the stage `lock` that has slots: how to release them, and since when it waits. */
+  private readonly locking = new Map<() => void, number>();
+
+  constructor(operationsMax: number) {
+    this.running = new Shares("operations", { operationsMax });
+    this.pending = new Shares("pendingOperations", { pendingOperationsMax: operationsMax + WAITING_OPERATIONS_MAX });
+  }
+
+  /** Throws LIMIT_EXCEEDED when too many operations wait. */
+  enter(operation: Operation): OperationSlot {
+    // One slot for each path, but at most half of all, so that other operations can run beside a large one.
+    const paths = Math.min(operation.intents.length + operation.checks.length, this.running.share);
+    // The slots of a restore do not count towards its caller's quota. Restores already limit themselves to a quarter of
+    // all slots.
+    const permit = operation.isRestore ? OWN_WORK : permitOf(operation);
+    const isHolder = namesLocks(operation) || operation.standing !== undefined;
+    const pending = this.pending.take(permit, 0);
+    // The others leave enough for the holder of a lock, for whom they may be waiting.
+    if (!isHolder) pending.resize(paths + Math.ceil(this.running.share / 2));
+    pending.resize(paths);
+    let held: Disposable | undefined;
+    const hold = (slots: Disposable): undefined => {
+      held = slots;
+    };
+    const release = (): void => {
+      this.locking.delete(release);
+      held?.[Symbol.dispose]();
+      held = undefined;
+    };
+    const take = (): Disposable => {
+      if (this.running.total + paths > this.running.share) this.releaseBlocked();
+      return this.running.take(permit, paths);
+    };
+    const wait = (isUrgent: boolean, call?: Operation): Promise<void> | undefined => {
+      const slots = this.queue.enter({ identity: permit.identity, take, isUrgent, call });
+      return slots instanceof Promise ? slots.then(hold) : hold(slots);
+    };
+    return {
+      take: () => wait(isHolder, operation),
+      whileLocking: async (lock) => {
+        this.locking.set(release, performance.now());
+        const turn = await lock();
+        this.locking.delete(release);
+        // The leader of the group does a follower's work, and may need its slot.
+        if (turn instanceof GroupFollower) release();
+        // Only the later stages can end the lease and the group, so the operation goes on even if it is refused here.
+        else if (!held) await wait(true)?.catch(() => undefined);
+        return turn;
+      },
+      [Symbol.dispose]: () => {
+        release();
+        pending[Symbol.dispose]();
+      },
+    };
+  }
+
+  private releaseBlocked(): void {
+    const beforeMs = performance.now() - BLOCKED_MS;
+    for (const [release, sinceMs] of this.locking) {
+      if (sinceMs > beforeMs) return;
+      release();
+    }
+  }
+}
