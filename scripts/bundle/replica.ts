@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { hash } from "node:crypto";
 import path from "node:path";
 import type { Plugin } from "esbuild";
 import { ROOT } from "../packages/contents.js";
@@ -58,6 +59,15 @@ async function keepPreloadedOutside(): Promise<Plugin> {
   };
 }
 
+/** Gives the bundle the identity that its workers check (services/model/build.ts). */
+function markBuild(files: Map<string, string>): void {
+  const mark = "DIGEST_OF_BUNDLE";
+  const whole = [...files.values()].sort().join("");
+  assert(whole.includes(mark), "services/model/build.ts must be part of the bundle");
+  const digest = hash("sha256", whole).slice(0, mark.length);
+  for (const [name, text] of files) files.set(name, text.replaceAll(mark, digest));
+}
+
 export async function bundleReplica(): Promise<void> {
   const { files, inputs } = await bundle(ENTRIES, FOLDERS, {
     format: "esm",
@@ -68,5 +78,6 @@ export async function bundleReplica(): Promise<void> {
   });
   for (const entry of startedBy(inputs, FOLDERS))
     assert(ENTRIES.includes(entry), `services/${entry} is started by its URL: add it to scripts/bundle/replica.ts`);
+  markBuild(files);
   replaceFiles(FOLDERS.to, files.set("licenses.txt", licensesOf("server", inputs)));
 }

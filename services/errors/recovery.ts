@@ -1,6 +1,9 @@
 import { redisFailureIn } from "./redis.js";
 import { SafeOperationError } from "./safe-operation-error.js";
 
+/** How the refusal of a worker begins (model/build.ts). The operator can mend that cause, so the caller sees it. */
+const OTHER_BUILD = "The program files of this replica were replaced";
+
 /** The replica, its index, its volume or a restore cannot serve the call in its present state. */
 export class RecoveryError extends SafeOperationError {}
 
@@ -113,7 +116,9 @@ export class InternalError extends RecoveryError {
     super(
       "INTERNAL",
       "INTERNAL",
-      `Safefile failed by a fault of its own. ${file} Please report the trace_id; the replica's log has the cause.`,
+      cause instanceof Error && cause.message.startsWith(OTHER_BUILD)
+        ? `${cause.message} ${file}`
+        : `Safefile failed by a fault of its own. ${file} Please report the trace_id; the replica's log has the cause.`,
       {
         cause,
         outcome,

@@ -2,6 +2,7 @@
  * The worker thread of `inThread` (work.ts), which compresses and encrypts blocks. Tinypool calls `run` for each job.
  */
 import { Tinypool } from "tinypool";
+import { assertOwnBuild } from "../../model/build.js";
 import { buffersIn, type PackJob, runJob } from "./jobs.js";
 
 /** Whether a buffer may be transferred or freed. A smaller one may be Node's shared buffer pool, and must be copied. */
@@ -12,6 +13,7 @@ const isLarge = ({ byteLength }: ArrayBuffer): boolean => byteLength > Buffer.po
  * too late: a job allocates about a megabyte outside the heap and almost nothing inside, so V8 rarely collects.
  */
 export default function run(job: PackJob): unknown {
+  assertOwnBuild();
   const result = runJob(job);
   const moved = buffersIn(result).filter(isLarge);
   for (const buffer of job.values.flatMap(buffersIn))

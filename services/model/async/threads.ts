@@ -1,4 +1,5 @@
 import { type Options, Tinypool } from "tinypool";
+import { announceBuild } from "../build.js";
 
 /** An idle thread ends after this time, and its memory is free again. */
 const IDLE_MS = 30_000;
@@ -21,6 +22,7 @@ export class Threads {
   }
 
   private open(): Tinypool {
+    announceBuild();
     const opened = new Tinypool({
       minThreads: 0,
       idleTimeout: IDLE_MS,

@@ -3,6 +3,7 @@ import { Worker } from "node:worker_threads";
 import { drawFor } from "../../access/call-memory.js";
 import { type Permit, Shares } from "../../access/shares.js";
 import { retry } from "../../model/async/waiting.js";
+import { announceBuild } from "../../model/build.js";
 import { type Pair, type UnifiedDiff, unified } from "./unified.js";
 
 /** Larger contents are compared by their digests only. */
@@ -56,6 +57,7 @@ export class Diffs {
 
 async function inThread(pair: Pair, signal: AbortSignal): Promise<UnifiedDiff> {
   const transferList = [pair.base, pair.target].flatMap((side) => (side ? [side.buffer as ArrayBuffer] : []));
+  announceBuild();
   // `execArgv` is empty because the process's Node.js arguments would start telemetry in the worker, too.
   const worker = new Worker(new URL("./worker.js", import.meta.url), {
     workerData: pair,

@@ -1,4 +1,6 @@
 /** A thread of `Filler`. Tinypool calls the default export for each job. */
+
+import { assertOwnBuild } from "../../model/build.js";
 import type { FillJob } from "./job.js";
 
 // Turn off stack traces on this thread. No caller sees them, and capturing one costs several times as much as the
@@ -11,5 +13,6 @@ Error.stackTraceLimit = 0;
  * during a job, because `Filler` waits for running jobs.
  */
 export default async function run(job: FillJob): Promise<unknown> {
+  assertOwnBuild();
   return (await import("./sync-fill.js")).carryOut(job);
 }

@@ -1,5 +1,6 @@
 /** A thread of `ThreadScanner`. Tinypool calls the default export for each job. */
 import { Tinypool } from "tinypool";
+import { assertOwnBuild } from "../../model/build.js";
 import { unknownKind } from "../../model/unknown-kind.js";
 import type { ProbeRequest } from "./scanner.js";
 import { Arena, listDirectory, probeEntries, stats } from "./sync-scan.js";
@@ -21,6 +22,7 @@ Error.stackTraceLimit = 0;
 const DIGEST_BYTES = 32;
 
 export default function run(job: ScanJob): unknown {
+  assertOwnBuild();
   if (job.to === "list") return listDirectory(job.root, job.directory);
   if (job.to === "stats") return stats(job.root, job.directory, job.names);
   if (job.to !== "probe") return unknownKind(job, "to");

@@ -8,6 +8,7 @@ import { hash } from "node:crypto";
 import fs from "node:fs";
 import { createRequire } from "node:module";
 import { parentPort, type TransferListItem } from "node:worker_threads";
+import { assertOwnBuild } from "../../model/build.js";
 import { type FilePath, parentOf } from "../../model/paths/path.js";
 import type { ExaminedEntry, FileCalls } from "../calls.js";
 import { isChangeableSync } from "../dry-run.js";
@@ -148,6 +149,7 @@ function make([name, ...values]: SentCall): KernelResult {
 // Replies must be sent in the order of the messages. That holds although the handler is async: jobs do only synchronous
 // I/O, so each `await` resumes in a microtask, before Node delivers the next message.
 parentPort?.on("message", async (calls: readonly SentCall[]) => {
+  assertOwnBuild();
   const answers: KernelResult[] = [];
   for (const call of calls) {
     const [kind, name, root, control, job] = call as readonly [string, string, number, number, unknown];

@@ -4,6 +4,7 @@
  */
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
+import { announceBuild } from "../../model/build.js";
 import type { FileCalls, FileFill } from "../calls.js";
 import type { OnDurabilityError } from "../handle.js";
 import { pool, readInPool } from "../pool.js";
@@ -176,6 +177,7 @@ class CallThread {
   }
 
   private start(): Worker {
+    announceBuild();
     const worker = new Worker(new URL("./kernel.js", import.meta.url), {
       // Descriptors belong to the whole process, and must not be closed when this thread ends.
       trackUnmanagedFds: false,

@@ -1,5 +1,6 @@
 import { type ChildProcess, fork } from "node:child_process";
 import type { Violation } from "../../errors/index.js";
+import { BUILD, EXIT_OTHER_BUILD, OTHER_BUILD } from "../../model/build.js";
 import type { ContentView, Detected, ParseJob, ParseResult } from "./parser/job.js";
 import type { Schema, SchemaFile, Syntax } from "./rule.js";
 
@@ -82,7 +83,9 @@ export class ParserProcess implements Disposable {
     child.on("message", resolve).on("exit", exited).on("error", failed);
     try {
       if (child.connected) child.send(job);
-      return await promise;
+      const answer = await promise;
+      if (child.exitCode === EXIT_OTHER_BUILD) throw new Error(OTHER_BUILD);
+      return answer;
     } finally {
       clearTimeout(timer);
       child.off("message", resolve).off("exit", exited).off("error", failed);
@@ -93,7 +96,7 @@ export class ParserProcess implements Disposable {
     const child = fork(new URL("./parser/main.js", import.meta.url), {
       execArgv: [`--max-old-space-size=${Math.ceil(this.limits.parserHeapBytesMax / 2 ** 20)}`],
       // Do not pass on the replica's environment. It may hold secrets, and Node options that load telemetry.
-      env: { LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH },
+      env: { SAFEFILE_BUILD: BUILD, LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH },
       serialization: "advanced",
       stdio: ["ignore", "ignore", "ignore", "ipc"],
     });

@@ -5,6 +5,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 import { applyPatch, createPatch, parsePatch } from "diff";
+import { announceBuild } from "../../../services/model/build.js";
 import { unified } from "../../../services/read/diff/unified.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { tempDir } from "../../support/cli.js";
@@ -87,6 +88,7 @@ test("millions of lines are compared in a small heap", async () => {
     ["a\n", "a\nb\n"],
   ];
   for (const [base, target] of sides.map((pair) => pair.map((line) => Buffer.alloc(8_000_000, line)))) {
+    announceBuild();
     const worker = new Worker(new URL("../../../services/read/diff/worker.js", import.meta.url), {
       workerData: { path: PATH, base, target, contextLines: 3 },
       resourceLimits: { maxOldGenerationSizeMb: 96 },

@@ -2,6 +2,7 @@
 import { createContext, Script } from "node:vm";
 import { LRUCache } from "lru-cache";
 import type { Violation } from "../../../errors/index.js";
+import { BUILD, EXIT_OTHER_BUILD } from "../../../model/build.js";
 import { unknownKind } from "../../../model/unknown-kind.js";
 import type { Syntax } from "../rule.js";
 import type { ParseJob, ParseResult } from "./job.js";
@@ -66,6 +67,8 @@ function shown(text: string): string {
   return short.replace(/[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu, (each) => `\\u{${each.codePointAt(0)?.toString(16)}}`);
 }
 
+// Exit without an answer, because another build could take any answer for an approval.
+if (process.env.SAFEFILE_BUILD !== BUILD) process.exit(EXIT_OTHER_BUILD);
 process.on("message", async (job: ParseJob) => process.send?.(await answer(job)));
 // Ignore these signals. Terminals and systemd send them to child processes, too, but the replica still needs its
 // parsers during a graceful shutdown.
