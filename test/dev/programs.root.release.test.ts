@@ -48,3 +48,8 @@ test("a reader installs, runs and tests in Go", needs("go"), async (t) => {
   const lines = [example("go mod init"), commandOf("counter.go"), commandOf("counter_test.go")];
   assert.match(await typeInProject(t, lines), /^1$.*^PASS$/ms);
 });
+
+test("a reader installs, runs and tests in TypeScript", needs(), async (t) => {
+  const lines = [example("npm init"), commandOf("counter.mts"), commandOf("counter_test.mts")];
+  assert.match(await typeInProject(t, lines), /^1$.* pass 1$/ms);
+});

@@ -1,22 +1,26 @@
-/** Runs the Python programs of the README and of docs/programs.md, in their order, with the client's sources. */
+/** Runs the Python and TypeScript programs of the README and of docs/programs.md with the clients of this checkout. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import test from "node:test";
 import { ALL_REQUIRED, languages } from "../conformance/languages.js";
 import { codeOf, ROOT } from "../install/machine.js";
+import { eventually } from "../monitoring/telemetry/eventually.js";
 import { startPrograms } from "./programs.js";
 
 const python = languages().find(({ name }) => name === "python");
 const skip = python ? !ALL_REQUIRED && python.missing : "SAFEFILE_TEST_LANGUAGES does not name python";
 
-test("the manual's programs in Python", { skip, timeout: 600_000 }, async (t) => {
+test("the manual's programs in Python and TypeScript", { skip, timeout: 600_000 }, async (t) => {
   const { project, server, volume, address } = await startPrograms(t, 1);
   await project.run(`'${python!.build!.join("' '")}'`);
   project.install("python", `${ROOT}/.tools/python/venv/bin/python`, "-u");
+  project.install("node", process.execPath);
+  mkdirSync(`${project.dir}/node_modules/@safefile`, { recursive: true });
+  symlinkSync(`${ROOT}/clients/typescript`, `${project.dir}/node_modules/@safefile/client`);
   const env = { PYTHONPATH: `${ROOT}/clients/python`, SAFEFILE_ADDRESS: address };
   const run = (words: string, more = {}) => project.run(`python ${words}`, { ...env, ...more });
   const withClient = (code: string) =>
@@ -47,13 +51,21 @@ test("the manual's programs in Python", { skip, timeout: 600_000 }, async (t) =>
     assert.deepEqual([read("counts/visits"), read("archive/visits")], ["0", "1\n"]);
   });
 
-  await t.test("a leader that has lost its lock leads again with a higher token", async (t) => {
-    const leader = project.start("python leader.py", env);
-    t.after(() => leader.signal("SIGTERM"));
-    await leader.waitFor(/token \d+\n/);
-    await withClient('client.locks.break_(next(client.locks.list("leader")).lock.lock_id, "a test")');
-    const [, first, second] = await leader.waitFor(/token (\d+)\n.*token (\d+)\n/);
-    assert.ok(BigInt(second!) > BigInt(first!));
+  await t.test("two leaders take over from each other, with rising tokens", async (t) => {
+    const depose = () => withClient('client.locks.break_(client.leader("leader").lock_id, "a test")');
+    const first = project.start("python leader.py", env);
+    t.after(() => first.signal("SIGTERM"));
+    const [, one] = await first.waitFor(/token (\d+)\n/);
+    const second = project.start("node leader.mts", env);
+    t.after(() => second.signal("SIGTERM"));
+    const standby = 'while not client.leader("leader").waiters: __import__("time").sleep(0.1)';
+    await withClient(standby);
+    await depose();
+    const [, two] = await second.waitFor(/token (\d+)\n/);
+    await withClient(`${standby}\n  next(state for state in client.follow("reports.log") if state.files)`);
+    await depose();
+    const [, three] = await first.waitFor(/token \d+\n.*token (\d+)\n/);
+    assert.ok(BigInt(one!) < BigInt(two!) && BigInt(two!) < BigInt(three!));
   });
 
   await t.test("the restore reports its progress", async () => {
@@ -75,15 +87,14 @@ test("the manual's programs in Python", { skip, timeout: 600_000 }, async (t) =>
       assert.ok(Buffer.concat(bodies).includes(part));
   });
 
-  await t.test("the watch reads the state again after a gap, and goes on", async () => {
-    const watch = project.start("python watch.py", env);
-    await watch.waitFor(/present: \['counts\/visits'\]/);
+  await t.test("the followers go on after a gap", async () => {
+    const followers = ["python follow.py", "node follow.mts"].map((command) => project.start(command, env));
+    for (const each of followers) await each.waitFor(/visits'?: (b')?0/);
     // The cluster starts its Redis again, without the index.
     const redis = project.processes().find((pid) => readFileSync(`/proc/${pid}/comm`, "utf8").startsWith("redis"));
     assert.ok(redis);
     process.kill(Number(redis), "SIGKILL");
-    await watch.waitFor(/present:.*present:/s, 30_000);
-    await run("counter.py");
-    await watch.waitFor(/changed: counts\/visits/, 30_000);
+    await eventually(() => project.run("node counter.mts", env));
+    for (const each of followers) await each.waitFor(/visits'?: (b')?[1-9]/, 30_000);
   });
 });

@@ -5,7 +5,7 @@ import { codeOf, ROOT } from "../install/machine.js";
 import { Project } from "./project.js";
 
 const PAGE = "docs/programs.md";
-const PROGRAM = /^```\w+\n((?:#|\/\/) (\w+\.(?:py|go))\b.*?)^```/gms;
+const PROGRAM = /^```\w+\n((?:#|\/\/) (\w+\.(?:py|go|mts))\b.*?)^```/gms;
 
 /** A project that has each program under the name in its first line, and a running cluster. */
 export async function startPrograms(t: TestContext, replicas = 3) {
