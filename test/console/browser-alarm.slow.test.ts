@@ -63,6 +63,8 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     await tab.sees(/\d+ without history/, finding("Unprotected"));
     await tab.sees("None is recorded", finding("Last capture"));
     await answer("Not everything is safe");
+    await answer("The service works");
+    await tab.sees(/held, 0 waiting/, finding("Locks"));
 
     await capture("docs");
     await ops.captures.schedule("share", 600_000, { keep: { daily: 7 } });
@@ -72,6 +74,7 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     await ops.waitForMirror();
     await page.reload();
     await answer("Your files are safe");
+    assert.equal(await finding("Locks").count(), 0);
     await tab.sees(/share: .*, every 10 min/, finding("Last capture"));
     await tab.sees(/share: 1, made/, finding("Restore points"));
     await tab.sees("In time", finding("Mirror"));

@@ -15,6 +15,7 @@ import { count, counted, duration, msOf, visible } from "../parts/format.js";
 import { PageHead } from "../parts/layout.js";
 import { Notice } from "../parts/status.js";
 import { PathLink, Sentence, Time } from "../parts/text.js";
+import { useActivity } from "./activity.js";
 import { useAvailability } from "./availability.js";
 import { type Finding, findingsOf } from "./finding.js";
 import { unprotectedIn, useComparisons } from "./unprotected.js";
@@ -34,6 +35,12 @@ const LEVELS = {
   good: { Icon: CircleCheck, tone: "good", answer: SAFE },
 } as const;
 
+const SERVICE_ANSWERS: Record<string, string> = {
+  bad: LEVELS.bad.answer,
+  warn: "The service has had failures",
+  plain: "Asking the service…",
+};
+
 const worstOf = (findings: readonly Finding[]) =>
   Object.entries(LEVELS).find(([level]) => findings.some((each) => each.level === level))?.[1] ?? LEVELS.good;
 
@@ -47,18 +54,25 @@ async function readCoverage(paths: readonly string[], signal: AbortSignal): Prom
 /** A tree above those of the caller may have what is hidden from it. */
 const NONE_SEEN: Finding = { level: "info", text: "None that you may see." };
 
-/** The first page. It answers "am I safe?", as far as the caller's rights go. */
+/**
+ * The first page. It answers "am I safe?", as far as the caller's rights go. A volume without a schedule is written by
+ * programs through the service, so there it begins with "does the service work?".
+ */
 export function Overview() {
   const { readablePaths, mayAdminister } = useSession();
   const incidents = useQuery("", readOpenIncidents, EVERY_MS);
   const coverage = useQuery("", (signal) => readCoverage(mayAdminister ? [""] : readablePaths, signal), EVERY_MS);
   const mirror = useMirror(EVERY_MS);
   const comparisons = useComparisons(readablePaths);
+  const hasAlarm = incidents.data?.some(({ alarm }) => alarm);
+  const leadsWithService = mayAdminister && !hasAlarm && coverage.data?.every(({ schedule }) => !schedule) === true;
+  const cluster = useAvailability(EVERY_MS);
+  const activity = useActivity(leadsWithService, EVERY_MS);
   const rows: Record<string, Finding[]> = {
     Alarms: findingsOf(incidents, (open) =>
       incidentFindings(open, mayAdminister ? { level: "good", text: "None is open." } : NONE_SEEN),
     ),
-    Cluster: useAvailability(EVERY_MS),
+    Cluster: leadsWithService ? [] : cluster,
     Unprotected: comparisons.found.map(unprotectedIn),
     "Last capture": findingsOf(coverage, (trees) =>
       ofEach(trees, (tree) => lastCapture(tree, mayAdminister), mayAdminister ? NO_CAPTURE : NONE_SEEN),
@@ -84,21 +98,36 @@ export function Overview() {
       <PageHead title="Overview" actions={again}>
         {!readablePaths.includes("") && "Only what you may read."}
       </PageHead>
+      {leadsWithService && <Service rows={{ Replicas: cluster, ...activity }} />}
       <section class="card" aria-label="Safety">
         <h2 class={`answer ${tone}`} aria-live="polite" aria-busy={!comparisons.isDone}>
-          {incidents.data?.some(({ alarm }) => alarm)
-            ? "An alarm is open"
-            : answer === SAFE && !mayAdminister
-              ? "No problem that you may see"
-              : answer}
+          {hasAlarm ? "An alarm is open" : answer === SAFE && !mayAdminister ? "No problem that you may see" : answer}
         </h2>
-        <dl class="findings">
-          {Object.entries(rows).map(
-            ([title, findings]) => findings.length > 0 && <Row key={title} title={title} findings={findings} />,
-          )}
-        </dl>
+        <Rows rows={rows} />
       </section>
     </>
+  );
+}
+
+function Service({ rows }: { rows: Record<string, Finding[]> }) {
+  const { tone } = worstOf(Object.values(rows).flat());
+  return (
+    <section class="card" aria-label="Service">
+      <h2 class={`answer ${tone}`} aria-live="polite">
+        {SERVICE_ANSWERS[tone] ?? "The service works"}
+      </h2>
+      <Rows rows={rows} />
+    </section>
+  );
+}
+
+function Rows({ rows }: { rows: Record<string, Finding[]> }) {
+  return (
+    <dl class="findings">
+      {Object.entries(rows).map(
+        ([title, findings]) => findings.length > 0 && <Row key={title} title={title} findings={findings} />,
+      )}
+    </dl>
   );
 }
 

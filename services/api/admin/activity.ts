@@ -37,8 +37,13 @@ export const toMembers = (figures: Figures, family: Family): v1.ResultSummary[] 
 /** Summarizes the results of the RPC or operation kind `name`, or of all in `family` if `name` is empty. */
 function toResults(figures: Figures, family: Family, name = ""): v1.ResultSummary {
   const durations = new Durations();
-  for (const [member, each] of figures.members(family))
-    if (name === "" || member === name) durations.merge(each.toJSON());
+  let total = 0;
+  for (const [member, each] of figures.members(family)) {
+    if (name !== "" && member !== name) continue;
+    total += each.count;
+    // AcquireLock takes as long as another caller holds the lock, which says nothing about the service.
+    if (name !== "" || member !== "AcquireLock") durations.merge(each.toJSON());
+  }
   const counts = { rejected: 0, failed: 0 };
   const reasons: Record<string, bigint> = {};
   for (const [key, count] of figures.sums) {
@@ -47,7 +52,7 @@ function toResults(figures: Figures, family: Family, name = ""): v1.ResultSummar
     counts[result === "rejected" ? "rejected" : "failed"] += count;
     reasons[reason] = (reasons[reason] ?? 0n) + BigInt(count);
   }
-  const succeeded = durations.count - counts.rejected - counts.failed;
+  const succeeded = total - counts.rejected - counts.failed;
   return create(v1.ResultSummarySchema, {
     name,
     succeeded: BigInt(succeeded),

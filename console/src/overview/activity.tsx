@@ -1,0 +1,39 @@
+import type { GetReportResponse } from "#gen/admin_service_pb.js";
+import { admin } from "../data/api.js";
+import { useQuery } from "../data/query.js";
+import { linkTo } from "../data/route.js";
+import { count } from "../parts/format.js";
+import { type Finding, findingsOf } from "./finding.js";
+
+const WINDOW_MINUTES = 15;
+/** The threshold of the alert SafefileCallsFailing. */
+const SUCCESS_RATE_MIN = 0.99;
+
+/** The rows about changes and locks. Only administrators may ask for them. */
+export function useActivity(isWanted: boolean, everyMs: number): Record<string, Finding[]> {
+  const request = { window: { seconds: BigInt(60 * WINDOW_MINUTES) } };
+  const load = async (signal: AbortSignal) => (isWanted ? await admin.getReport(request, { signal }) : undefined);
+  const query = useQuery(String(isWanted), load, everyMs);
+  return {
+    Changes: findingsOf(query, (report) => (report ? [changesIn(report)] : [])),
+    Locks: findingsOf(query, (report) => (report ? [locksIn(report)] : [])),
+  };
+}
+
+function changesIn({ activity }: GetReportResponse): Finding {
+  const { succeeded = 0n, rejected = 0n, failed = 0n, successRate = 1 } = activity?.operations ?? {};
+  return {
+    level: successRate < SUCCESS_RATE_MIN ? "warn" : "good",
+    text: `${count(succeeded)} made, ${count(rejected)} rejected and ${count(failed)} failed in ${WINDOW_MINUTES} minutes.`,
+  };
+}
+
+function locksIn({ locksHeld, locksWaiting, redis }: GetReportResponse): Finding {
+  const servers = redis.filter(({ role }) => role.includes("lock"));
+  if (2 * servers.filter(({ reachable }) => reachable).length <= servers.length)
+    return { level: "bad", text: "No majority of the lock servers works." };
+  return {
+    level: "good",
+    text: <a href={linkTo("locks")}>{`${count(locksHeld)} held, ${count(locksWaiting)} waiting`}</a>,
+  };
+}
