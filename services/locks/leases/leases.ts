@@ -13,6 +13,7 @@ import { type LeaseLimits, queueMs } from "./lease-limits.js";
 import { NewEntries } from "./new-entries.js";
 import type { PathLease } from "./path-lease.js";
 import { PathQueues } from "./path-queues.js";
+import { Polls } from "./polls.js";
 import { type Granted, Quorum } from "./quorum.js";
 import { acquireReading } from "./reading.js";
 import type { HeldLease, LeaseRequest } from "./request.js";
@@ -62,6 +63,7 @@ export class Leases {
   private readonly trees: KeptTrees;
   /** How many requests are in the lock servers' queues. */
   private askers = 0;
+  private readonly polls = new Polls();
   /** The id of this run of the replica process. Lock listings show it as the owner of the leases. */
   incarnation = "";
   /** Emits when any replica has called `wakeReplicas`. */
@@ -210,6 +212,8 @@ export class Leases {
       // Add jitter. Replicas that ask at the same time can split the servers' votes, and must not retry in lockstep.
       const againMs = mayAsk ? pollMs * (0.5 + Math.random() / 2) : Number.POSITIVE_INFINITY;
       await waiter.sleep(Math.min(waitMs - waitedMs, againMs), signal);
+      if (mayAsk && this.askers > ASKERS_MAX)
+        await this.polls.turnOf(waiter, Math.min(2 * pollMs, waiter.sinceMs + waitMs - performance.now()), signal);
       waiter.arm();
     }
   }
@@ -234,6 +238,7 @@ export class Leases {
     if (isFirst) this.askers += 1;
     waiter.hasAsked = true;
     const queuedMs = waitMs > 0 ? queueMs({ ...this.limits, wakeUpMsMax: this.pollMs }) : 0;
+    using _asking = this.polls.count();
     const asked = this.quorum.acquire(entry, queuedMs);
     if (isFirst) onAsking?.();
     const vote = await asked;
