@@ -45,7 +45,7 @@ async function start(t: TestContext) {
 test("I14: bursts beside 2,000 watches and 2,000 waiters for one lock", { timeout }, async (t) => {
   const { crowd, burst } = await start(t);
   const options = await crowd.lock("one");
-  const waiters = times(2_000, async (at) => crowd.release(await crowd.lock("one", `session-${at % 7}`)));
+  const waiters = times(2_000, async (at) => crowd.release(await crowd.lock("one", `session-${at}`)));
   const watches = times(2_000, () => crowd.open(watchFiles, { path: "one" }));
   await burst(2_000, "watches", (at) => once(watches[at]!, "data"));
   await Promise.all([

@@ -51,9 +51,14 @@ export function waitGraph(lines: readonly LockRow[]): WaitGraph {
   for (const line of sorted) linesOf.get(partyOf(line.entry.id))?.push(line);
   // Search each strongly connected component with all its edges, and not only the edges to the nearest waiters.
   // Otherwise a cycle could include bystanders in a queue, and one of them could be aborted needlessly.
-  const cycles = [...new Set(linesOf.values())].flatMap((inside) =>
-    cyclesOf(edgesOf(searched(inside, partyOf), partyOf, "all"), parties),
-  );
+  const cycles = [...new Set(linesOf.values())].flatMap((inside) => {
+    const some = searched(inside, partyOf);
+    const all = edgesOf(some, partyOf, "all");
+    if (some === inside) return cyclesOf(all, parties);
+    // What is left of a component need not be strongly connected, as `cyclesOf` requires.
+    const within = (ids: Set<string>) => all.filter(({ waiter, holder }) => ids.has(waiter) && ids.has(holder));
+    return componentsOf(all).flatMap((ids) => cyclesOf(within(ids), parties));
+  });
   const seen = new Set(edges.flatMap(({ waiter, holder }) => [waiter, holder]));
   const shown = [...parties.values()].filter(({ id }) => seen.has(id));
   return { parties: shown.sort((left, right) => byText(left.id, right.id)), edges, cycles };
