@@ -92,7 +92,7 @@ test("the README and the manual stay short, and the README lists each chapter", 
   assert.ok(words.length <= WORDS_MAX, `the manual has ${words.length} words`);
   assert.ok(read("README.md").trimEnd().split("\n").length <= README_LINES_MAX);
   const others = globSync("docs/*.md", { cwd: ROOT }).filter((page) => !chapters().includes(page));
-  assert.deepEqual(others.sort(), ["docs/cli.md", "docs/configuration.md", "docs/redis.md"]);
+  assert.deepEqual(others.sort(), ["docs/cli.md", "docs/configuration.md", "docs/old-versions.md", "docs/redis.md"]);
 });
 
 test("an example that does not run here names the test that reads it, or a reason", () => {
