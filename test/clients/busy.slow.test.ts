@@ -1,5 +1,7 @@
 /** What the conformance suite cannot see of the TypeScript client: its memory, dropped objects, and nested updates. */
+
 import assert from "node:assert/strict";
+import { Readable } from "node:stream";
 import { after, type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
@@ -149,4 +151,10 @@ test("an update outlasts its turn lock, but not an enclosing lock", async (t) =>
   await assert.rejects(deposed, { reason: "LOCK_LOST" });
   assert.equal((await client.readText("turn")).text, "rival");
   assert.equal(await other.leader("turn"), undefined);
+});
+
+test("a stream that has been read to its end does not empty a file", async () => {
+  const source = Readable.from([Buffer.from("once")]);
+  await other.upload("used", source);
+  await assert.rejects(other.upload("used", source), { reason: "ARGUMENT_INVALID", outcome: "NOT_COMMITTED" });
 });

@@ -307,7 +307,7 @@ export class SafefileClient extends ChangeCalls {
     return this.#channel.unary(method, request, this.#context(options, undefined));
   }
 
-  /** Ends watches, downloads, lock waits and renewals, and closes the connection. Other calls under way finish. */
+  /** Ends watches, downloads, lock waits and renewals, and closes the connection. Other calls that were sent finish. */
   close(): void {
     this.#channel.close();
   }

@@ -5,6 +5,7 @@ import { closed } from "./channel.js";
 import { chunksOf, isReplayable, type UploadSource } from "./chunks.js";
 import type { MutationResult } from "./gen/safefile/v1/common_pb.js";
 import type { ModifiedTime } from "./modified-time.js";
+import { refusal } from "./refusal.js";
 import { REPLAY_BYTES, ReplayWindow } from "./replay-window.js";
 import { SafefileError } from "./safefile-error.js";
 import { BEHIND_ALL, SentContent, UploadAttempt, type UploadSettings } from "./upload-attempt.js";
@@ -122,6 +123,9 @@ async function uploadOneShot(
   options: UploadOptions,
   given: UploadSettings,
 ): Promise<MutationResult> {
+  // A stream that was read to its end yields nothing, which would empty the file.
+  const { readableEnded, readableDidRead } = source as { readableEnded?: boolean; readableDidRead?: boolean };
+  if (readableEnded && readableDidRead) throw refusal("source", "is a stream that has been read to its end");
   // Under a caller's own id the service keeps the bytes for a later process, which `replayBytes` would cut short.
   const isOwn = options.uploadId === undefined;
   const resumable = { uploadId: options.uploadId ?? randomUUID(), replayBytes: isOwn ? BigInt(REPLAY_BYTES) : 0n };
