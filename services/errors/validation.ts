@@ -81,7 +81,10 @@ export class EntryStaysError extends ValidationError {
 export const CAPTURE_ADVICE = "The files of other programs get a history from `safefile capture`.";
 
 export class PathNotFoundError extends ValidationError {
-  constructor(details: { path: string }, advice = "check the path, or look in its revisions for a deleted file.") {
+  constructor(
+    details: { path: string; link?: string },
+    advice = "check the path, or look in its revisions for a deleted file.",
+  ) {
     super("PATH_NOT_FOUND", "NOT_FOUND", `There is no file at ${details.path}. Nothing was changed; ${advice}`, {
       metadata: details,
       resource: { type: "safefile/file", name: details.path },

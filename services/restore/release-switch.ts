@@ -7,7 +7,7 @@ import { hash } from "node:crypto";
 import { chained, type Items, mapped } from "../model/async/sequences.js";
 import type { Intent } from "../model/operation-request.js";
 import type { FilePath } from "../model/paths/path.js";
-import { releaseNote, releaseTarget } from "../model/paths/release.js";
+import { releaseNote, releaseOf, releaseTarget } from "../model/paths/release.js";
 import { bytesOfSpelling } from "../model/paths/spelling.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreRequest } from "./request.js";
@@ -23,17 +23,31 @@ export async function switchSteps(
   request: RestoreRequest,
   steps: Items<Step>,
 ): Promise<Step[]> {
-  if (!request.switchTo) return [];
+  if (!request.switchTo) return await noteSteps(files, request, steps);
   const { link, release } = request.switchTo;
   const note = `${request.path}.json` as FilePath;
   const [liveLink, liveNote] = await files.peekAll([link, note]);
-  const stepOf = (path: FilePath, type: Step["type"], seen: string, switchText: string, round: number): Step => {
-    return { ...blank, path, type, action: "RESTORED", seen, round, change: { kind: "RESTORE", switchText } };
-  };
   const switching = stepOf(link, "symlink", liveLink?.link ? stateOf(liveLink) : "", releaseTarget(link, release), 2);
   if (!(await isWhole(steps))) return [left(switching, INCOMPLETE)];
   const noted = { ...switching, note: `It switches to release ${release}.` };
   return liveNote ? [noted] : [stepOf(note, "file", "", releaseNote(), 1), noted];
+}
+
+function stepOf(path: FilePath, type: Step["type"], seen: string, switchText: string, round: number): Step {
+  return { ...blank, path, type, action: "RESTORED", seen, round, change: { kind: "RESTORE", switchText } };
+}
+
+/** A served release that was deleted needs no switch. But it is listed as a release only with its metadata file. */
+async function noteSteps(files: RestoreDependencies["files"], request: RestoreRequest, steps: Items<Step>) {
+  const { path, tree, target } = request;
+  const link = /^(.+)\.releases\/\d+$/.exec(path)?.[1] as FilePath | undefined;
+  if (!link || !tree || target !== undefined) return [];
+  const note = `${path}.json` as FilePath;
+  const [liveLink, liveNote, liveRelease] = await files.peekAll([link, note, path as FilePath]);
+  const isServed = path === `${link}.releases/${releaseOf(link, liveLink?.link)}`;
+  return isServed && !liveNote && !liveRelease && (await isWhole(steps))
+    ? [stepOf(note, "file", "", releaseNote(), 1)]
+    : [];
 }
 
 async function isWhole(steps: Items<Step>): Promise<boolean> {

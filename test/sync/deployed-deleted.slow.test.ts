@@ -61,8 +61,15 @@ for (const [what, suffixes] of Object.entries(DELETIONS))
       if (what !== "releases") await assert.rejects(client.undelete(`${www}/in/index`), /its link is deleted/);
       if (suffixes.length === 2) await assert.rejects(client.undelete(www), /would lead nowhere/);
       await run(`restore ${www}`);
+      await run(`releases ${www}`);
       assert.equal(served(www), "present");
     });
+
+test("a file below a deleted link says how it comes back", async () => {
+  await release("lost", { index: "1" });
+  rmSync(`${volume}/lost`);
+  assert.match(await run("restore lost/index", 3), /its link is deleted\. Restore lost\./);
+});
 
 test("undelete of a directory says how it comes back", async () => {
   await client.write("folder/a", "x");
@@ -89,6 +96,7 @@ for (const [what, suffixes] of Object.entries(DELETIONS))
       await client.captures.unschedule(top + below);
       const [first] = (await alarmsIn(top)).sort((left, right) => left.path.length - right.path.length);
       await run(first!.alarm!.command.replace("safefile ", ""));
+      await run(`releases ${www}`);
       assert.equal(served(www), "present");
     });
 

@@ -1,4 +1,5 @@
 import { type MoveEnd, type Revision, RevisionKind } from "@safefile/client";
+import { releaseOf } from "@safefile/client/internal/paths/release-link";
 import { type CommandContext, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shellWord } from "./names.js";
@@ -31,6 +32,10 @@ export async function log(
   output.onlyPrints();
   const pageSize = Math.min(limit, PAGE_SIZE);
   for await (const revision of client.revisions(path, { signal, pageSize, follow, onNotFollowed })) {
+    if (shown === 0 && releaseOf(path, revision.linkTarget))
+      output.note(
+        `These are the revisions of the link. ${output.proposal`log ${path} --operations`} has the files, too.`,
+      );
     await output.item(revisionDocument(revision), logLine(revision, path));
     if (++shown === limit) break;
   }

@@ -89,6 +89,8 @@ async function linkCauseOf(
 async function causeOf(error: SafefileError, context: CommandContext, command: Command): Promise<Cause | undefined> {
   const { output, signal } = context;
   const { reason, metadata } = error;
+  // The service has named the deleted link of a deployed path.
+  if (reason === "PATH_NOT_FOUND" && metadata.link) return undefined;
   const operand = (...names: string[]): string | undefined => {
     const typed = command.args[command.registeredArguments.findIndex((each) => names.includes(each.name()))];
     return typed && volumePath(typed);

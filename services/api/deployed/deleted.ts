@@ -35,7 +35,10 @@ async function refuseBelowDeletedLink(on: ApiDependencies, path: string, { right
   if (!head || head.change.kind.endsWith("_DIRECTORY")) return;
   for await (const each of on.restores.managed.within(path as FilePath))
     if (((await on.revisions.head(each))?.record.timeMs ?? 0) > head.record.timeMs) return;
-  throw new PathNotFoundError({ path }, `it was deployed, and its link is deleted. Restore ${former.link}.`);
+  throw new PathNotFoundError(
+    { path, link: former.link },
+    `it was deployed, and its link is deleted. Restore ${former.link}.`,
+  );
 }
 
 const msOf = (time: unknown): number => (time ? timestampMs(time as Timestamp) : Date.now());

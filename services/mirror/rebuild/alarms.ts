@@ -41,7 +41,7 @@ export const alarmLinesOf = ({ manifest, snapshot }: RebuildSelection & { readon
     const isBefore = snapshot && snapshot.id <= good.id && isWithin(good.path, snapshot.path);
     const next = isBefore
       ? `The written snapshot is from before the damage. \`safefile close-incident ${incident}\` ends the alarm.`
-      : `The live files may hold the damage. Start a replica, then run \`${restoreCommandOf(good)}\`.`;
+      : `The live files may hold the damage. Start a replica, whose incident may name a smaller tree to restore. To take back all of this one, with any work in it, run \`${restoreCommandOf(good)}\`.`;
     const what = `${JSON.stringify(good.path || ".")} has an open alarm of ${timeText(finding.timeMs)}`;
     return `ALARM: ${what}, whose good state is the snapshot ${good.name}. ${next}`;
   });
