@@ -45,6 +45,7 @@ const noLocks = {
   acquire: async (): Promise<HeldLease> => freeHold(),
   connected: async () => undefined,
   close: () => undefined,
+  pauseHeard: { subscribe: () => undefined },
 } as unknown as Leases;
 
 /** Wraps a volume so that some calls are delayed, before or after they are made. */

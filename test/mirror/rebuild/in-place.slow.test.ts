@@ -10,13 +10,18 @@ import { findingsOf, mirrored, Origin } from "./origin.js";
 async function stopped(t: TestContext) {
   const origin = await Origin.make(Cleanup.of(t));
   const { root, url } = origin;
-  await using served = await origin.serve();
-  await served.client.write("a", Buffer.from("1"));
-  await mirrored(served.client);
-  const early = new Date().toISOString();
-  await served.client.write("a", Buffer.from("2"));
-  await served.client.snapshots.create("", "monday");
-  await mirrored(served.client);
+  let early: string;
+  {
+    await using served = await origin.serve();
+    await served.client.write("a", Buffer.from("1"));
+    await mirrored(served.client);
+    early = new Date().toISOString();
+    await served.client.write("a", Buffer.from("2"));
+    await served.client.snapshots.create("", "monday");
+    await mirrored(served.client);
+  }
+  // A replica with a mirror would ship this change as it stops.
+  await using served = await origin.serve(root, { mirrorUrl: undefined });
   await served.client.write("a", Buffer.from("3"), { requestId: "third" });
   const idOf = (): string => JSON.parse(fs.readFileSync(`${root}/.safefile/format`, "utf8")).volumeId;
   return {
