@@ -33,7 +33,8 @@ export function drawFor(permit: Permit, name: keyof typeof CALLS, units = 0): Qu
         advice: "do it in smaller parts, or ask an administrator to raise memoryBytesMax",
       });
     // Taking the spared part for an instant proves that it is free.
-    if (kib > 0 && sparedPart > 0) held.resize(Math.min(callKibMax, kib + Math.floor(sparedPart * callKibMax)));
+    if (kib > 0 && sparedPart > 0 && callKibMax < Infinity)
+      held.resize(Math.min(callKibMax, kib + Math.floor(sparedPart * callKibMax)));
     held.resize(kib);
     drawn.resize(wanted);
   };

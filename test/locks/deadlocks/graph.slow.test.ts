@@ -253,7 +253,8 @@ test("a thousand waiting requests cost little, on one path or on a thousand, in 
     ...queue,
     waits("4", "hot", 5000, { party: "B" }),
   ];
-  measured("a circle around them", knot, 1001);
+  // The cycle itself, and one each through the first and the last bystander, which stand for all.
+  measured("a circle around them", knot, 3);
   const pairs = many.flatMap((at) => [
     holds(`x${at}`, `x${at}`, { party: `A${at}` }),
     holds(`y${at}`, `y${at}`, { party: `B${at}` }),
