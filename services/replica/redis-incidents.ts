@@ -36,9 +36,9 @@ export class RedisIncidents {
     if (failingMs < FAILING_MS_MIN) return false;
     const isEarly = failingMs < FAILING_MS_MIN + HEAD_START_MS + this.config.heartbeatMs;
     if (isEarly && !(await isOnDuty({ ...engine, limits: this.config }))) return false;
-    return !(await notices.incidents.all()).some(
-      ({ incident }) => incident.condition === condition && !incident.resolveTimeMs,
-    );
+    // If the volume cannot show the others' incidents, a second one is better than none: the webhook still gets it.
+    const known = await notices.incidents.all().catch(() => []);
+    return !known.some(({ incident }) => incident.condition === condition && !incident.resolveTimeMs);
   }
 
   private effectOf(url: string, { isReply }: RedisFailure): string {

@@ -53,7 +53,7 @@ test("the beginning and the end of a condition are sent although the volume reco
   const { volume, redis } = await startWorld(cleanup, receiver.env);
   await rm(path.join(volume, ".safefile/incidents"), { recursive: true, force: true });
   await writeFile(path.join(volume, ".safefile/incidents"), "in the way");
-  const taken = () => receiver.taken().flatMap(({ what, message }) => (message.includes(`:${redis.port}`) ? what : []));
+  const taken = () => receiver.taken().flatMap(({ what, message }) => (/does not answer/.test(message) ? what : []));
   await redis.kill();
   await eventually(() => assert.equal(taken().at(-1), "incident.opened index"));
   await startRedis({ cleanup, port: redis.port });
