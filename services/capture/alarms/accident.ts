@@ -5,13 +5,13 @@
 
 import { yieldIfDue } from "../../model/async/event-loop.js";
 import { type Evidence, LOSS_KINDS, type LossKind } from "../../model/damage.js";
-import { type FilePath, isBelow, isWithin, parentOf } from "../../model/paths/path.js";
+import { commonTreeOf, type FilePath, isBelow, isWithin, parentOf } from "../../model/paths/path.js";
 import { type Losses, openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";
 import { isTreeGone } from "../gone.js";
 import { holdsFile } from "../verdicts/move-candidates.js";
-import { type AlarmLimits, commonTreeOf, LossCounter } from "./loss-counter.js";
+import { type AlarmLimits, LossCounter } from "./loss-counter.js";
 import { isReported, mainKindsOf, STRAY_MAX, totalOf } from "./rounds.js";
 import { isCreatedAfter, type LossTally } from "./tally.js";
 

@@ -1,5 +1,5 @@
 import { EVIDENCE_KINDS, type Evidence, type EvidenceKind, type LossKind } from "../../model/damage.js";
-import { ancestorsOf, type FilePath, isBelow, isWithin, parentOf } from "../../model/paths/path.js";
+import { ancestorsOf, commonTreeOf, type FilePath, isBelow } from "../../model/paths/path.js";
 import { noCounts, totalOf } from "./rounds.js";
 import type { FileLoss } from "./tally.js";
 
@@ -11,13 +11,6 @@ const DIRECTORIES_MAX = 5;
 export interface AlarmLimits {
   readonly alarmPercent: number;
   readonly alarmFilesMin: number;
-}
-
-/** The deepest path at or above both. */
-export function commonTreeOf(one: string, other: string): string {
-  let tree = one;
-  while (!isWithin(other, tree)) tree = parentOf(tree as FilePath);
-  return tree;
 }
 
 /** Counts the files of one snapshot, and those lost since. It streams paths, and keeps only a stack of directories. */

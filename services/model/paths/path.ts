@@ -63,3 +63,10 @@ export function byBytes(left: string, right: string): number {
   if (!HIGH.test(left)) return left < right ? -1 : Number(left > right);
   return Buffer.compare(Buffer.from(left), Buffer.from(right));
 }
+
+/** The deepest path at or above both. */
+export function commonTreeOf(one: string, other: string): string {
+  let tree = one;
+  while (!isWithin(other, tree)) tree = parentOf(tree as FilePath);
+  return tree;
+}

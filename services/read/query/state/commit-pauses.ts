@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { Leases } from "../../../locks/leases/leases.js";
 import { waitFor } from "../../../model/async/waiting.js";
-import { type FilePath, isWithin, parentOf } from "../../../model/paths/path.js";
+import { commonTreeOf, isWithin } from "../../../model/paths/path.js";
 
 /** The longest pause. It is what a reader that dies during a pause can cost the writers. */
 export const PAUSE_MS_MAX = 4_000;
@@ -32,7 +32,7 @@ export class CommitPauses {
   /** Begins a pause, which lasts for `ms` or until the result is disposed of. */
   begin(paths: readonly string[], ms: number): Disposable {
     const id = randomUUID();
-    const trees = paths.length > TREES_MAX ? [paths.reduce(commonTree)] : paths;
+    const trees = paths.length > TREES_MAX ? [paths.reduce(commonTreeOf)] : paths;
     this.send([id, String(ms), ...trees.map(encode)]);
     return { [Symbol.dispose]: () => this.send([id, "0"]) };
   }
@@ -65,6 +65,3 @@ export class CommitPauses {
 
 const encode = (path: string): string => Buffer.from(path).toString("base64url");
 const decode = (word: string): string => Buffer.from(word, "base64url").toString();
-
-const commonTree = (tree: string, path: string): string =>
-  isWithin(path, tree) ? tree : commonTree(parentOf(tree as FilePath), path);
