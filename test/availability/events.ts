@@ -19,6 +19,10 @@ export interface TrialEvent {
   readonly isSilent?: true;
   /** The outage is longer than the default time of a lock. */
   readonly outlastsLocks?: true;
+  /** The programs have one address in place of a list. Only the libraries take part then. */
+  readonly reach?: "balancer" | "name";
+  /** With a Prometheus, the outage lasts until these fire. */
+  readonly alerts?: readonly string[];
   /** `outage` resolves when the part has been away for long enough. */
   happen(site: Site, outage: () => Promise<void>): Promise<void>;
 }
@@ -61,6 +65,7 @@ export const EVENTS: readonly TrialEvent[] = [
     // The call itself takes time, too, after the lease has ended.
     pauseMsMax: LEASE_MS + 1_000,
     otherPathsMsMax: 3_000,
+    alerts: ["SafefileReplicaDown"],
     async happen(site, outage) {
       await site.replicas[0]!.kill();
       await outage();
@@ -91,12 +96,14 @@ export const EVENTS: readonly TrialEvent[] = [
   {
     name: "replica cut off from Redis",
     outlastsLocks: true,
+    alerts: ["SafefileNotServing", "SafefileChangesRefused"],
     pauseMsMax: 15_000,
     happen: withoutPackets([redisHostOf(0)]),
   },
   ...THREE.map(
     (at): TrialEvent => ({
       name: `Redis ${at + 1} killed`,
+      alerts: ["SafefileRedisDown"],
       pauseMsMax: 15_000,
       async happen(site, outage) {
         await site.redis[at]!.kill();

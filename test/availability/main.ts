@@ -7,6 +7,8 @@
  * - NGINX=1: the programs call through nginx, with the settings of the manual.
  * - CHECKOUT: the libraries are those of this built checkout of version 0.4.0.
  * - ON=glusterfs: the replicas are on two hosts of that volume.
+ * - PROMETHEUS=1: a Prometheus with the shipped rules scrapes the run, and outages last until their alerts fire. That
+ *   adds about half an hour. With a higher number, such as 20, the times in the rules are divided by it.
  * - SHORT=1: see `Trial.isShort`.
  */
 import { execFileSync } from "node:child_process";
@@ -20,7 +22,11 @@ import { Authority } from "../support/authority.js";
 import { Cleanup } from "../support/cleanup.js";
 import type { Noticed } from "./caller.js";
 import { EVENTS, SUCCESSIONS, UPGRADE } from "./events.js";
+import { Names } from "./names.js";
 import { enterOwnNetwork, isInOwnNetwork } from "./network.js";
+import { OUTAGES } from "./outages.js";
+import { PLATFORM_EVENTS } from "./platform-events.js";
+import { Prometheus } from "./prometheus.js";
 import { Site } from "./site.js";
 import { BARE, type Limits, runEvent, runSuccessions, type Trial, violationsOf, WARM_UP } from "./trial.js";
 
@@ -28,20 +34,28 @@ const { env } = process;
 const isBehindProxy = env.NGINX === "1";
 const hasOldClients = Boolean(env.CHECKOUT);
 const isShort = env.SHORT === "1";
+const rulesSpeed = Number(env.PROMETHEUS || 0);
 const isSelected = ({ name }: { name: string }): boolean => new RegExp(env.EVENTS ?? "").test(name);
-const events = EVENTS.filter(isSelected);
+const events = [...EVENTS, ...PLATFORM_EVENTS].filter(
+  (event) => isSelected(event) && !(event.reach && (isBehindProxy || hasOldClients)),
+);
 const successions = hasOldClients ? [] : SUCCESSIONS.filter(isSelected);
+const outages = rulesSpeed > 0 ? OUTAGES.filter(isSelected) : [];
 const say = (line: string) => process.stdout.write(`${line}\n`);
 const inCheckout = (word: string): string => word.replace(path.resolve(ROOT), path.resolve(env.CHECKOUT || ROOT));
 
 env.SAFEFILE_TEST_LANGUAGES = env.LANGUAGES || "typescript,go,python,java,rust";
 const clients = languages();
+// A missing program fails now, and not in the middle of the run.
+if (events.some(({ reach }) => reach === "balancer")) execFileSync("haproxy", ["-v"]);
 // The builds need the network of the host.
 if (!isInOwnNetwork)
   for (const { build, cwd } of clients)
     if (build)
       execFileSync(build[0]!, build.slice(1).map(inCheckout), { cwd: inCheckout(cwd), stdio: ["ignore", 2, 2] });
 enterOwnNetwork();
+// The names of the trial are its own, and no proxy can be reached from its network.
+for (const name of Object.keys(env)) if (/^(https?|grpc|all)_proxy$/i.test(name)) delete env[name];
 
 function startDriver(language: string, cleanup: Cleanup): Driver {
   const { driver, cwd } = clients.find(({ name }) => name === language)!;
@@ -49,8 +63,10 @@ function startDriver(language: string, cleanup: Cleanup): Driver {
 }
 
 async function setUp(cleanup: Cleanup): Promise<Trial> {
+  const options = { names: await Names.mount(cleanup), hasMetrics: rulesSpeed > 0 };
   const config = { ...(isBehindProxy && REPLICA_SETTINGS), ...(isShort && { drainMs: 2_000 }) };
-  const site = await Site.start(cleanup, config, events.includes(UPGRADE));
+  const site = await Site.start(cleanup, config, events.includes(UPGRADE), options);
+  const prometheus = rulesSpeed > 0 ? await Prometheus.start(cleanup, site.metricsAddresses, rulesSpeed) : undefined;
   const drivers = new Map(clients.map(({ name }) => [name, startDriver(name, cleanup)]));
   const bare = [
     ".tools/python/venv/bin/python",
@@ -64,6 +80,7 @@ async function setUp(cleanup: Cleanup): Promise<Trial> {
     drivers,
     connection,
     startDriver,
+    prometheus,
     isBehindProxy,
     hasOldClients,
     isShort,
@@ -97,7 +114,8 @@ function rowOf(all: readonly Noticed[]): string {
 
 let violations = 0;
 
-function complain({ site }: Trial, found: readonly string[]): void {
+function complain({ site, prometheus }: Trial, ofPrograms: readonly string[] = []): void {
+  const found = [...ofPrograms, ...(prometheus?.violations.splice(0) ?? [])];
   violations += found.length;
   for (const line of found) say(`VIOLATION ${line}`);
   if (found.length > 0) for (const replica of site.replicas) process.stderr.write(`${replica.logs().slice(-6_000)}\n`);
@@ -112,6 +130,19 @@ function report(trial: Trial, event: Limits, noticed: ReadonlyMap<string, Notice
   );
 }
 
+async function runOutages(trial: Trial, prometheus: Prometheus): Promise<void> {
+  for (const { alerts, happen } of outages) {
+    await prometheus.untilEnded(alerts);
+    await happen(trial.site, () => prometheus.untilFiring(alerts), prometheus);
+    await trial.site.untilHealthy();
+    // A restart of the replicas would hide an alert that does not end by itself.
+    await prometheus.untilEnded(alerts);
+  }
+  await prometheus.untilEnded();
+  say(`alerts that have fired: ${(await prometheus.fired()).join(", ")}`);
+  complain(trial);
+}
+
 const cleanup = new Cleanup();
 try {
   const trial = await setUp(cleanup);
@@ -122,12 +153,14 @@ try {
       await addRevisions(trial.site, Number(env.REVISIONS ?? 100_000));
     if (event === events[0] && !trial.isShort) await runEvent(trial, WARM_UP);
     const noticed = await runEvent(trial, event);
+    if (event.alerts) await trial.prometheus?.untilEnded(event.alerts);
     report(trial, event, noticed);
   }
   for (const event of successions) report(trial, event, await runSuccessions(trial, event));
+  if (trial.prometheus) await runOutages(trial, trial.prometheus);
 } finally {
   await cleanup.end();
 }
-const count = events.length + successions.length;
+const count = events.length + successions.length + outages.length;
 say(`${count} events, ${violations} violations`);
 process.exit(violations > 0 || count === 0 ? 1 : 0);

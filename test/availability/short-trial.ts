@@ -7,7 +7,7 @@ import { whyNoOwnNetwork } from "./network.js";
 
 /** Declares a test that runs the short form of `make availability` with these variables. */
 export function testTrial(title: string, variables: Readonly<Record<string, string>>): void {
-  test(title, { skip: whyNoOwnNetwork(), timeout: 25 * 60_000 }, async ({ signal }) => {
+  test(title, { skip: whyNoOwnNetwork(), timeout: 35 * 60_000 }, async ({ signal }) => {
     const command = [path.join(import.meta.dirname, "main.js")];
     const env = { ...process.env, SHORT: "1", REVISIONS: "100", ...variables };
     await promisify(execFile)(process.execPath, command, { env, signal }).catch((output) => {

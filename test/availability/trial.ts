@@ -2,10 +2,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../services/model/async/waiting.js";
 import type { Driver } from "../conformance/driver.js";
 import { Cleanup } from "../support/cleanup.js";
+import { startBalancer } from "./balancer.js";
 import { Caller, type Noticed } from "./caller.js";
 import { type SUCCESSIONS, type TrialEvent, UPGRADE } from "./events.js";
 import { type ProgramKind, startProgram } from "./program.js";
-import type { Site } from "./site.js";
+import type { Prometheus } from "./prometheus.js";
+import { NAMED_ADDRESS, type Site } from "./site.js";
 import { runSuccession } from "./succession.js";
 
 export const BARE = "bare stubs";
@@ -19,6 +21,7 @@ export interface Trial {
   readonly drivers: ReadonlyMap<string, Driver>;
   /** Starts another process with the library of this language. */
   startDriver(language: string, cleanup: Cleanup): Driver;
+  readonly prometheus: Prometheus | undefined;
   /** The arguments of the drivers' `open`. */
   readonly connection: object;
   readonly isBehindProxy: boolean;
@@ -39,6 +42,19 @@ function kindOf(trial: Trial, event: TrialEvent, program: string): ProgramKind {
 
 /** Lets one program for each driver work through an event. Returns what each has noticed. */
 export async function runEvent(trial: Trial, event: TrialEvent): Promise<Map<string, Noticed>> {
+  if (!event.reach) return await runPrograms(trial, event);
+  const cleanup = new Cleanup();
+  try {
+    const address = event.reach === "name" ? NAMED_ADDRESS : await startBalancer(cleanup, trial.site.addresses);
+    return await runPrograms({ ...trial, drivers: librariesOf(trial), connection: { addresses: [address] } }, event);
+  } finally {
+    await cleanup.end();
+  }
+}
+
+const librariesOf = ({ drivers }: Trial) => new Map([...drivers].filter(([name]) => name !== BARE));
+
+async function runPrograms(trial: Trial, event: TrialEvent): Promise<Map<string, Noticed>> {
   const programs = new Map<string, Caller>();
   const ends = new Map<string, () => Promise<Noticed>>();
   for (const [name, driver] of trial.drivers) {
@@ -59,14 +75,13 @@ export async function runEvent(trial: Trial, event: TrialEvent): Promise<Map<str
   for (const { noticed } of programs.values()) noticed.pausesMs.clear();
   const outage = async (): Promise<void> => {
     await (event.outlastsLocks && !trial.isShort ? sleep(OUTAGE_MS_MAX) : untilAllWork(3_000));
+    if (event.alerts) await trial.prometheus?.untilFiring(event.alerts);
   };
   await event.happen(trial.site, outage);
   await trial.site.untilHealthy();
   await untilAllWork();
   return new Map(await Promise.all([...ends].map(async ([name, end]) => [name, await end()] as const)));
 }
-
-const librariesOf = ({ drivers }: Trial) => new Map([...drivers].filter(([name]) => name !== BARE));
 
 /** Gives each library a leader in a process of its own, which then fails. Returns what the successors have noticed. */
 export async function runSuccessions(trial: Trial, event: (typeof SUCCESSIONS)[number]): Promise<Map<string, Noticed>> {
