@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { cpSync, globSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, globSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { VERSION } from "../../services/model/version.js";
 import { writeManPages } from "../docs/man.js";
@@ -55,7 +55,7 @@ export async function buildNpmPackage(name: NpmPackage, { scratch, out, reposito
  * Returns the libraries of the mount.
  */
 export async function buildArchive({ scratch, out, repository }: Build): Promise<Dependency[]> {
-  const into = path.join(scratch, "safefile");
+  const into = path.join(scratch, `safefile-${VERSION}`);
   await stage("server", into, repository);
   for (const directory of Object.values(NPM_PACKAGES)) copy(path.join(directory, "package.json"), scratch);
   for (const file of ["package-lock.json", ".npmrc"]) copy(file, scratch);
@@ -71,6 +71,8 @@ export async function buildArchive({ scratch, out, repository }: Build): Promise
   // Some versions of npm leave the scopes of omitted packages behind.
   execFileSync("find", [modules, "-type", "d", "-empty", "-delete"]);
   const ofMount = addMount(into);
-  await writeTarball(into, path.join(out, `safefile-${VERSION}-linux-${process.arch}.tar.gz`));
+  // Each version unpacks into its own directory. The link comes last, so it changes only when all files are there.
+  symlinkSync(path.basename(into), path.join(scratch, "safefile"));
+  await writeTarball(into, path.join(out, `safefile-${VERSION}-linux-${process.arch}.tar.gz`), "safefile");
   return ofMount;
 }

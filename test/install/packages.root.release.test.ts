@@ -80,7 +80,7 @@ test("make packages", SLOW, async (t) => {
     const listed = (file: string) => graph.find(({ ref }) => ref === file)?.dependsOn ?? [];
     for (const file of globSync("safefile*", { cwd: packages })) assert.match(listed(file).join(), /grpc|tonic/, file);
     const archive = `safefile-${VERSION}-linux-${process.arch}.tar.gz`;
-    const cwd = await unpack(archive, "safefile");
+    const cwd = await unpack(archive, `safefile-${VERSION}`);
     const inside = globSync("**/node_modules/{*,@*/*}/package.json", { cwd })
       .map((file) => JSON.parse(read(cwd, file)))
       .concat(

@@ -149,7 +149,10 @@ function located(program: string): string {
  */
 function programs(): Pick<SetupPlan, "server" | "command"> {
   const here = (file: string): string => fileURLToPath(new URL(file, import.meta.url));
-  const top = here("../../../../");
+  const real = here("../../../../");
+  // The archive has a directory for each version, and beside them a link to the current one.
+  const link = here("../../../../../safefile");
+  const top = existsSync(link) && `${realpathSync(link)}/` === real ? `${link}/` : real;
   const node = process.execPath;
   const isPackage = path.basename(here("../../../")) === "lib";
   if (isPackage && node.includes("/node_modules/node-linux-"))
