@@ -30,7 +30,7 @@ spec:
       terminationGracePeriodSeconds: 45
       containers:
         - name: safefile
-          image: localhost/safefile:0.5.0
+          image: localhost/safefile:0.6.0
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false
