@@ -4,13 +4,19 @@ import { type Item, leaveOut } from "../engine/item.js";
 
 const WHY = "would take space that the cure of an open alarm needs: restore its good state, or close the alarm";
 
+/** An even hash of the state in which a walk has found an entry. */
+function stateOf({ walked }: Item): number {
+  const stat = walked?.stat;
+  return fingerprintOf(stat ? `${stat.inode} ${stat.ctimeNs} ${stat.sizeBytes}` : `${!walked}`) & 0x7fff_fffe;
+}
+
 /**
  * Restricts what a capture stores. Before a capture, a loss assessment walks the tree to detect mass deletion or
- * damage. This filter skips the changes that the assessment has not seen. After an alarm it also skips files that would
+ * damage. This filter skips the paths that did not differ at that time. After an alarm it also skips files that would
  * use up the space needed to restore the tree.
  */
 export class CaptureFilter {
-  /** The paths that differed from the history during the assessment. The value is 1 for suspected damage, else 0. */
+  /** The paths that differed from the history in the assessment, with `stateOf`. An odd value means damage. */
   private readonly judged = new Fingerprints();
   private tight: { readonly trees: readonly string[]; leftBytes: number } | undefined;
 
@@ -18,8 +24,19 @@ export class CaptureFilter {
     return this.judged.size;
   }
 
-  add(path: string, isDamage = false): void {
-    this.judged.set(fingerprintOf(path), Number(isDamage));
+  add(item: Item): void {
+    this.judged.set(fingerprintOf(item.path), stateOf(item));
+  }
+
+  addDamage(path: string): void {
+    const key = fingerprintOf(path);
+    this.judged.set(key, (this.judged.get(key) ?? 0) | 1);
+  }
+
+  /** Whether the assessment has seen the entry in this state. True for the paths that have not fitted the table. */
+  hasAssessed(item: Item): boolean {
+    const value = this.judged.get(fingerprintOf(item.path));
+    return value === undefined ? this.judged.isFull : (value & ~1) === stateOf(item);
   }
 
   has(path: string): boolean {
@@ -43,7 +60,7 @@ export class CaptureFilter {
     if (verdict === "open" && !this.has(path)) item.verdict = "same";
     const stat = item.probed?.is === "entry" ? item.probed.stat : item.walked?.stat;
     if (stat?.type !== "file" || !tight?.trees.some((tree) => isWithin(path, tree))) return;
-    if (item.verdict === "open" && this.judged.get(fingerprintOf(path)) === 1) leaveOut(item, "withheld", WHY);
+    if (item.verdict === "open" && (this.judged.get(fingerprintOf(path)) ?? 0) & 1) leaveOut(item, "withheld", WHY);
     // If only the attributes have changed, no content is stored, so the file does not count against `leftBytes`.
     const isSame = item.isMinor || (head?.mtimeNs === stat.mtimeNs && head.sizeBytes === stat.sizeBytes);
     if (verdict !== "differs" || isSame) return;

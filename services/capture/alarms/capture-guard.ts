@@ -10,6 +10,7 @@ import type { CaptureEstimate, CaptureRequest, CaptureSummary, CompleteState } f
 import { noSpaceForCapture } from "../engine/space.js";
 import type { ScheduleStore } from "../schedule-store.js";
 import type { CaptureFilter } from "./capture-filter.js";
+import { LateLosses } from "./late-losses.js";
 import {
   type AssessmentDependencies,
   LossAssessment,
@@ -20,13 +21,13 @@ import {
 import { LostDeployments } from "./lost-deployments.js";
 import { asNeededBy, provisionalSnapshotsOf } from "./provisional-snapshots.js";
 
-interface GuardedCaptureRequest extends Omit<CaptureRequest, "found" | "hasContents" | "filter"> {
+interface GuardedCaptureRequest extends Omit<CaptureRequest, "found" | "hasContents" | "filter" | "beforeCommit"> {
   /** Called before the first byte is stored. */
   readonly onEstimate?: ((estimate: CaptureEstimate) => Promise<void>) | undefined;
 }
 
 /** The parts of a loss assessment that are still needed while the capture stores files. */
-interface AssessmentResult extends Pick<LossAssessment, "filter" | "versions" | "pendingBytes"> {
+interface AssessmentResult extends Pick<LossAssessment, "filter" | "versions" | "pendingBytes" | "beganMs"> {
   readonly watched: readonly Watched[];
   readonly estimate: CaptureEstimate;
 }
@@ -37,7 +38,8 @@ interface AssessmentResult extends Pick<LossAssessment, "filter" | "versions" | 
  *
  *     walk     finds the paths that differ from the history, without opening files
  *     judge    finds the losses among them, takes a provisional snapshot, and opens an alarm above a threshold
- *     store    captures what the walk has found, but leaves the space that a restore needs
+ *     store    captures what the walk has found, but leaves the space that a restore needs. A file that has changed
+ *              again is assessed again
  *     settle   drops expired losses and provisional snapshots
  */
 export class CaptureGuard {
@@ -62,7 +64,10 @@ export class CaptureGuard {
       request.onItem?.(item);
     };
     const { found, hasContents } = estimate ?? {};
-    const summary = await captures.capture({ ...request, found, hasContents, filter: filter?.check, onItem });
+    const late = assessed && new LateLosses(this.dependencies, request, assessed);
+    const callbacks = { filter: filter?.check, beforeCommit: late?.count, onItem };
+    const summary = await captures.capture({ ...request, found, hasContents, ...callbacks });
+    await late?.judge().catch(unlessFull);
     if (assessed)
       for (const each of assessed.watched) await this.settle(each, request, assessed, leftOut).catch(unlessFull);
     return summary;
@@ -85,14 +90,14 @@ export class CaptureGuard {
       deployments.see(item);
     });
     await assessment.run(estimate.found);
-    const { filter, versions, pendingBytes } = assessment;
+    const { filter, versions, pendingBytes, beganMs } = assessment;
     for (const path of await deployments.seen()) {
       if (versions.has(path)) continue;
       const { tree, version } = await this.judgeDeployed(request, path);
       watched.push(tree);
       versions.set(path, version);
     }
-    return { watched, estimate, filter, versions, pendingBytes };
+    return { watched, estimate, filter, versions, pendingBytes, beganMs };
   }
 
   /** Assesses a lost link or release as a tree of its own. Losses that an open alarm has reported do not count again. */

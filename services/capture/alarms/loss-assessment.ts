@@ -1,7 +1,7 @@
 import type { History } from "../../history/history.js";
 import { memory } from "../../memory/budget.js";
 import { batchesOf } from "../../model/async/each.js";
-import { yieldIfDue } from "../../model/async/event-loop.js";
+import { forEachInSlices, yieldIfDue } from "../../model/async/event-loop.js";
 import { type FilePath, isWithin } from "../../model/paths/path.js";
 import { leavesNothing } from "../../model/record.js";
 import { type OpenAlarm, openAlarmsIn } from "../../model/snapshot.js";
@@ -75,20 +75,25 @@ export class LossAssessment implements Disposable {
    * that a concurrent capture has changed the tally.
    */
   readonly versions = new Map<string, string>();
+  /** The same at the start of this assessment. */
+  readonly loadedVersions = new Map<string, string>();
+  readonly beganMs: number;
   private readonly moveCandidates = new MoveCandidates();
   private readonly classifier: LossClassifier;
   private readonly trees: Seen[];
   private readonly drawn = memory.draw("judgement", 0);
 
-  /** `watched` has the outermost tree first. */
+  /** `watched` has the outermost tree first. A partial assessment sees only some files of a walk from `beganMs`. */
   constructor(
     private readonly dependencies: AssessmentDependencies,
     private readonly request: CaptureRequest,
     watched: readonly Watched[],
+    { isPartial = false, beganMs = Date.now() } = {},
   ) {
-    this.classifier = new LossClassifier(dependencies, this.moveCandidates);
+    this.beganMs = beganMs;
+    this.classifier = new LossClassifier(dependencies, this.moveCandidates, { ...request, beganMs }, isPartial);
     this.trees = watched.map((each) => {
-      const isWhole = isWithin(each.path, request.tree);
+      const isWhole = !isPartial && isWithin(each.path, request.tree);
       return { ...each, files: isWhole ? 0 : Infinity, isEmpty: isWhole, hasSuspects: false };
     });
   }
@@ -99,7 +104,7 @@ export class LossAssessment implements Disposable {
     if (stat && stat.type !== "directory") this.moveCandidates.see(item.path, stat);
     if (stat?.type === "file" && item.verdict === "open")
       this.moveCandidates.add({ ...stat, path: item.path, isNew: !holdsFile(item.head) });
-    if (item.verdict === "open") this.filter.add(item.path);
+    if (item.verdict === "open") this.filter.add(item);
     for (const tree of this.trees) {
       if (!isWithin(item.path, tree.path)) continue;
       tree.files += Number(holdsFile(item.head));
@@ -111,14 +116,7 @@ export class LossAssessment implements Disposable {
 
   /** Counts the losses, and opens the alarms. Call this after the walk. */
   async run(found: WalkResult | undefined): Promise<void> {
-    const { dependencies } = this;
-    const open = openAlarmsIn(await dependencies.history.snapshots());
-    const trees: (Seen & AssessedTree)[] = [];
-    for (const tree of this.trees) {
-      const isTakenAway = tree.hasSuspects && (await this.isTakenAway(tree));
-      trees.push({ ...tree, tally: await loadTally(dependencies, tree), isGone: isTakenAway });
-    }
-    if (trees.some(({ hasSuspects }) => hasSuspects)) await this.count(trees, open, found);
+    const { trees, open } = await this.counted(found);
     const alarmed: Watched[] = [];
     for (const tree of trees) {
       // Avoid two alarms for one accident. If an enclosing tree has just opened an alarm, and this tree is empty or has
@@ -133,8 +131,31 @@ export class LossAssessment implements Disposable {
     }
   }
 
+  /** Counts the losses among `items`, and opens no alarm. */
+  async record(items: Item[]): Promise<void> {
+    await forEachInSlices(items, this.see);
+    for (const tree of (await this.counted({ items, unchanged: 0 })).trees) {
+      await this.addRound(tree);
+      this.versions.set(tree.path, tree.tally.version);
+    }
+  }
+
   [Symbol.dispose](): void {
     this.drawn[Symbol.dispose]();
+  }
+
+  private async counted(found: WalkResult | undefined) {
+    const { dependencies } = this;
+    const open = openAlarmsIn(await dependencies.history.snapshots());
+    const trees: (Seen & AssessedTree)[] = [];
+    for (const tree of this.trees) {
+      const isGone = tree.hasSuspects && (await this.isTakenAway(tree));
+      const tally = await loadTally(dependencies, tree);
+      this.loadedVersions.set(tree.path, tally.version);
+      trees.push({ ...tree, tally, isGone });
+    }
+    if (trees.some(({ hasSuspects }) => hasSuspects)) await this.count(trees, open, found);
+    return { trees, open };
   }
 
   /** Adds the new losses to the tallies. */
@@ -181,20 +202,16 @@ export class LossAssessment implements Disposable {
 
   private noteDamage({ path, head }: Suspect, successor: string | undefined): void {
     this.pendingBytes += head.sizeBytes;
-    this.filter.add(path, true);
-    if (successor) this.filter.add(successor, true);
+    this.filter.addDamage(path);
+    if (successor) this.filter.addDamage(successor);
   }
 
   /** Opens an alarm if the tree's losses exceed a threshold, and returns whether they do. */
   private async judge(tree: Seen & AssessedTree, open: readonly OpenAlarm[]): Promise<boolean> {
-    const { history, alarms, wallMs } = this.dependencies;
+    const { alarms, wallMs } = this.dependencies;
     const { signal, id: captureId = "" } = this.request;
     const { tally, isGone } = tree;
-    let isSaved = true;
-    if (this.needsProvisionalSnapshot(tree)) {
-      await tally.addRound(await takeProvisionalSnapshot(history, tree, signal));
-      isSaved = await this.save(tree);
-    }
+    const isSaved = await this.addRound(tree);
     // Go on only if there is an unreported round (the losses that one capture has found) since which no capture has
     // finished. That is normally the round just added. It may also come from a capture that died before opening its
     // alarm.
@@ -207,6 +224,13 @@ export class LossAssessment implements Disposable {
     if (isSaved || last?.deleted !== deleted || last.rewritten !== rewritten)
       await alarms.open(accident, { ...accident.losses, isGone, captureId, timeMs: wallMs() }, open);
     return true;
+  }
+
+  /** Makes the new losses a round, if they need a snapshot. Returns false if that round could not be saved. */
+  private async addRound(tree: Seen & AssessedTree): Promise<boolean> {
+    if (!this.needsProvisionalSnapshot(tree)) return true;
+    await tree.tally.addRound(await takeProvisionalSnapshot(this.dependencies.history, tree, this.request.signal));
+    return await this.save(tree);
   }
 
   /**

@@ -12,9 +12,11 @@ import { OldNames } from "../../volume/scan/old-names.js";
 import type { Captures } from "../engine/captures.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";
 import { type Item, isProven } from "../engine/item.js";
+import { isTreeGone } from "../gone.js";
 import { holdsFile, type MoveCandidates } from "../verdicts/move-candidates.js";
 import { ContentProbe, type ProbeDependencies } from "../verdicts/probe.js";
 import { DELETION, EDITED } from "../verdicts/verdict.js";
+import { addLateNames, type WalkScope } from "./late-names.js";
 
 const PARALLEL = 8;
 /**
@@ -68,28 +70,38 @@ export class LossClassifier {
    * the content was found, and is an index into the file's list of candidate paths.
    */
   private readonly samples = new Map<string, { count: number; last: Promise<Damage | number> }>();
-  private readonly beganMs = Date.now();
-  /** The manifest generation from before the walk. */
-  private readonly generation: number;
+  /** The manifest generation from before the walk, if it is known. */
+  private readonly generation: number | undefined;
 
   constructor(
     private readonly dependencies: ClassifierDependencies,
     private readonly moveCandidates: MoveCandidates,
+    private readonly scope: WalkScope,
+    isWalkOver: boolean,
   ) {
-    this.generation = dependencies.archive.generation;
+    this.generation = isWalkOver ? undefined : dependencies.archive.generation;
   }
 
   /** Classifies the suspects. The result omits those that the service is changing, or has changed since the walk. */
   async of(suspects: readonly Suspect[]): Promise<Map<Suspect, Classification>> {
-    const { archive } = this.dependencies;
+    const { archive, volume } = this.dependencies;
     const classifications = new Map<Suspect, Classification>();
     if (suspects.length === 0) return classifications;
     // A large transaction commits its revisions before it updates the live files. In between, those files differ from
     // their heads and would look damaged. So skip the paths that such a transaction has claimed.
     const { manifest } = await archive.manifests.current();
     const unclaimed = suspects.filter(({ path }) => !isClaimed(manifest, path));
+    const missing: Suspect[] = [];
     await eachOf(await this.withoutRestored(unclaimed), PARALLEL, async (each) => {
-      classifications.set(each, await this.classify(each));
+      const found = each.walked && (await this.classify(each));
+      // EDITED itself stands for a file that could not be compared. It may have been renamed since the walk.
+      if (!found || (found.damage === EDITED && (await isTreeGone(volume, each.path)))) missing.push(each);
+      else classifications.set(each, found);
+    });
+    const paths = missing.map(({ path }) => path);
+    await addLateNames(this.dependencies, this.scope, paths, this.moveCandidates);
+    await eachOf(missing, PARALLEL, async (each) => {
+      classifications.set(each, await this.classify({ ...each, walked: undefined }));
     });
     const lost = [...classifications].flatMap(([each, { damage }]) => (damage || !each.walked ? each : []));
     if (lost.length > 0) for (const each of await this.outdated(lost)) classifications.delete(each as Suspect);
@@ -121,7 +133,7 @@ export class LossClassifier {
    */
   private async withoutRestored(suspects: readonly Suspect[]): Promise<Suspect[]> {
     const doubtful = suspects.filter(({ head, walked }) =>
-      walked ? head.type === "link" : head.ctimeNs === 0n || head.timeMs >= this.beganMs,
+      walked ? head.type === "link" : head.ctimeNs === 0n || head.timeMs >= this.scope.beganMs,
     );
     const wanted = doubtful.map(({ path }) => ({ path, bytesMax: -1, digestAt: -1, sizeBytes: 0, hasHistory: true }));
     const probes = wanted.length > 0 ? await this.dependencies.captures.comparison.scanner.probe(wanted, 0n) : [];

@@ -125,6 +125,7 @@ export class Journaling {
       if (differing.length === 0) return [];
       const recordBytes = differing.reduce((sum, item) => sum + recordBytesOf(item), 0);
       await assertSpace(volume, recordBytes, differing[0]!.path);
+      await this.request.beforeCommit?.(differing);
       // Crash recovery does not redo earlier changes of a captured path, so make those changes durable first.
       await volume.syncAll();
       return await this.recordAll(differing);

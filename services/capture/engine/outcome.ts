@@ -50,6 +50,8 @@ export interface CaptureRequest extends CaptureScope {
   readonly hasContents?: boolean | undefined;
   /** Lets the caller skip an entry by setting `item.verdict`. It is called both before and after the entry is read. */
   readonly filter?: ((item: Item) => void) | undefined;
+  /** Gets entries after their last read, and before they become revisions. The capture waits for it, without a lease. */
+  readonly beforeCommit?: ((items: readonly Item[]) => Promise<void>) | undefined;
   /** Called after each batch, and at least every few seconds. The capture waits for it. */
   readonly onProgress?: ((progress: CaptureProgress) => unknown) | undefined;
   /**

@@ -129,6 +129,7 @@ export class CaptureRun {
     batch.blocks.end();
     await batch.blocks.drain(0);
     if (first) await assertSpace(this.dependencies.volume, batch.sizeBytes, first.item.path);
+    await this.request.beforeCommit?.(batch.coldItems.map(({ item }) => item));
     const outdated = await this.coldCommit.commit(batch, this.count, (record) => deltaBases.dedupSearch.note(record));
     for (const { asDelta } of batch.coldItems) if (asDelta) await deltaBases.release(asDelta);
     await batch.blocks.free();

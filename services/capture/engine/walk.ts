@@ -57,7 +57,7 @@ export class Walk {
 
   constructor(
     private readonly scanner: Scanner,
-    private readonly globs: TreeGlobs,
+    private readonly globs: Pick<TreeGlobs, "selects" | "excludesAllBelow">,
     private readonly afterKey: string,
     /**
      * Whether to skip the paths that a replica of an older version cannot read. Set while such a replica is running.

@@ -121,6 +121,10 @@ export class MoveCandidates {
     }
   }
 
+  has(path: FilePath, file: Attributes): boolean {
+    return inodeKeysOf(file).some((key) => this.all[this.indexes.get(key) ?? this.all.length]?.path === path);
+  }
+
   /** Whether some live file has the inode, size and modification time of `head`. */
   hasIdentityOf(head: Original): boolean {
     return this.identities.size > 0 && this.identities.has(identityOf(head));
