@@ -101,14 +101,15 @@ export const CALLS = {
   uploads: {
     what: "an upload, with its read-ahead",
     unit: "byte of `receiveWindowBytes`",
-    unitBytes: 1.25,
+    unitBytes: 1.75,
     sparedPart: 1 / 16,
     ...waits,
   },
   downloads: {
     what: "a download of more than 64 KiB",
     unit: "call",
-    unitBytes: 400 * KIB,
+    // A paused one holds a chunk, its frame, and the chunk that was read ahead.
+    unitBytes: 768 * KIB,
     sparedPart: 1 / 8,
     ...waits,
   },

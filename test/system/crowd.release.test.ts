@@ -1,10 +1,12 @@
 /** What one client may do at a replica with the default settings. */
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { constants } from "node:http2";
 import { type TestContext, test } from "node:test";
 import { FileOpsService } from "#gen/file_ops_service_pb.js";
 import { LockService } from "#gen/lock_service_pb.js";
+import { mapInSlices } from "../../services/model/async/event-loop.js";
 import { until } from "../../services/model/async/waiting.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startWorld } from "../support/world.js";
@@ -25,7 +27,9 @@ async function start(t: TestContext) {
   const burst = async <T>(count: number, what: string, task: (at: number) => Promise<T>): Promise<T[]> => {
     const beganMs = performance.now();
     let [isOver, slowestMs] = [false, 0];
-    const tasks = Promise.all(times(count, task)).finally(() => (isOver = true));
+    // In slices, or this process would itself be too busy to read the answer to a renewal.
+    const started = mapInSlices(Array(count).keys(), task);
+    const tasks = started.then((all) => Promise.all(all)).finally(() => (isOver = true));
     const renewing = until({ pauseMs: 100 }, async () => {
       const askedMs = performance.now();
       await crowd.call(LockService.method.renewLock, own);
@@ -46,6 +50,8 @@ test("I14: bursts beside 2,000 watches and 2,000 waiters for one lock", { timeou
   const { crowd, burst } = await start(t);
   const options = await crowd.lock("one");
   const waiters = times(2_000, async (at) => crowd.release(await crowd.lock("one", `session-${at}`)));
+  // If the test fails before it awaits them, they fail with it.
+  void Promise.allSettled(waiters);
   const watches = times(2_000, () => crowd.open(watchFiles, { path: "one" }));
   await burst(2_000, "watches", (at) => once(watches[at]!, "data"));
   await Promise.all([
@@ -63,6 +69,7 @@ test("I14: 2,000 waiters for as many locks", { timeout }, async (t) => {
   const { crowd, burst } = await start(t);
   const held = await burst(2_000, "locks", (at) => crowd.lock(`${at}`));
   const waiters = times(2_000, async (at) => crowd.release(await crowd.lock(`${at}`)));
+  void Promise.allSettled(waiters);
   await burst(2_000, "renewals", (at) => crowd.call(LockService.method.renewLock, held[at]!));
   await burst(2_000, "handovers", (at) => Promise.all([crowd.release(held[at]!), waiters[at]]));
 });

@@ -1,6 +1,7 @@
 import type { Http2Session, ServerHttp2Stream } from "node:http2";
 import { memory } from "../../memory/budget.js";
 import { HEAD_BYTES } from "./frames.js";
+import { WIDE_STREAMS_MAX } from "./windows.js";
 
 const KIB = 1024;
 /** A request up to this size never waits here. It fits the narrowest window. */
@@ -11,24 +12,19 @@ const ADMITTED_BYTES_MAX = 32 * KIB * KIB;
 const BLOCKED_MS = 500;
 /** The same for a request that has not arrived in full, and for all while the memory for calls is short. */
 const STALLED_MS = 10_000;
-/** The flow-control window of each stream, by the number of streams that may hold a window of unread bytes. */
-const WINDOWS = [
-  { streamsMin: 1_024, bytes: SMALL_BYTES_MAX },
-  { streamsMin: 384, bytes: 16 * KIB },
-  { streamsMin: 96, bytes: 64 * KIB },
-] as const;
 
 /**
  * Bounds the memory of one connection's requests while they arrive. A client may open thousands of calls, and send a
- * whole window on each. So large requests are read a few at a time, and the windows narrow while many streams are not
- * read. The bytes of a burst then wait in the client, and small calls such as renewals pass them.
+ * whole window on each. So large requests are read a few at a time, and the windows narrow while many streams
+ * send. The bytes of a burst then wait in the client, and small calls such as renewals pass them.
  */
 export class Intake {
   /** The large requests that are read or served, and those that wait in order, with their sizes. */
   private readonly admitted = new Map<ServerHttp2Stream, number>();
   private readonly waiting = new Map<ServerHttp2Stream, number>();
   private admittedBytes = 0;
-  private uploads = 0;
+  /** The streams that may still send much: uploads, large requests, and requests of which nothing has arrived. */
+  private readonly senders = new Set<ServerHttp2Stream>();
   private windowBytes: number;
   private isAdjusting = false;
   private ticking: NodeJS.Timeout | undefined;
@@ -43,22 +39,18 @@ export class Intake {
 
   /** Counts a call that streams its requests. Its handler decides when they are read. */
   addUpload(stream: ServerHttp2Stream): void {
-    this.uploads += 1;
+    this.addSender(stream);
     if (this.wantedBytes < this.limits.receiveWindowBytes) stopBuffering(stream);
-    this.adjust();
-    stream.once("close", () => {
-      this.uploads -= 1;
-      this.adjust();
-    });
   }
 
   /** Pauses a call with one large request until it is its turn. Call it after the stream has got its reader. */
   addRequest(stream: ServerHttp2Stream): void {
+    const remove = this.addSender(stream);
     stream.once("data", (piece: Buffer) => {
       // A message whose length is split over two pieces is rare, and passes.
       const sizeBytes = piece.length < HEAD_BYTES ? 0 : piece.readUInt32BE(1);
       const isWhole = piece.length >= HEAD_BYTES + sizeBytes;
-      if (isWhole || sizeBytes <= SMALL_BYTES_MAX || sizeBytes > this.limits.messageBytesMax) return;
+      if (isWhole || sizeBytes <= SMALL_BYTES_MAX || sizeBytes > this.limits.messageBytesMax) return remove();
       this.waiting.set(stream, sizeBytes);
       stream.once("close", () => {
         if (!this.waiting.delete(stream)) this.stalledMs = 0;
@@ -68,6 +60,18 @@ export class Intake {
       this.admit();
       if (this.waiting.has(stream)) stopBuffering(stream.pause());
     });
+  }
+
+  /** Counts a stream until it closes, or until the returned function is called. */
+  private addSender(stream: ServerHttp2Stream): () => void {
+    const remove = (): void => {
+      this.senders.delete(stream);
+      this.adjust();
+    };
+    stream.on("close", remove);
+    this.senders.add(stream);
+    this.adjust();
+    return remove;
   }
 
   private admit(): void {
@@ -80,7 +84,6 @@ export class Intake {
       stream.resume();
     }
     if (this.waiting.size > 0) this.ticking ??= setTimeout(() => this.tick(), BLOCKED_MS).unref();
-    this.adjust();
   }
 
   private discount(stream: ServerHttp2Stream): void {
@@ -99,19 +102,23 @@ export class Intake {
   }
 
   private get wantedBytes(): number {
-    const streams = this.waiting.size + this.uploads;
-    const narrow = WINDOWS.find(({ streamsMin }) => streams >= streamsMin);
-    return Math.min(this.limits.receiveWindowBytes, narrow?.bytes ?? Infinity);
+    const halvings = Math.max(0, Math.ceil(Math.log2(this.senders.size / WIDE_STREAMS_MAX)));
+    return Math.max(SMALL_BYTES_MAX, this.limits.receiveWindowBytes >> halvings);
   }
 
   /** Sends one change at a time, because Node ends a connection with ten unconfirmed ones. */
   private adjust(): void {
     if (this.isAdjusting || this.wantedBytes === this.windowBytes || this.session.destroyed) return;
     this.isAdjusting = true;
-    this.windowBytes = this.wantedBytes;
-    this.session.settings({ initialWindowSize: this.windowBytes }, () => {
+    const done = (): void => {
       this.isAdjusting = false;
       this.adjust();
+    };
+    // Small requests arrive in the same turn as their headers, and need no change.
+    setImmediate(() => {
+      if (this.wantedBytes === this.windowBytes || this.session.destroyed) return done();
+      this.windowBytes = this.wantedBytes;
+      this.session.settings({ initialWindowSize: this.windowBytes }, done);
     });
   }
 }

@@ -3,11 +3,14 @@ import type { ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 
 /** The channel on which Node reports every stream that a client opens, before its content is read. */
 const CREATED = "http2.server.stream.created";
+/** This many streams of a connection get a whole window. More share that total (intake.ts). */
+export const WIDE_STREAMS_MAX = 16;
 /**
- * The flow-control window of a whole connection, as a multiple of one stream's window. A larger connection window costs
- * no memory. Node reopens it as soon as bytes arrive, so only the streams' windows bound the unread bytes.
+ * The flow-control window of a whole connection, as a multiple of one stream's window. It must not be what holds a
+ * client back: Node's client then sends its streams in the order of their age, so a renewal waits for all uploads. The
+ * window is reopened when half of it has arrived, so only the streams' windows bound the unread bytes.
  */
-const STREAMS_AT_ONCE = 4;
+const STREAMS_AT_ONCE = 2 * WIDE_STREAMS_MAX;
 
 /**
  * Lets clients send `streamBytes` of each call before the service has read any of it. By default HTTP/2 allows 64 KiB.

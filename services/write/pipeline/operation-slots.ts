@@ -1,12 +1,19 @@
 import { QuotaQueue } from "../../access/quota-queue.js";
 import { QUOTAS, WAITING_OPERATIONS_MAX } from "../../access/quotas.js";
 import { OWN_WORK, permitOf, Shares } from "../../access/shares.js";
+import { OverloadedError } from "../../errors/index.js";
 import { namesLocks } from "../../locks/client-locks/client-locks.js";
 import type { Operation } from "../../model/operation-request.js";
 import { GroupFollower } from "./group.js";
 
 /** An operation that has waited this long for its lease gives its slots to operations that can run. */
 const BLOCKED_MS = 100;
+/**
+ * How many operations of a burst run at once. More are no faster, and only lengthen the queue of calls to the volume,
+ * in which a renewal waits, too. An operation stops counting after BRIEF_MS, so that long ones hold nothing up.
+ */
+const BRIEF_OPERATIONS_MAX = 128;
+const BRIEF_MS = 5_000;
 
 /** The slots of one operation. */
 export interface OperationSlot extends Disposable {
@@ -27,6 +34,8 @@ export class OperationSlots {
   private readonly queue = new QuotaQueue(QUOTAS.operations.stalledMsMax);
   /** For each operation in the stage `lock` that has slots: how to release them, and since when it waits. */
   private readonly locking = new Map<() => void, number>();
+  /** The operations that count towards BRIEF_OPERATIONS_MAX, by the same key, and when each began. */
+  private readonly brief = new Map<() => void, number>();
 
   constructor(operationsMax: number) {
     this.running = new Shares("operations", { operationsMax });
@@ -51,14 +60,20 @@ export class OperationSlots {
     };
     const release = (): void => {
       this.locking.delete(release);
+      this.brief.delete(release);
       held?.[Symbol.dispose]();
       held = undefined;
     };
-    const take = (): Disposable => {
+    const takeSlots = (isPaced: boolean): Disposable => {
+      if (isPaced && !this.hasRoomForBrief())
+        throw new OverloadedError({ what: "operations that have just begun", limit: BRIEF_OPERATIONS_MAX });
       if (this.running.total + paths > this.running.share) this.releaseBlocked();
-      return this.running.take(permit, paths);
+      const slots = this.running.take(permit, paths);
+      if (!operation.isRestore) this.brief.set(release, performance.now());
+      return slots;
     };
     const wait = (isUrgent: boolean, call?: Operation): Promise<void> | undefined => {
+      const take = () => takeSlots(!isUrgent && !operation.isRestore);
       const slots = this.queue.enter({ identity: permit.identity, take, isUrgent, call });
       return slots instanceof Promise ? slots.then(hold) : hold(slots);
     };
@@ -79,6 +94,17 @@ export class OperationSlots {
         pending[Symbol.dispose]();
       },
     };
+  }
+
+  private hasRoomForBrief(): boolean {
+    if (this.brief.size < BRIEF_OPERATIONS_MAX) return true;
+    this.releaseBlocked();
+    const beforeMs = performance.now() - BRIEF_MS;
+    for (const [release, sinceMs] of this.brief) {
+      if (sinceMs > beforeMs) break;
+      this.brief.delete(release);
+    }
+    return this.brief.size < BRIEF_OPERATIONS_MAX;
   }
 
   private releaseBlocked(): void {
