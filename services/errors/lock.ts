@@ -1,4 +1,4 @@
-import { redisFailureIn } from "./redis.js";
+import { redisFailureIn, retryAfterMsOf } from "./redis.js";
 import { SafeOperationError } from "./safe-operation-error.js";
 
 /** A change could not get its lease, or lost it. */
@@ -66,7 +66,11 @@ export class LockUnavailableError extends LockError {
       "LOCK_UNAVAILABLE",
       "UNAVAILABLE",
       `Too few lock servers can grant a lease${details.path ? ` on ${details.path}` : ""}.${why} Nothing was changed; try again.`,
-      { metadata: { ...details, ...(failure ? { redis: failure.code } : {}) }, retryAfterMs: 500, cause },
+      {
+        metadata: { ...details, ...(failure ? { redis: failure.code } : {}) },
+        retryAfterMs: retryAfterMsOf(failure),
+        cause,
+      },
     );
   }
 }

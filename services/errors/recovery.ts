@@ -1,4 +1,4 @@
-import { redisFailureIn } from "./redis.js";
+import { BALANCER_RETRY_MS, redisFailureIn, retryAfterMsOf } from "./redis.js";
 import { SafeOperationError } from "./safe-operation-error.js";
 
 /** How the refusal of a worker begins (model/build.ts). The operator can mend that cause, so the caller sees it. */
@@ -13,7 +13,7 @@ export class IndexUnavailableError extends RecoveryError {
     const why = failure?.sentence ?? "The index in Redis is missing; it is being rebuilt from the volume.";
     super("INDEX_UNAVAILABLE", "UNAVAILABLE", `${why} Nothing was changed; try again.`, {
       ...(failure ? { metadata: { redis: failure.code } } : {}),
-      retryAfterMs: 500,
+      retryAfterMs: retryAfterMsOf(failure),
       cause,
     });
   }
@@ -26,7 +26,7 @@ export class CutOffError extends RecoveryError {
       "INDEX_UNAVAILABLE",
       "UNAVAILABLE",
       "This replica cannot reach Redis, but another one can. Nothing was changed; try again on another replica.",
-      { metadata: { redis: "CLOSED" }, retryAfterMs: 500 },
+      { metadata: { redis: "CLOSED" }, retryAfterMs: BALANCER_RETRY_MS },
     );
   }
 }
@@ -38,7 +38,7 @@ export class SplitRedisError extends RecoveryError {
       "INDEX_UNAVAILABLE",
       "UNAVAILABLE",
       "This replica uses other Redis servers than its peers; `safefile incidents` says what to do. Nothing was changed; try again on another replica.",
-      { retryAfterMs: 500 },
+      { retryAfterMs: BALANCER_RETRY_MS },
     );
   }
 }

@@ -119,3 +119,16 @@ export function redisFailureIn(cause: unknown): RedisFailure | undefined {
   for (let at = cause; at instanceof Error; at = at.cause) if (at instanceof RedisFailure) return at;
   return undefined;
 }
+
+/**
+ * The retry delay of a replica that may be cut off from Redis. A balancer sends its callers back to it until the
+ * replica has noticed that, and two health checks have failed. A client's five attempts must outlast both. A client
+ * that knows another replica does not wait.
+ */
+export const BALANCER_RETRY_MS = 2_500;
+const RETRY_MS = 500;
+/** The failures of a server that restarts. Its host can be reached. */
+const RESTART_CODE = /^(CLOSED|ECONNREFUSED|ECONNRESET|EPIPE|ENOENT)$/;
+
+export const retryAfterMsOf = (failure: RedisFailure | undefined): number =>
+  !failure || failure.isReply || RESTART_CODE.test(failure.code) ? RETRY_MS : BALANCER_RETRY_MS;
