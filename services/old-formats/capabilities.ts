@@ -50,15 +50,17 @@ export type Capability =
 /**
  * Capabilities that format 3 alone does not grant. Each is enabled separately when it is first needed (features.ts).
  */
-export type Feature = "exactTrees" | "pathOrder";
+export type Feature = "exactTrees" | "pathOrder" | "leanCommits";
+
+const isFeature = (capability: Capability): capability is Feature =>
+  capability === "exactTrees" || capability === "pathOrder" || capability === "leanCommits";
 
 export const formatAllows = ({ version }: { readonly version: number }, _: OfFormat): boolean => version >= 3;
 
 export const allows = (
   manifest: { readonly format?: 3 | undefined } & { readonly [Name in Feature]?: true | undefined },
   capability: Capability,
-): boolean =>
-  capability === "exactTrees" || capability === "pathOrder" ? manifest[capability] === true : manifest.format === 3;
+): boolean => (isFeature(capability) ? manifest[capability] === true : manifest.format === 3);
 
 /** Whether the upgrade is complete: all records from before format 3 are packed, and idle paths need no baton. */
 export const hasColdPaths = ({ epochFloor }: { readonly epochFloor?: number | undefined }): boolean =>

@@ -3,13 +3,13 @@ import { OlderReplicaError } from "../errors/index.js";
 import type { HistoryDependencies } from "../history/dependencies.js";
 import type { Manifest } from "../history/manifest/manifest.js";
 import { membersOf } from "../storage/journal/members.js";
-import { EXACT_TREES, openFormat, PATH_ORDER, writeFormat } from "../storage/protocol/format.js";
+import { EXACT_TREES, LEAN_COMMITS, openFormat, PATH_ORDER, writeFormat } from "../storage/protocol/format.js";
 import { identityOf } from "../storage/protocol/incarnation.js";
 import { isFull, orFromReserve } from "../volume/reserve/reserve-use.js";
 import type { Volume } from "../volume/volume.js";
 import { allows, type Feature, hasColdPaths } from "./capabilities.js";
 
-const NAMES: Record<Feature, string> = { exactTrees: EXACT_TREES, pathOrder: PATH_ORDER };
+const NAMES: Record<Feature, string> = { exactTrees: EXACT_TREES, pathOrder: PATH_ORDER, leanCommits: LEAN_COMMITS };
 /**
  * The number of paths from which `path-order` (packs sorted by path) is enabled automatically. A smaller history fits
  * into the cache in any order, so it does without the feature, and version 0.4.0 can still open it.
@@ -51,11 +51,24 @@ export async function beginPathOrderIfDue(dependencies: HistoryDependencies): Pr
   const { manifest } = dependencies.archive.manifests.known;
   if (allows(manifest, "pathOrder") || !hasColdPaths(manifest)) return;
   const paths = manifest.packs.reduce((sum, { counts, changes }) => sum + (counts?.paths ?? changes), 0);
-  if (paths < PATH_ORDER_PATHS_MIN) return;
+  if (paths >= PATH_ORDER_PATHS_MIN) await tryFeature(dependencies, "pathOrder");
+}
+
+/**
+ * Enables a feature for work that can do without it. Returns false beside an older replica, on a full volume, and
+ * before the upgrade to format 3 has ended. It waits for no other change, so the caller may hold a lease.
+ */
+export async function tryFeature(
+  dependencies: Pick<HistoryDependencies, "volume" | "archive">,
+  feature: Feature,
+): Promise<boolean> {
+  if (!hasColdPaths(dependencies.archive.manifests.known.manifest)) return false;
   try {
-    await beginFeature(dependencies, "pathOrder", "A pack in path order");
+    await beginFeature(dependencies, feature, "This");
+    return true;
   } catch (error) {
-    if (!(error instanceof OlderReplicaError) && !isFull(error)) throw error;
+    if (error instanceof OlderReplicaError || isFull(error)) return false;
+    throw error;
   }
 }
 

@@ -164,6 +164,8 @@ const Manifest = z.strictObject({
   exactTrees: z.literal(true).optional(),
   /** Likewise for the feature `path-order`. Without it, all packs are in hash order. */
   pathOrder: z.literal(true).optional(),
+  /** Likewise for the feature `lean-commits`. */
+  leanCommits: z.literal(true).optional(),
   /**
    * Grows whenever packs, tables or marks change. A pack can be committed only on top of the generation with which its
    * name begins.

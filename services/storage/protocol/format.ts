@@ -34,7 +34,9 @@ export const PATH_ORDER = "path-order";
  * `.safefile`, and conclude that the history is lost.
  */
 export const HISTORY_ROOT = "history-root";
-export const FEATURES = [SPREAD_STAGING, UPGRADED, EXACT_TREES, PATH_ORDER, HISTORY_ROOT];
+/** Feature flag: changes may use names and records that save requests. Version 0.5.0 would overlook or misread them. */
+export const LEAN_COMMITS = "lean-commits";
+export const FEATURES = [SPREAD_STAGING, UPGRADED, EXACT_TREES, PATH_ORDER, HISTORY_ROOT, LEAN_COMMITS];
 /** The history is moving out of `.safefile`, or back. No version serves a volume with this feature. */
 export const MOVING_HISTORY = "moving-history";
 /** A rebuild from a mirror is filling the directory. No version serves a volume with this feature. */
