@@ -9,6 +9,7 @@ import type { Handler } from "../grpc/services.js";
 import { formerLinkAbove } from "./former-link.js";
 import { renamed } from "./reads.js";
 import { redirected, resolve } from "./resolution.js";
+import { ignoreUnresolvable } from "./unresolvable.js";
 
 /** Redirects to the served release, unless only the time before the first deploy knows the path. */
 async function inRelease<Request extends { readonly path: string }>(
@@ -17,7 +18,7 @@ async function inRelease<Request extends { readonly path: string }>(
   context: CallContext,
   followsLink: boolean,
 ) {
-  const { path, rest } = (await resolve(on, sent.path, undefined, context).catch(() => undefined)) ?? {};
+  const { path, rest } = (await resolve(on, sent.path, undefined, context).catch(ignoreUnresolvable)) ?? {};
   if (!path || !(rest || followsLink)) return sent;
   const isOnlyOlder =
     (await on.restores.isKnown(sent.path as FilePath)) && !(await on.restores.isKnown(path as FilePath));
@@ -29,7 +30,7 @@ async function inRelease<Request extends { readonly path: string }>(
  * the first deploy. A path that has been used since then is an ordinary one.
  */
 async function refuseBelowDeletedLink(on: ApiDependencies, path: string, { rights }: CallContext): Promise<void> {
-  const former = await formerLinkAbove(on, path).catch(() => undefined);
+  const former = await formerLinkAbove(on, path).catch(ignoreUnresolvable);
   if (!former?.rest || former.target.length > 0 || !rights.mayRead(former.link)) return;
   const head = await on.revisions.head(former.link);
   if (!head || head.change.kind.endsWith("_DIRECTORY")) return;

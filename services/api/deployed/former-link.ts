@@ -3,6 +3,7 @@ import { ancestorsOf, type FilePath, problemOfPath } from "../../model/paths/pat
 import { ignoreUnknown } from "../../past/past-tree.js";
 import { deploymentOf, type LinkAbove } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
+import { ignoreUnresolvable } from "./unresolvable.js";
 
 /** Finds a missing path or a link, at or above `path`, that has revisions and releases. A missing one has no target. */
 export async function formerLinkAbove(on: ApiDependencies, path: string): Promise<LinkAbove | undefined> {
@@ -27,6 +28,6 @@ async function hasReleases({ mutations, restores }: ApiDependencies, releases: F
   return false;
 }
 
-/** The link of a deploy at or above `path`, present or former. Undefined also if the lookup fails. */
+/** The link of a deploy at or above `path`, present or former. */
 export const everDeployed = async (on: ApiDependencies, path: string): Promise<LinkAbove | undefined> =>
-  (await deploymentOf(on.mutations.files, path)) ?? (await formerLinkAbove(on, path).catch(() => undefined));
+  (await deploymentOf(on.mutations.files, path)) ?? (await formerLinkAbove(on, path).catch(ignoreUnresolvable));

@@ -11,6 +11,7 @@ import type { ApiDependencies } from "../dependencies.js";
 import type { Several } from "../grpc/answer-stream.js";
 import type { CallContext } from "../grpc/call.js";
 import { inReleaseUnlessKnown, redirected, resolve } from "./resolution.js";
+import { ignoreUnresolvable } from "./unresolvable.js";
 
 interface Read {
   readonly path: string;
@@ -59,7 +60,7 @@ async function afterFailure<Request extends Read>(
   const reasons = sent.point ? PAST_REASONS : LIVE_REASONS;
   // Never redirect a read by revision number: each release numbers its revisions separately.
   if (!(error instanceof SafeOperationError && reasons.includes(error.reason)) || sent.revision) throw error;
-  const found = await resolve(on, sent.path, sent.point, context).catch(() => undefined);
+  const found = await resolve(on, sent.path, sent.point, context).catch(ignoreUnresolvable);
   if (!found?.path) throw error;
   return redirected(sent, { path: found.path }, context);
 }

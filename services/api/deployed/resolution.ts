@@ -12,6 +12,7 @@ import type { CallContext } from "../grpc/call.js";
 import { findSnapshot } from "../grpc/point.js";
 import { entryAt } from "../history/stat-past.js";
 import { formerLinkAbove } from "./former-link.js";
+import { ignoreUnresolvable } from "./unresolvable.js";
 
 export interface PathResolution extends LinkAbove {
   /** The number of the release that the symlink led to ("served") at the requested point. */
@@ -42,12 +43,12 @@ export async function resolve(
   if (above && !context.rights.mayRead(above.link)) return undefined;
   if (above?.current) return await releaseAt(on, above, point, context);
   if (!point?.kind.case) return above;
-  // If the link's past target cannot be read, treat the path as not deployed. The call then reports what is missing.
+  // If the link's past target is not known, treat the path as not deployed. The call then reports what is missing.
   const then = await formerLinkAbove(on, path)
     .then((former) =>
       former && context.rights.mayRead(former.link) ? releaseAt(on, former, point, context) : undefined,
     )
-    .catch(() => undefined);
+    .catch(ignoreUnresolvable);
   return then?.release ? then : above;
 }
 

@@ -12,6 +12,7 @@ import { listingDeleted, undeleting } from "./deleted.js";
 import { namingReleases } from "./history.js";
 import { renamed, streamedRead, unaryRead } from "./reads.js";
 import { inReleaseUnlessKnown, inServedRelease, redirected, resolve } from "./resolution.js";
+import { ignoreUnresolvable } from "./unresolvable.js";
 
 /** The RPCs whose rows promise more than a handler does that knows nothing of releases. */
 type Resolving = {
@@ -50,8 +51,8 @@ const WRAPPERS: { readonly [Rpc in Resolving | "readRevision"]: Wrapper<Rpc> | "
   // It is never redirected, but its refusal names the release.
   readRevision: streamedRead,
   listPast: (on, list) => async (sent, context) => {
-    // If the symlink's past target cannot be read, list the original path. That listing reports any missing history.
-    const { path } = (await resolve(on, sent.path, sent.point, context).catch(() => undefined)) ?? {};
+    // If the symlink's past target is not known, list the original path. That listing reports any missing history.
+    const { path } = (await resolve(on, sent.path, sent.point, context).catch(ignoreUnresolvable)) ?? {};
     if (!path) return await list(sent, context);
     return renamed(await list(redirected(sent, { path }, context), context), path, sent.path);
   },
