@@ -54,10 +54,11 @@ export function directoryThen(
     timeMs: made && revision ? revision.timeMs : Math.min(changedMs, timeMs),
   };
   const rights = storedRights(seen?.directoryRights ?? made?.directoryRights ?? before?.rights);
-  // Only captures and removals record a directory's mtime. The mtime recorded at the removal also held at the point,
-  // unless it is later than the point.
+  // Only captures, restores and removals record a directory's mtime. The mtime recorded at the removal also held at the
+  // point, unless it is later than the point.
   const captured = made?.captured && made.mtimeNs;
-  const mtimeNs = changedMs <= timeMs && !(isSeen && captured !== undefined) ? removed?.mtimeNs : captured;
+  const isOfRemoval = changedMs <= timeMs && !(isSeen && captured !== undefined);
+  const mtimeNs = isOfRemoval ? removed?.mtimeNs : (captured ?? (made?.mtimeNs || undefined));
   const more = { ...(rights && { rights }), ...(mtimeNs !== undefined && { mtimeNs }) };
   return { type: "directory", path, ...from, mode, sizeBytes: 0, sha256: undefined, ...more };
 }

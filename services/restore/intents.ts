@@ -93,6 +93,8 @@ export class RestoreIntents {
   async of(step: Step, change: StepChange, made?: Head): Promise<Intent> {
     if (change.switchText) return switchIntent(step, change.switchText);
     const intent = await this.plainOf(step, change, made);
+    if (change.kind === "MAKE_DIRECTORY" && change.mtimeNs && this.job.request.keepTimes)
+      return { ...intent, directoryTimeNs: BigInt(change.mtimeNs) };
     return change.hardLink ? { ...intent, hardLink: change.hardLink } : intent;
   }
 

@@ -73,7 +73,7 @@ export interface StepChange {
   readonly kind: "DELETE" | "REMOVE_DIRECTORY" | "MAKE_DIRECTORY" | "RESTORE";
   readonly mode?: number | undefined;
   readonly rights?: StoredRights | undefined;
-  /** The mtime to restore, in decimal. Older plans and those of an undo lack it; it is then read from the record. */
+  /** The mtime to restore, in decimal. Older plans and undos lack it for a file; it is then read from the record. */
   readonly mtimeNs?: string | undefined;
   /** With MAKE_DIRECTORY: the directory is there, and gets only `mode` and `rights`. */
   readonly keepsDirectory?: boolean;

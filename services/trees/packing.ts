@@ -175,7 +175,7 @@ export class Packing {
         ...(targetDir && { directoryMode: targetDir.mode, directoryRights: targetDir.rights }),
         ...((staged || targetDir) && { kind: intent.kind, directoryBefore: unit.directoryBefore }),
         ...(staged && { directoryMode: 0, directoryRights: undefined }),
-        ...(targetDir && { mtimeNs: 0n }),
+        ...(targetDir && { mtimeNs: intent.directoryTimeNs ?? 0n }),
         sourceRevision: source?.revision ?? 0,
         movedFrom: intent.movedFrom && { ...intent.movedFrom, revision: moved ? revisionOf(moved.base) : 0 },
       },

@@ -135,6 +135,24 @@ test("by the undo of a deletion, which no later minor revision holds up", async 
   assert.equal(fs.existsSync(at("t")), false);
 });
 
+test("by a second restore, although no capture has seen the directories that the first has made", async () => {
+  const comesBack = async (top: string): Promise<void> => {
+    const before = described(at(top));
+    fs.rmSync(at(top), { recursive: true });
+    const { code, stderr } = await safefile(["restore", top, "--keep-times"], { address });
+    assert.equal(code, 0, stderr);
+    assert.deepEqual(described(at(top)), before);
+  };
+  // A large transaction makes these directories, and a single change the next.
+  await restored({ ...GOOD, targetPath: "twice", exclude: ["**/{film,kept,split,z}"] });
+  await comesBack("twice");
+  await restored({ ...GOOD, path: "t/calm", targetPath: "small" });
+  await comesBack("small");
+  const { operationId } = await client.remove("small", { recursive: true });
+  await restored({ tree: true, keepTimes: true, point: { case: "undo", value: { operationId } } });
+  await comesBack("small");
+});
+
 test("a name whose file has changed since the plan comes back as a copy, and says so", async () => {
   await restored(GOOD);
   fs.rmSync(at("t/b/kept"));

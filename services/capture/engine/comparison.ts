@@ -265,6 +265,8 @@ export class HeadComparison {
   private hasDetailsOf(change: PathChange, { hardLink }: Item, { stat, rights, extended }: ScannedEntry): boolean {
     const { content, directoryRights, mtimeNs, captured } = change;
     if (!recordsAllOf(content ?? directoryRights, rights ?? extended)) return false;
+    // Versions up to 0.5.0 ignore the mtime that a restore has recorded for a directory, so a capture records it again.
+    if (!content && !captured) return false;
     const slackNs = content && !captured && this.dependencies.volume.kind === "network" ? NETWORK_SKEW_NS : 0n;
     if (stat.mtimeNs > mtimeNs + slackNs || stat.mtimeNs < mtimeNs - slackNs) return false;
     return content?.hardLink === undefined ? hardLink === undefined : content.hardLink === stat.inode;

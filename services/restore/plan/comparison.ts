@@ -134,7 +134,7 @@ export class RestoreComparison {
   /**
    * Restores the recorded rights of an existing directory. An import or a restore to another path leaves them alone.
    */
-  private async withRights({ mode, rights }: SourceRevision, live: FileInfo, idle: Step): Promise<Step> {
+  private async withRights({ mode, rights, mtimeNs }: SourceRevision, live: FileInfo, idle: Step): Promise<Step> {
     const { overwrite, target, archive } = this.job.request;
     if (target !== undefined || archive || !rights) return idle;
     if (await hasRights(this.dependencies.volume, live, { mode, rights }))
@@ -142,7 +142,13 @@ export class RestoreComparison {
     if (overwrite !== "always") return { ...idle, action: "KEPT" };
     const note = whyNotInPlace(this.dependencies, mode);
     if (note) return { ...idle, action: "KEPT", note };
-    const change = { kind: "MAKE_DIRECTORY", keepsDirectory: true, mode, rights } as const;
+    const change = {
+      kind: "MAKE_DIRECTORY",
+      keepsDirectory: true,
+      mode,
+      rights,
+      mtimeNs: mtimeNs?.toString(),
+    } as const;
     if (!reopens(live.mode, live.owner?.uid, mode)) return { ...idle, action: "RESTORED", change };
     return { ...idle, action: "RESTORED", change: { ...change, reopens: true }, note: REOPENED };
   }
@@ -245,7 +251,7 @@ export class RestoreComparison {
   private changeTo(source: SourceRevision, target: FilePath): StepChange {
     const { type, path, mode, rights, operation, at, stamp } = source;
     const kind = hasContent(type) ? "RESTORE" : "MAKE_DIRECTORY";
-    const mtimeNs = this.job.request.keepTimes && type === "file" ? source.mtimeNs?.toString() : undefined;
+    const mtimeNs = this.job.request.keepTimes && type !== "symlink" ? source.mtimeNs?.toString() : undefined;
     return { kind, mode, rights, mtimeNs, operation, at, stamp, from: path === target ? undefined : path };
   }
 }

@@ -36,7 +36,7 @@ export interface LayoutRules {
   parentOf?(directory: FilePath): Promise<Parent | undefined>;
 }
 
-type Parent = Pick<StepChange, "mode" | "rights">;
+type Parent = Pick<StepChange, "mode" | "rights"> & { readonly mtimeNs?: bigint | undefined };
 
 /**
  * A restore plans each path separately. This class makes those steps work together as a tree: it adds steps that remove
@@ -171,8 +171,8 @@ export class TreeLayout {
       if (type === "directory") continue;
       if (type !== "")
         throw new PathNotPlainError({ path: serves, what: type === "symlink" ? type : "not-a-directory" }, OTHER_TYPE);
-      const { mode, rights } = this.parents.get(path) ?? (await this.rules.parentOf?.(path)) ?? {};
-      const change = { kind: "MAKE_DIRECTORY" as const, mode, rights };
+      const { mode, rights, mtimeNs } = this.parents.get(path) ?? (await this.rules.parentOf?.(path)) ?? {};
+      const change = { kind: "MAKE_DIRECTORY" as const, mode, rights, mtimeNs: mtimeNs?.toString() };
       if (mode !== undefined)
         steps.push({ ...blank, path, type: "directory", action: "RESTORED", seen: "", change, serves });
       makesParent = mode === undefined;

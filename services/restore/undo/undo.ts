@@ -105,6 +105,7 @@ export class Undo {
   private async find(earlier: RestorePlan | undefined, onPath: () => void): Promise<SpillList<UndoPath>> {
     const { spill } = this;
     const { steps = [], before = [] } = earlier ?? {};
+    for await (const { path, mtimeNs } of before) if (mtimeNs) await this.times.set(path, BigInt(mtimeNs));
     using parents = await spill.setOf(before, ({ path, mtimeNs }) => (mtimeNs === undefined ? [path] : []));
     using changed = await spill.setOf(steps, ({ path, change }) => (change ? [path] : []));
     for await (const path of parents.keys()) await changed.add(path);
@@ -319,7 +320,14 @@ export class Undo {
       return marked({ ...step, sourceRevision: undoTo, sizeBytes, change }, before.source);
     }
     const { mode, rights } = oldest.before ?? ((oldest.isCaptured && history.before(oldest)) || oldest);
-    const change = { kind: "MAKE_DIRECTORY" as const, mode, rights: mode === undefined ? undefined : rights, undoTo };
+    const mtimeNs = ((await this.times.get(path)) ?? history.directoryTimeBefore)?.toString();
+    const change = {
+      kind: "MAKE_DIRECTORY" as const,
+      mode,
+      rights: mode === undefined ? undefined : rights,
+      mtimeNs,
+      undoTo,
+    };
     if (live?.type !== type) return { ...step, change };
     const { volume } = this.dependencies;
     if (!change.rights || (await hasRights(volume, live, change))) return undefined;

@@ -145,7 +145,7 @@ export class Commit {
         content: file?.content,
         createOnly: isCreateOnly(intent),
         inode: file?.inode ?? copies.get(intent.path) ?? 0n,
-        mtimeNs: file?.mtimeNs ?? (intent.kind === "REMOVE_DIRECTORY" ? path.mtimeNs : 0n),
+        mtimeNs: file?.mtimeNs ?? intent.directoryTimeNs ?? (intent.kind === "REMOVE_DIRECTORY" ? path.mtimeNs : 0n),
         sourceRevision: intent.source?.from === "revision" ? intent.source.revision : 0,
         backupRevision: path.content ? path.revision : 0,
         directoryMode: made?.mode ?? (intent.kind === "REMOVE_DIRECTORY" ? (intent.mode ?? 0) : 0),

@@ -30,6 +30,7 @@ export const INTENT_FIELDS = {
   like: { group: "unset", digest: "derived" },
   movedFrom: { group: "unset", digest: "derived" },
   rights: { group: "unset", digest: "derived" },
+  directoryTimeNs: { group: "unset", digest: "derived" },
   owner: { group: "unset", digest: "derived" },
   keepsDirectory: { group: "unset", digest: "derived" },
   isParent: { group: "unset", digest: "derived" },
