@@ -7,6 +7,7 @@ import {
   AlreadyExistsError,
   ChecksumMismatchError,
   ContentRejectedError,
+  LimitExceededError,
   PreconditionFailedError,
   RequestIdReusedError,
   UploadIncompleteError,
@@ -49,6 +50,11 @@ import { UploadCheck } from "./upload-check.js";
 import { requireEnd, toExplicitEnd } from "./upload-end.js";
 
 type Messages = AsyncIterator<UploadFileRequest>;
+
+/** The slowest source that a resumed upload may read again without a message: 4 MB a second. */
+const REREAD_BYTES_PER_MS = 4_000;
+/** A day. Timers overflow at 24 days. */
+const REREAD_MS_MAX = 86_400_000;
 
 /** An upload whose header has been checked. */
 interface UploadRequest {
@@ -142,7 +148,7 @@ export class UploadFile {
     // A probe must not wait for memory: the uploads that have it may be waiting for the answers to their probes.
     const begun = identity.replayBytes > 0 ? await uploads.keptBytes(identity) : undefined;
     using drawn = begun?.sizeBytes ? undefined : await this.reserve(wanted, signal);
-    const message = await this.next(messages, signal);
+    const message = await this.firstOf(messages, () => uploads.keptBytes(identity), signal);
     const first = message && this.checkChunk(message, undefined, path);
     if (begun?.sizeBytes && first && isProbe(first)) throw refusalOf(wanted, first, begun);
     // Check the offset before calling `resume`, because `resume` takes the upload away from any other stream. A client
@@ -166,6 +172,20 @@ export class UploadFile {
         throw error;
       }
     });
+  }
+
+  /** The message after the header. A client that resumes gets time to digest the kept part of its source. */
+  private async firstOf(messages: Messages, kept: () => Promise<KeptBytes>, signal: AbortSignal) {
+    let pending: ReturnType<Messages["next"]> | undefined;
+    const first: Messages = { next: () => (pending ??= messages.next()) };
+    try {
+      return await this.next(first, signal);
+    } catch (error) {
+      if (!(error instanceof LimitExceededError)) throw error;
+      const moreMs = Math.min(REREAD_MS_MAX, Math.floor((await kept()).sizeBytes / REREAD_BYTES_PER_MS));
+      if (moreMs === 0) throw error;
+      return await nextMessage(first, moreMs, signal);
+    }
   }
 
   private async receive(
