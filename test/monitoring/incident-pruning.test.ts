@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { ulid } from "ulid";
 import { Incidents } from "../../services/monitoring/incidents/incidents.js";
 import { Ledger } from "../../services/monitoring/incidents/ledger.js";
@@ -55,4 +56,17 @@ test("an alarm that outlasts pruning hides no gap from a watch", async (t) => {
   const gap = await firstAfter(position);
   assert.equal(gap.event, "gap");
   assert.notEqual((await firstAfter(gap.position)).event, "gap");
+});
+
+test("pruning spares an old incident that was recorded or resolved just now", async (t) => {
+  const { ledger, incidents, id } = await withAlarm(t);
+  for (let createTimeMs = 10; createTimeMs < 19; createTimeMs++)
+    await incidents.keep(ulid(), { kind: "CLOCK", message: "", createTimeMs });
+  // File times are coarse.
+  await sleep(20);
+  await incidents.end(id);
+  const late = ulid();
+  await incidents.keep(late, { kind: "VOLUME", message: "", createTimeMs: 1 });
+  const kept = (await ledger.all()).map(({ incident }) => incident.id);
+  assert.deepEqual([kept.length, ...kept.slice(-2)], [9, late, id]);
 });

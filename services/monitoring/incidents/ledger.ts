@@ -156,7 +156,7 @@ export class Ledger {
         await succeeded(this.volume.unlink(this.name(name)), ["ENOENT"]);
     }
     if (names.filter((name) => ID.test(name)).length <= this.incidentsMax) return;
-    const entries = await this.readAll();
+    const entries = lastWrittenFirst(await this.readAll());
     for (const { incident } of entries.slice(Math.floor(this.incidentsMax * KEPT_PART))) {
       if (incident.alarm && incident.resolveTimeMs === undefined) continue;
       // Remove the incident first. Without its second file, it would count as open again.
@@ -165,6 +165,15 @@ export class Ledger {
     }
   }
 }
+
+export const writtenMsOf = ({ recordedMs, resolvedMs }: LedgerEntry): number => resolvedMs ?? recordedMs;
+
+/**
+ * The order of pruning, from its end. A watch goes by the files' timestamps, so pruning must, too. Otherwise an old
+ * incident that was recorded or resolved just now would be removed unseen, and without a gap.
+ */
+export const lastWrittenFirst = (entries: readonly LedgerEntry[]): LedgerEntry[] =>
+  entries.toSorted((left, right) => writtenMsOf(right) - writtenMsOf(left));
 
 /** A sort key: time, then id. The time is padded, so that keys compare as text. */
 export const order = ({ incident }: Pick<LedgerEntry, "incident">): string =>

@@ -1,7 +1,7 @@
 import { abandoning, waitFor } from "../../model/async/waiting.js";
 import type { Incident } from "./incident.js";
 import type { Incidents } from "./incidents.js";
-import { KEPT_PART, type LedgerEntry } from "./ledger.js";
+import { KEPT_PART, type LedgerEntry, lastWrittenFirst, writtenMsOf } from "./ledger.js";
 
 /** One event of a watch. A later watch resumes after it with `position`. */
 export interface WatchedEvent {
@@ -100,8 +100,8 @@ export async function* watchIncidents(
     const entries = await abandoning(ledger.all(), signal);
     const keptCount = Math.floor(ledger.incidentsMax * KEPT_PART);
     // An alarm outlasts pruning while it is open, so an old one does not prove that all later incidents are there.
-    const contiguous = entries.filter(({ incident }, at) => at < keptCount || !incident.alarm);
-    const oldestMs = Math.min(...contiguous.map(({ recordedMs }) => recordedMs));
+    const contiguous = lastWrittenFirst(entries).filter(({ incident }, at) => at < keptCount || !incident.alarm);
+    const oldestMs = Math.min(...contiguous.map(writtenMsOf));
     // Report a gap if pruning may have deleted incidents after the watch's position. Pruning leaves `keptCount`
     // incidents, so it cannot have run if there are fewer.
     const wasPruned = entries.length >= keptCount;
