@@ -77,7 +77,8 @@ test("a frozen replica that wakes after it was declared dead does not blame the 
   const cleanup = Cleanup.of(t);
   const [volume, redis] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup })]);
   const start = () => startReplica({ cleanup, volume, redis: [redis.url], config: { ...config, checkpointMs: 1_000 } });
-  const { client } = connect(cleanup, await start());
+  const survivor = await start();
+  const { client } = connect(cleanup, survivor);
   const frozen = await start();
   // So a checkpoint is due when it wakes.
   await connect(cleanup, frozen).client.write("a", "text");
@@ -90,4 +91,13 @@ test("a frozen replica that wakes after it was declared dead does not blame the 
   assert.deepEqual(await incidentsOf(IncidentKind.VOLUME), []);
   // It may exit before an incident is written, but it logs the cause first.
   assert.doesNotMatch(frozen.logs(), /a call on the volume has failed|the volume does not answer/);
+
+  const outages = async () =>
+    (await client.call(AdminService.method.getReport, { availabilityOnly: true })).availability!.outages;
+  await t.test("the command that its outage names ends that", async () => {
+    const command = await eventually(async () => /`safefile (.*)`/.exec((await outages())[0]!.message)![1]!);
+    assert.match((await safefile(command.split(" "), survivor)).stdout, /no longer counts/);
+    await eventually(async () => assert.deepEqual(await outages(), []));
+    await client.closeIncident(frozen.incarnation);
+  });
 });

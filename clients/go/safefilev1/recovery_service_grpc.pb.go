@@ -142,7 +142,7 @@ type RecoveryServiceClient interface {
 	// log.
 	ListIncidents(ctx context.Context, in *ListIncidentsRequest, opts ...grpc.CallOption) (*ListIncidentsResponse, error)
 	// Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-	// `administer`. ARGUMENT_INVALID for an unknown id, and for another kind of incident: those end by themselves.
+	// `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. ARGUMENT_INVALID for any other id.
 	CloseIncident(ctx context.Context, in *CloseIncidentRequest, opts ...grpc.CallOption) (*CloseIncidentResponse, error)
 }
 
@@ -555,7 +555,7 @@ type RecoveryServiceServer interface {
 	// log.
 	ListIncidents(context.Context, *ListIncidentsRequest) (*ListIncidentsResponse, error)
 	// Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-	// `administer`. ARGUMENT_INVALID for an unknown id, and for another kind of incident: those end by themselves.
+	// `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. ARGUMENT_INVALID for any other id.
 	CloseIncident(context.Context, *CloseIncidentRequest) (*CloseIncidentResponse, error)
 	mustEmbedUnimplementedRecoveryServiceServer()
 }

@@ -1,13 +1,14 @@
+import type { Ledger } from "../../monitoring/incidents/ledger.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkVolume } from "../grpc/fields.js";
 import { toIncident } from "../grpc/incident.js";
 import type { Handler } from "../grpc/services.js";
 
 export const closeIncident =
-  ({ volumeName, alarms, history }: ApiDependencies): Handler<"closeIncident"> =>
+  ({ volumeName, alarms, history, incidents }: ApiDependencies): Handler<"closeIncident"> =>
   async ({ volume, incidentId }, { audit, rights }) => {
     checkVolume(volume, volumeName);
-    const { incident, wasOpen } = await alarms.close(incidentId);
+    const { incident, wasOpen } = (await retire(incidents.ledger, incidentId)) ?? (await alarms.close(incidentId));
     if (!wasOpen) audit?.changesNothing();
     audit?.concerns([incident.path]);
     const ids = (await alarms.suspects()).flatMap((each) => (each.incident === incidentId ? each.snapshots : []));
@@ -16,3 +17,12 @@ export const closeIncident =
       .flatMap(({ name, role }) => (!role || role.is === "restore point" ? name : []));
     return { incident: toIncident(volumeName, incident), suspects: wasOpen || ids.length > 0 ? { names } : undefined };
   };
+
+/** Ends the outage of a dead replica (see `isRetirement`). Undefined for any other incident. */
+async function retire(ledger: Ledger, id: string) {
+  const { incident } = (await ledger.all()).find((each) => each.incident.id === id) ?? {};
+  if (incident?.kind !== "REPLICA_DEAD") return undefined;
+  const resolveTimeMs = Math.max(Date.now(), incident.createTimeMs + 1);
+  const wasOpen = await ledger.resolve(id, resolveTimeMs);
+  return { incident: wasOpen ? { ...incident, resolveTimeMs } : incident, wasOpen };
+}

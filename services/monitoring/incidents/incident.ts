@@ -92,3 +92,10 @@ export function withoutMore(incident: Incident): Incident {
   const rest = after.join(` on ${incident.path} and `).replace(/^\d+ more/, "");
   return { ...incident, message: `${before} on ${incident.path}${rest}` };
 }
+
+/**
+ * Whether an administrator has closed the incident of a dead replica, which is then not expected back. Such an incident
+ * is recorded as already over, so only closing gives it a later end.
+ */
+export const isRetirement = ({ kind, createTimeMs, resolveTimeMs = 0 }: Incident): boolean =>
+  kind === "REPLICA_DEAD" && resolveTimeMs > createTimeMs;

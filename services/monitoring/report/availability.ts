@@ -36,13 +36,17 @@ export const reportedAddressOf = ({ incarnation, status }: Pick<JudgedReplica, "
 
 export const hasReplicaEnded = ({ state }: JudgedReplica): boolean => state === "STOPPED" || state === "DEAD";
 
-/** Decides which replicas and Redis servers need an operator now. */
-export function availabilityOf(replicas: readonly JudgedReplica[]): AvailabilityReport {
+/** Decides which replicas and Redis servers need an operator now. The `retired` incarnations do not. */
+export function availabilityOf(
+  replicas: readonly JudgedReplica[],
+  retired: readonly string[] = [],
+): AvailabilityReport {
   const oldestFirst = replicas.toSorted((left, right) => left.status.startMs - right.status.startMs);
   const serving = oldestFirst.filter(({ state, isSilent }) => state === "SERVING" && !isSilent);
   // A replica that was killed while draining was meant to stop, so it is no outage.
   const missing = unreplaced(oldestFirst).filter(
-    ({ state, status, isSilent }) => isSilent || (state === "DEAD" && status.state !== "DRAINING"),
+    ({ incarnation, state, status, isSilent }) =>
+      isSilent || (state === "DEAD" && status.state !== "DRAINING" && !retired.includes(incarnation)),
   );
   return { replicasServing: serving.length, outages: [...missing.map(replicaOutage), ...redisOutages(serving)] };
 }
@@ -85,7 +89,7 @@ function replicaOutage(replica: JudgedReplica): Outage {
   const { incarnation, seenMs, isSilent } = replica;
   const finding = isSilent
     ? "is silent: it hangs, or cannot write to the volume. Check its process and its host."
-    : "is dead and not replaced. Start it again, and look in its log for the reason.";
+    : `is dead and not replaced. Start it again, and look in its log for the reason. To do without it, run \`safefile close-incident ${incarnation}\`.`;
   const kind = isSilent ? "REPLICA_SILENT" : "REPLICA_DEAD";
   return {
     kind,

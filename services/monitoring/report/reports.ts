@@ -3,7 +3,7 @@
  * metrics to files on the volume, called pages. An incarnation is "closed" once it has stopped or was declared dead.
  */
 import type { FileSystem } from "../../volume/file-system.js";
-import type { Incident } from "../incidents/incident.js";
+import { type Incident, isRetirement } from "../incidents/incident.js";
 import type { Figures } from "../telemetry/figures.js";
 import {
   type AvailabilityReport,
@@ -161,7 +161,8 @@ export class Reports {
     };
     const judged = [...statuses].map(([incarnation, status]) => judge(incarnation, status));
     this.roster.cache(judged.filter((each) => hasReplicaEnded(each) && timeMs - each.status.timeMs > FINAL_MS));
-    return { availability: availabilityOf(judged), open, judge };
+    const retired = deaths.filter(isRetirement).map(({ subject }) => subject);
+    return { availability: availabilityOf(judged, retired), open, judge };
   }
 
   /**

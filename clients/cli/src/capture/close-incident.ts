@@ -1,4 +1,4 @@
-import { RecoveryService } from "@safefile/client";
+import { IncidentKind, RecoveryService } from "@safefile/client";
 import type { CommandContext } from "../command-context.js";
 import { shownName } from "../names.js";
 import { incidentDocument, timeText } from "../shown.js";
@@ -18,6 +18,8 @@ export async function closeIncident(
     { signal },
   );
   const closed = incident!;
+  if (closed.kind === IncidentKind.REPLICA_DEAD)
+    return await output.result(incidentDocument(closed), "the dead replica no longer counts as an outage");
   const line = `closed the alarm of ${shownName(closed.path || ".")}; its snapshot ${closed.alarm?.snapshot} is deleted`;
   if (!suspects) {
     await output.result(incidentDocument(closed), line);

@@ -39,7 +39,9 @@ export function addAdministration(program: Command, invocation: Invocation): voi
     .action(connected(incidents));
   program
     .command("close-incident <incident-id>")
-    .description("close an alarm, and delete the snapshot of the good state that it has kept")
+    .description(
+      "close an alarm, and delete the snapshot of the good state that it has kept; or end the outage of a dead replica",
+    )
     .action(connected(closeIncident));
   program
     .command("events")

@@ -389,7 +389,7 @@ class RecoveryServiceServicer:
 
     def CloseIncident(self, request, context):
         """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-        `administer`. ARGUMENT_INVALID for an unknown id, and for another kind of incident: those end by themselves.
+        `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. ARGUMENT_INVALID for any other id.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

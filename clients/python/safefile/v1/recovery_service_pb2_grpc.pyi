@@ -141,7 +141,7 @@ class RecoveryServiceStub:
     """
     CloseIncident: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.CloseIncidentRequest, _recovery_service_pb2.CloseIncidentResponse]
     """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-    `administer`. ARGUMENT_INVALID for an unknown id, and for another kind of incident: those end by themselves.
+    `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. ARGUMENT_INVALID for any other id.
     """
 
 @_typing.type_check_only
@@ -257,7 +257,7 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     """
     CloseIncident: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.CloseIncidentRequest, _recovery_service_pb2.CloseIncidentResponse]  # type: ignore[assignment]
     """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-    `administer`. ARGUMENT_INVALID for an unknown id, and for another kind of incident: those end by themselves.
+    `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. ARGUMENT_INVALID for any other id.
     """
 
 class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
@@ -526,7 +526,7 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_recovery_service_pb2.CloseIncidentResponse, _abc.Awaitable[_recovery_service_pb2.CloseIncidentResponse]]:
         """Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-        `administer`. ARGUMENT_INVALID for an unknown id, and for another kind of incident: those end by themselves.
+        `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. ARGUMENT_INVALID for any other id.
         """
 
 def add_RecoveryServiceServicer_to_server(servicer: RecoveryServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

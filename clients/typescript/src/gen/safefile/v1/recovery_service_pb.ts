@@ -4055,7 +4055,7 @@ export const RecoveryService: GenService<{
   },
   /**
    * Closes an alarm, and deletes the snapshots that it has kept. One that is closed already is returned as it is. Needs
-   * `administer`. ARGUMENT_INVALID for an unknown id, and for another kind of incident: those end by themselves.
+   * `administer`. From 0.6.0, closing a REPLICA_DEAD incident ends that outage. ARGUMENT_INVALID for any other id.
    *
    * @generated from rpc safefile.v1.RecoveryService.CloseIncident
    */
