@@ -1,6 +1,18 @@
 /** `safefile token`. test/install/production.root.release.test.ts sees running replicas follow it. */
 import assert from "node:assert/strict";
-import { chmod, chown, link, lstat, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
+import {
+  chmod,
+  chown,
+  type FileHandle,
+  link,
+  lstat,
+  open,
+  readdir,
+  readFile,
+  stat,
+  symlink,
+  writeFile,
+} from "node:fs/promises";
 import test, { type TestContext } from "node:test";
 import { Identities } from "../../services/access/identities.js";
 import { KeyServers } from "../../services/access/key-servers.js";
@@ -125,4 +137,20 @@ test("a refused command says why, and changes no file", async (t) => {
   await refused(["revoke", "b"], 1, /anchor or alias/);
   await link(file, `${dir}/second name`);
   await refused(["revoke", "c"], 1, /hard links/);
+});
+
+test("a token whose directory cannot be flushed is handed out all the same, with an error", async (t) => {
+  const { dir, token, callerOf } = await setUp(t);
+  await using handle = await open(dir);
+  t.mock.method(Object.getPrototypeOf(handle), "sync", async function (this: FileHandle) {
+    if ((await this.stat()).isDirectory()) throw Object.assign(new Error("fsync"), { code: "EIO" });
+  });
+  const written = await token("create", "a", "-o", `${dir}/secret`);
+  const printed = await token("create", "b");
+  assert.equal((await callerOf((await readFile(`${dir}/secret`, "utf8")).trim())).identity, "token:a");
+  assert.equal((await callerOf(printed.stdout.trim())).identity, "token:b");
+  for (const { code, stderr } of [written, printed, await token("revoke", "a")]) {
+    assert.equal(code, 1);
+    assert.match(stderr, /is in effect, but a power cut may undo it.*EIO/);
+  }
 });

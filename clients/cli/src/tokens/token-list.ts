@@ -51,6 +51,8 @@ export class TokenList {
    * Edits the file and replaces it atomically, keeping its mode, owner and group. The new content is written to
    * `<file>.lock`, which is created exclusively and so also serves as a lock. Without the lock, `token create` could
    * write back a token that a concurrent `token revoke` has just removed.
+   *
+   * If it throws, nothing was changed. Otherwise the caller hands out a new token, and must call `flush`.
    */
   static async change(
     file: string,
@@ -82,6 +84,7 @@ export class TokenList {
         });
       await next.chmod(old ? old.mode & 0o777 : NEW_MODE);
       await next.sync();
+      await next.close();
       await rename(lockFile, target);
     } catch (error) {
       await rm(lockFile, { force: true });
@@ -89,10 +92,19 @@ export class TokenList {
     } finally {
       await next.close();
     }
-    // Sync the directory, so that a power cut cannot undo the rename and bring a revoked token back.
-    const directory = await open(path.dirname(target));
-    await directory.sync().finally(() => directory.close());
     return list;
+  }
+
+  /** Syncs the directory, so that a power cut cannot undo the change and bring a revoked token back. */
+  async flush(): Promise<void> {
+    try {
+      const directory = await open(path.dirname(this.file));
+      await directory.sync().finally(() => directory.close());
+    } catch (error) {
+      throw new CliError(
+        `The change of ${shownName(this.file)} is in effect, but a power cut may undo it: its directory could not be flushed (${(error as NodeJS.ErrnoException).code}). Check the disk, and run \`sync\`.`,
+      );
+    }
   }
 
   add(token: NewToken): void {

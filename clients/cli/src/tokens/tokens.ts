@@ -52,15 +52,15 @@ export async function createToken(
     }
     list.add({ name, sha256, groups: group.length > 0 ? [...new Set(group)] : undefined, expires });
   };
-  const { content, isNew } = await TokenList.change(identityFile, edit, around.signal, mayBeNew).catch(
-    async (error: unknown) => {
-      if (file !== undefined) await rm(file);
-      throw error;
-    },
-  );
+  const changed = await TokenList.change(identityFile, edit, around.signal, mayBeNew).catch(async (error: unknown) => {
+    if (file !== undefined) await rm(file);
+    throw error;
+  });
+  const { content, isNew } = changed;
   const made = documentOf(content.tokens.at(-1)!, content, around.now());
   if (file === undefined) await output.result({ ...made, token }, token);
   else await output.result({ ...made, file });
+  await changed.flush();
   const where = shownName(identityFile);
   output.note(
     isNew
@@ -105,7 +105,9 @@ export async function revokeToken(
     const which = `"${shownName(name)}"${id === undefined ? "" : ` with the id ${shownName(id)}`}`;
     throw new CliError(`${where} has no token ${which}; \`token list\` shows all. Nothing was changed.`, EXIT.notFound);
   };
-  const { content } = await TokenList.change(identityFile, edit, around.signal);
+  const changed = await TokenList.change(identityFile, edit, around.signal);
+  await changed.flush();
+  const { content } = changed;
   await output.result(
     { name, ids },
     `Took ${count(ids.length, "token")} of ${name} out of ${where}. Replicas that read this file follow ${SOON}.`,
