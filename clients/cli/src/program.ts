@@ -73,7 +73,7 @@ function unlessHelp(error: unknown): void {
 export function programOf(around: Surroundings, isUsageJson = false) {
   const command = addAccessOptions(new Command("safefile").version(VERSION))
     .description("Changes the files of a shared volume safely, keeps their history, and brings them back.")
-    .option("--volume <name>", "the volume, when a replica serves several")
+    .option("--volume <name>", "fail unless the replica serves the volume of this name")
     .option(
       "--timeout <duration>",
       "how long to wait for each answer (30s) and for a stalled transfer (60s), as 500ms, 5s, 2min; watches go on",

@@ -29,11 +29,12 @@ export class Reasons {
   }
 
   get lines(): string[] {
-    return [...this.#found].flatMap(([reason, { count, first }]) =>
-      count <= NAMED_MAX
-        ? first.map((path) => `${this.start}${path}${this.end}: ${reason.split(PATH).join(path)}`)
-        : `${this.start}${count} ${this.nouns} (${first.join(", ")}, …; --json lists all)${this.pluralEnd}: ${reason.replaceAll(PATH, "PATH")}`,
-    );
+    return [...this.#found].flatMap(([reason, { count, first }]) => {
+      const reasonOf = (path: string): string => reason.split(PATH).join(path);
+      if (count <= NAMED_MAX) return first.map((path) => `${this.start}${path}${this.end}: ${reasonOf(path)}`);
+      const paths = `${count} ${this.nouns} (${first.join(", ")}, …; --json lists all)${this.pluralEnd}`;
+      return `${this.start}${paths}${reason.includes(PATH) ? ", such as" : ""}: ${reasonOf(first[0]!)}`;
+    });
   }
 }
 
