@@ -1,6 +1,8 @@
 import type { Http2Session } from "node:http2";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Serial } from "../../model/async/serial.js";
+import { sessionOf } from "./connection.js";
+import type { Wire } from "./wire.js";
 
 /**
  * How long `roundTrip` waits on a closing connection, where it cannot send an HTTP/2 PING. The time is enough for data
@@ -17,8 +19,7 @@ const pings = new WeakMap<Http2Session, Serial>();
  * ends an unresponsive connection.
  */
 export async function roundTrip(call: object): Promise<void> {
-  // Read a private field, because grpc-js does not expose the connection of a call.
-  const { session } = (call as { call: { stream: { session?: Http2Session } } }).call.stream;
+  const session = sessionOf(call as Wire) as Http2Session | undefined;
   if (!session) return;
   const ping = () => new Promise<void>((resolve) => (session.destroyed ? resolve() : session.ping(() => resolve())));
   if (!pings.has(session)) pings.set(session, new Serial());
