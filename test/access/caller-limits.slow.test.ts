@@ -3,9 +3,9 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
 import { LockService, RecoveryService, type SafefileClient, SafefileError } from "@safefile/client";
-import { until } from "../locks/leases/servers.js";
 import { clientOf } from "../monitoring/audit/events.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { ask, RawClient } from "../support/raw.js";
 import { Guarded } from "../system/guarded.js";
 

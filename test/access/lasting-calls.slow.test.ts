@@ -1,4 +1,5 @@
 /** Calls that are under way when their callers lose a right. One change of the files serves all tests. */
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
@@ -15,8 +16,8 @@ import {
 import * as grpc from "@grpc/grpc-js";
 import { LockScope } from "#gen/lock_service_pb.js";
 import { clientOf, eventsOf } from "../monitoring/audit/events.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import { Cleanup } from "../support/cleanup.js";
+import { eventually } from "../support/eventually.js";
 import { answerOf } from "../support/raw.js";
 import type { Replica } from "../support/replica.js";
 import { file, locking, recovery } from "../system/bad-case.js";

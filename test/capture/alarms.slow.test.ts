@@ -1,4 +1,5 @@
 /** Other programs damage trees on one volume, and the command of each incident brings them back. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { rmSync } from "node:fs";
@@ -7,9 +8,9 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { CaptureState, IncidentKind, type SafefileClient, SnapshotRole } from "@safefile/client";
 import { collect } from "../clients/fake-server.js";
 import { runHere } from "../clients/in-process.js";
-import { until } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";
 import { MAIN, NODE, safefile } from "../support/cli.js";
+import { until } from "../support/eventually.js";
 import { startRedis } from "../support/redis.js";
 import { type Replica, startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";

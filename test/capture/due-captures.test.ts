@@ -1,6 +1,7 @@
 /**
  * The due captures of several replicas on one real volume. The test moves their clocks, and says when a capture ends.
  */
+
 import assert from "node:assert/strict";
 import { readdir, writeFile } from "node:fs/promises";
 import path from "node:path";
@@ -13,8 +14,8 @@ import { nameOf, RUNS_KEPT, ScheduleStore } from "../../services/capture/schedul
 import { VolumeFullError } from "../../services/errors/index.js";
 import { JobStore } from "../../services/jobs/job-store.js";
 import { PosixVolume } from "../../services/volume/posix.js";
-import { until } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { tempVolume } from "../support/volume.js";
 
 const MINUTE_MS = 60_000;

@@ -1,4 +1,5 @@
 /** Builds, git checkouts and rotating logs beside a schedule. SAFEFILE_TEST_WORK_S sets the length; 3600 is an hour. */
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { test } from "node:test";
@@ -7,8 +8,8 @@ import { promisify } from "node:util";
 import { CaptureState, IncidentKind } from "@safefile/client";
 import { ROUNDS_MAX } from "../../services/capture/alarms/rounds.js";
 import { collect } from "../clients/fake-server.js";
-import { until } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";

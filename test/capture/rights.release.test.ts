@@ -1,11 +1,12 @@
 /** Who may see and stop captures. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, test } from "node:test";
 import { AdminService, type Capture, CaptureState, isReason, type ReasonName, SafefileClient } from "@safefile/client";
 import { collect } from "../clients/fake-server.js";
-import { until } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import type { Replica } from "../support/replica.js";
 import { Guarded } from "../system/guarded.js";
 

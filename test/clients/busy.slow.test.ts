@@ -10,8 +10,8 @@ import { InterceptingCall, type Interceptor } from "@grpc/grpc-js";
 import { SafefileClient } from "@safefile/client";
 import { Relay } from "../conformance/relay.js";
 import { run } from "../install/machine.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import { Cleanup } from "../support/cleanup.js";
+import { eventually } from "../support/eventually.js";
 import { startWorld } from "../support/world.js";
 
 const MIB = 1024 * 1024;

@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import test, { after } from "node:test";
 import { SafefileClient } from "@safefile/client";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import { Cleanup } from "../support/cleanup.js";
+import { eventually } from "../support/eventually.js";
 import { startReplica } from "../support/replica.js";
 import { connect, startWorld } from "../support/world.js";
 

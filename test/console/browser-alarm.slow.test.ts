@@ -1,4 +1,5 @@
 /** From damage to recovery: the console's first page and `safefile status`, an alarm, and its restore. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdir, writeFile } from "node:fs/promises";
@@ -6,9 +7,9 @@ import path from "node:path";
 import test from "node:test";
 import { CaptureState } from "@safefile/client";
 import { collect } from "../clients/fake-server.js";
-import { until } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";
 import { jsonLines, safefile } from "../support/cli.js";
+import { until } from "../support/eventually.js";
 import { startRedis } from "../support/redis.js";
 import { tempVolume } from "../support/volume.js";
 import { Tab, whyNoBrowser } from "./browser.js";

@@ -1,6 +1,7 @@
 /**
  * The console's views of a tree's history in headless Chromium: operations, the past, protection, sizes, the mirror.
  */
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -8,8 +9,8 @@ import { mkdir, readdir, readFile, readlink, rename, rm, writeFile } from "node:
 import path from "node:path";
 import test from "node:test";
 import { CaptureService } from "#gen/capture_service_pb.js";
-import { until } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { startRedis } from "../support/redis.js";
 import { tempVolume } from "../support/volume.js";
 import { HOURS_AHEAD, Tab, whyNoBrowser } from "./browser.js";

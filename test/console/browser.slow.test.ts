@@ -1,4 +1,5 @@
 /** Uses the console in headless Chromium as a person would, and checks the volume afterwards. */
+
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readdir, readFile, writeFile } from "node:fs/promises";
@@ -7,8 +8,8 @@ import test from "node:test";
 import { AdminService } from "#gen/admin_service_pb.js";
 import { LockScope, LockService } from "#gen/lock_service_pb.js";
 import { collect } from "../clients/fake-server.js";
-import { eventually } from "../install/machine.js";
 import { Cleanup } from "../support/cleanup.js";
+import { eventually } from "../support/eventually.js";
 import { startRedis } from "../support/redis.js";
 import { HOURS_AHEAD, PICTURES, Tab, whyNoBrowser } from "./browser.js";
 import { Site, tokenOf } from "./site.js";

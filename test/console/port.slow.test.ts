@@ -1,4 +1,5 @@
 /** The console's port without a browser: who may call, what is refused, and how it ends. */
+
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
@@ -22,9 +23,9 @@ import { RecoveryService } from "#gen/recovery_service_pb.js";
 import { SnapshotService } from "#gen/snapshot_service_pb.js";
 import { ROOT } from "../../scripts/packages/contents.js";
 import { loadConfig } from "../../services/config/config.js";
-import { eventually } from "../install/machine.js";
 import { Authority, type Pair } from "../support/authority.js";
 import { Cleanup } from "../support/cleanup.js";
+import { eventually } from "../support/eventually.js";
 import { startRedis } from "../support/redis.js";
 import { consoleUrlOf, type Name, Site, tokenOf } from "./site.js";
 

@@ -1,4 +1,5 @@
 /** Runs the Python and TypeScript programs of the README and of docs/programs.md with the clients of this checkout. */
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, symlinkSync } from "node:fs";
@@ -8,7 +9,7 @@ import { buffer } from "node:stream/consumers";
 import test from "node:test";
 import { ALL_REQUIRED, languages } from "../conformance/languages.js";
 import { codeOf, ROOT } from "../install/machine.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
+import { eventually } from "../support/eventually.js";
 import { startPrograms } from "./programs.js";
 
 const python = languages().find(({ name }) => name === "python");

@@ -4,8 +4,8 @@ import path from "node:path";
 import type { TestContext } from "node:test";
 import { type Program, startCommand } from "../demo/program.js";
 import { ROOT } from "../install/machine.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import { Cleanup } from "../support/cleanup.js";
+import { eventually } from "../support/eventually.js";
 import { tempVolume } from "../support/volume.js";
 
 /** A developer's directory, with `safefile-server` on the PATH and a TMPDIR of its own. */

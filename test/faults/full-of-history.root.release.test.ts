@@ -11,6 +11,7 @@ import { SafefileClient, type SafefileError } from "@safefile/client";
 import { startProgram } from "../demo/program.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
+import { until } from "../support/eventually.js";
 import { giveToOrdinaryUser } from "../support/ordinary-user.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
@@ -69,10 +70,6 @@ class Caller {
   }
 }
 
-async function until(what: string, holds: () => boolean, msMax = BACK_MS_MAX): Promise<void> {
-  for (const untilMs = performance.now() + msMax; !holds(); await sleep(20)) assert(performance.now() < untilMs, what);
-}
-
 async function serve(cleanup: Cleanup, volume: string, redis: string, heartbeatMs = 200) {
   const config = { audit: "on", heartbeatMs };
   const replica = await startReplica({ cleanup, volume, redis: [redis], config });
@@ -114,12 +111,12 @@ for (const [fileSystem, largeBytes] of [
     // It has exited with 0, so it has seen all that the other replica had written.
     await assert.rejects(other.client.readRevision("small", madeBefore - 2), { reason: "BACKUP_VERSION" });
     for (const caller of callers) caller.madeMax = caller.made + 1;
-    await until("changes stay refused", () => callers.every(({ made, madeMax }) => made >= madeMax));
+    await until("changes stay refused", () => callers.every(({ made, madeMax }) => made >= madeMax), BACK_MS_MAX);
     for (const caller of callers) await caller.stop();
     // The callers have used some of the free space meanwhile.
     for (const each of [other, one]) await each.command("prune");
     // XFS frees the blocks of a removed file in the background.
-    await until("prune has freed too little", () => freeBytesOf(disk.live) > 20 * largeBytes);
+    await until("prune has freed too little", () => freeBytesOf(disk.live) > 20 * largeBytes, BACK_MS_MAX);
     for (const caller of callers) await caller.check();
     await other.command("verify");
     await other.command("audit", "verify");
@@ -165,7 +162,7 @@ for (const [fileSystem, what] of [
     disk.fill(what);
     const before = freeBytesOf(disk.live);
     await command("prune");
-    await until("prune has freed too little", () => freeBytesOf(disk.live) > before + 8 * MIB);
+    await until("prune has freed too little", () => freeBytesOf(disk.live) > before + 8 * MIB, BACK_MS_MAX);
     assert(outside.equals((await client.readRevision("outside", 1)).bytes));
     await command("verify");
   });

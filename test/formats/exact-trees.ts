@@ -1,4 +1,5 @@
 /** What the volume `3-exact-trees` has beside that of format 3, below `share/`. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
@@ -6,7 +7,8 @@ import fs from "node:fs";
 import { Worker } from "node:worker_threads";
 import { CaptureState, IncidentKind, type SafefileClient, SnapshotRole } from "@safefile/client";
 import { listOf } from "../history/packs/fixture.js";
-import { run, until } from "../restore/jobs.js";
+import { run } from "../restore/jobs.js";
+import { until } from "../support/eventually.js";
 import { giveToOrdinaryUser } from "../support/ordinary-user.js";
 
 const TIME = "@1600000000.123456789";

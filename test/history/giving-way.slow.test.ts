@@ -1,4 +1,5 @@
 /** Retention and purges, beside tasks of higher priority at the same replica or at another one. */
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { isRewriteDraft } from "../../services/history/compaction/rewrite-draft.js";
@@ -8,9 +9,10 @@ import { NewPack } from "../../services/history/writers/new-pack.js";
 import type { FilePath } from "../../services/model/paths/path.js";
 import { currentTask } from "../../services/scheduler/task.js";
 import { type Core, World } from "../support/core.js";
+import { until } from "../support/eventually.js";
 import { beside, FAST, numbersOf, purge } from "./forget/fixture.js";
 import { keptOf, pack, policy, textOf, upTo } from "./kept.js";
-import { snap, until } from "./snapshots/fixture.js";
+import { snap } from "./snapshots/fixture.js";
 
 const PATHS = ["a", "b", "c"];
 

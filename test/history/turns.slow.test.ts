@@ -1,10 +1,12 @@
 /** Calls that meet at the history of one replica. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Core, World } from "../support/core.js";
+import { until } from "../support/eventually.js";
 import { submit, writing } from "../trees/scenario.js";
 import { beside, FAST, purge } from "./forget/fixture.js";
-import { snap, textIn, until } from "./snapshots/fixture.js";
+import { snap, textIn } from "./snapshots/fixture.js";
 
 const CALLS: Record<string, (core: Core) => Promise<unknown>> = {
   "a large transaction": (core) => submit(core, { intents: [], large: writing({ hot: "synced" }) }, ""),

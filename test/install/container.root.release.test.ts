@@ -1,4 +1,5 @@
 /** Builds the image, and starts it alone and as the deployment files say. */
+
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readdir, readFile, writeFile } from "node:fs/promises";
@@ -7,10 +8,11 @@ import test from "node:test";
 import { LockService, SafefileClient } from "@safefile/client";
 import { Hosts } from "../network/hosts.js";
 import { Cleanup } from "../support/cleanup.js";
+import { eventually } from "../support/eventually.js";
 import { tempVolume } from "../support/volume.js";
 import { type ContainerSpec, composeContainers, kubernetesContainers } from "./deployments.js";
 import { type Container, Images, whyNoTool } from "./image.js";
-import { builtPackages, codeOf, eventually, ROOT, report, run, SLOW } from "./machine.js";
+import { builtPackages, codeOf, ROOT, report, run, SLOW } from "./machine.js";
 import { followProduction } from "./production.js";
 import { bootDebian } from "./systemd.js";
 

@@ -5,7 +5,6 @@ import { readFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { DECLARED } from "../../scripts/packages/dependencies.js";
 import { ALL_REQUIRED, languages } from "../conformance/languages.js";
 import { type Cleanup, endWithParent } from "../support/cleanup.js";
@@ -16,7 +15,6 @@ export const ROOT = path.resolve(import.meta.dirname, "../../..");
 export const SLOW = { timeout: 30 * 60_000 };
 /** The repository that the packages name. */
 export const WEB_ADDRESS = "https://git.example/team/safefile";
-const WAIT_MS_MAX = 120_000;
 
 export interface Location {
   readonly cwd: string;
@@ -39,17 +37,6 @@ export function run(words: readonly string[], { cwd = ROOT, env }: Partial<Locat
 export const BASH = ["bash", "--norc", "-euo", "pipefail", "-c"] as const;
 export const shell = (script: string, place?: Partial<Location>, ...args: string[]): Promise<string> =>
   run([...BASH, script, "bash", ...args], place);
-
-/** Repeats `attempt` until it succeeds. */
-export async function eventually<T>(attempt: () => Promise<T>): Promise<T> {
-  for (const untilMs = performance.now() + WAIT_MS_MAX; ; await sleep(250)) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (performance.now() > untilMs) throw error;
-    }
-  }
-}
 
 /** The first code block of a page that contains `words`. */
 export function codeOf(page: string, words: string): string {

@@ -1,6 +1,8 @@
 /** What a person does who follows docs/production.md, and what the pages that it leads to promise. */
+
 import assert from "node:assert/strict";
-import { codeOf, eventually } from "./machine.js";
+import { eventually } from "../support/eventually.js";
+import { codeOf } from "./machine.js";
 
 const PAGE = "docs/production.md";
 

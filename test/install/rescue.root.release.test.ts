@@ -2,14 +2,16 @@
  * A share of real files is protected by docs/production.md alone, and a script ruins a quarter of it. Each way back
  * from the alarm must give what restic gives. SAFEFILE_TEST_RESCUE_FILES sets the size.
  */
+
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import test from "node:test";
 import { CHROMIUM, Tab, whyNoBrowser } from "../console/browser.js";
 import { Cleanup } from "../support/cleanup.js";
 import { jsonLines } from "../support/cli.js";
+import { eventually } from "../support/eventually.js";
 import { newHost, whyNoHost } from "./host.js";
-import { codeOf, eventually, ROOT, run, SLOW } from "./machine.js";
+import { codeOf, ROOT, run, SLOW } from "./machine.js";
 import { productionCommands } from "./production.js";
 
 const FILES = process.env.SAFEFILE_TEST_RESCUE_FILES ?? "600";

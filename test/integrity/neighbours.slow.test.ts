@@ -1,12 +1,13 @@
 /** What other programs do within `.safefile`, short of destroying it. */
+
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import test from "node:test";
 import { findingsOf, mirrored, Origin } from "../mirror/rebuild/origin.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import { all } from "../support/all.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
+import { eventually } from "../support/eventually.js";
 import { type Served, Site } from "./repair/site.js";
 
 const QUICK = { heartbeatMs: 50 };
@@ -23,7 +24,7 @@ const statesOf = async ({ client }: Served, text: RegExp): Promise<string> =>
   (await all(client.incidents()))
     .flatMap(({ message, resolveTime }) => (text.test(message) ? (resolveTime ? "over" : "open") : []))
     .join(" ");
-const until = (served: Served, text: RegExp, states: RegExp) =>
+const untilStates = (served: Served, text: RegExp, states: RegExp) =>
   eventually(async () => assert.match(await statesOf(served, text), states));
 const repair = ({ root, url }: Origin) => new Site(root, "redis://127.0.0.1:1", { mirrorUrl: url }).repair();
 
@@ -50,16 +51,16 @@ test("foreign names in every directory of the store are passed over and reported
       fs.mkdirSync(`${directory}/@eaDir/thumbnails`, { recursive: true });
     }
     await work(served, 2);
-    await until(served, /Another program has put/, /^open$/);
+    await untilStates(served, /Another program has put/, /^open$/);
   }
   assert.deepEqual(fs.globSync(`${store}/incarnations/0*`), [], "the replica has closed its incarnation");
   const { steps, losses } = await repair(origin);
   assert.deepEqual([steps, losses], [[], []]);
   await using served = await origin.serve(origin.root, QUICK);
   await work(served, 3);
-  await until(served, /Another program has put/, /^open open$/);
+  await untilStates(served, /Another program has put/, /^open open$/);
   for (const name of entries()) if (/DS_Store$|README.txt$|@eaDir$/.test(name)) fs.rmSync(name, { recursive: true });
-  await until(served, /Another program has put/, /^over over$/);
+  await untilStates(served, /Another program has put/, /^over over$/);
 });
 
 test("a lost schedule is an incident, and comes back from the mirror; a removed one is neither", async (t) => {
@@ -77,11 +78,11 @@ test("a lost schedule is an incident, and comes back from the mirror; a removed 
   fs.rmSync(file);
   {
     await using served = await origin.serve(origin.root, ALONE);
-    await until(served, /schedule of share is lost/, /^open$/);
+    await untilStates(served, /schedule of share is lost/, /^open$/);
   }
   assert.deepEqual((await repair(origin)).steps, ['fetch the schedule of "share" from the mirror']);
   await using served = await origin.serve(origin.root, QUICK);
-  await until(served, /schedule of share is lost/, /^over$/);
+  await untilStates(served, /schedule of share is lost/, /^over$/);
   for (const harm of [() => fs.rmSync(file), () => fs.writeFileSync(file, "encrypted")]) {
     harm();
     await mirrored(served.client);
@@ -90,7 +91,7 @@ test("a lost schedule is an incident, and comes back from the mirror; a removed 
   await served.client.captures.unschedule("share");
   await mirrored(served.client);
   assert.deepEqual([files(), (await origin.rebuild()).schedules], [[], 0]);
-  await until(served, /schedule of share is lost/, /^(over ?)+$/);
+  await untilStates(served, /schedule of share is lost/, /^(over ?)+$/);
 });
 
 test("a stop resolves no incident, and the next replica does once the cause is gone", async (t) => {
@@ -102,15 +103,15 @@ test("a stop resolves no incident, and the next replica does once the cause is g
     await eventually(async () => assert.match(await cli(served, "--json schedules"), /succeeded/i));
     fs.rmSync(`${origin.root}/share`, { recursive: true });
     await served.client.captures.schedule("share", 7_200_000);
-    await until(served, /scheduled capture/, /^open$/);
+    await untilStates(served, /scheduled capture/, /^open$/);
     fs.renameSync(`${origin.root}/.safefile/format`, `${origin.root}/format`);
-    await until(served, /format is damaged or missing/, /^open$/);
+    await untilStates(served, /format is damaged or missing/, /^open$/);
   }
   fs.renameSync(`${origin.root}/format`, `${origin.root}/.safefile/format`);
   await using served = await origin.serve(origin.root, ALONE);
-  await until(served, /format is damaged or missing/, /^over$/);
+  await untilStates(served, /format is damaged or missing/, /^over$/);
   assert.equal(await statesOf(served, /scheduled capture/), "open");
   await served.client.write("share/a", Buffer.from("2"));
   await cli(served, "capture share --every 1h");
-  await until(served, /scheduled capture/, /^over$/);
+  await untilStates(served, /scheduled capture/, /^over$/);
 });

@@ -1,11 +1,13 @@
 /** A job that is reading a file without a history stops in the middle of it. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readdir, stat } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
 import { OverwritePolicy, type SafefileClient } from "@safefile/client";
-import { now, start, until } from "../restore/jobs.js";
+import { now, start } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { startReplica } from "../support/replica.js";
 import { connect, startWorld } from "../support/world.js";
 import { type Kind, RESTORES, TREE_JOBS } from "./kinds.js";

@@ -1,10 +1,12 @@
 /** A job of each kind that has done a part of its work and cannot get past the rest. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { CaptureState, type ReasonName, RestoreState, type SafefileClient, TreeJobState } from "@safefile/client";
 import { collect } from "../clients/fake-server.js";
-import { now, start, until } from "../restore/jobs.js";
+import { now, start } from "../restore/jobs.js";
+import { until } from "../support/eventually.js";
 import { shown } from "../trees/fixture.js";
 
 const HOUR_MS = 3_600_000;

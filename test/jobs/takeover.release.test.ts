@@ -1,10 +1,11 @@
 /** Jobs of every kind outlast their replicas. */
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { SafefileClient } from "@safefile/client";
 import { collect } from "../clients/fake-server.js";
-import { until } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { Guarded } from "../system/guarded.js";
 import { KINDS, type Kind } from "./kinds.js";
 

@@ -13,7 +13,7 @@ import type { FilePath } from "../../services/model/paths/path.js";
 import { ChainWriter } from "../../services/monitoring/audit/chain-writer.js";
 import { listOf } from "../history/packs/fixture.js";
 import { stored } from "../integrity/verify/store.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
+import { eventually } from "../support/eventually.js";
 import { Fixture, NEVER, wholeStates } from "./fixture.js";
 
 const DAY_MS = 86_400_000;

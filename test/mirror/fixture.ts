@@ -1,4 +1,5 @@
 /** Cores with a mirror, in the test's process. A test sees each call to the store, and may stop it. */
+
 import assert from "node:assert/strict";
 import { globSync, readFileSync, statSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
@@ -17,10 +18,10 @@ import { openFormat } from "../../services/storage/protocol/format.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { listOf } from "../history/packs/fixture.js";
 import { SMALL } from "../integrity/verify/store.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
 import { type CoreOptions, World } from "../support/core.js";
+import { eventually } from "../support/eventually.js";
 import { tempVolume } from "../support/volume.js";
 
 export const NEVER: AbortSignal = new AbortController().signal;

@@ -1,11 +1,12 @@
 /** A shipper notices what others do to its mirror before it calls that complete. */
+
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import test, { type TestContext } from "node:test";
 import { MirrorStoreError } from "../../services/mirror/stores/store.js";
 import { listOf } from "../history/packs/fixture.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import { tempDir } from "../support/cli.js";
+import { eventually } from "../support/eventually.js";
 import { tempVolume } from "../support/volume.js";
 import { FakeS3 } from "./fake-s3.js";
 import { Fixture, NEVER, round, writesIn } from "./fixture.js";

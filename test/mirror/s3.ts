@@ -2,15 +2,16 @@
  * A real server of S3 on 127.0.0.1: SeaweedFS, from the PATH or from SAFEFILE_TEST_WEED. It makes sockets in /tmp,
  * where on some machines only root may write. So a test that starts it keeps root.
  */
+
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { globSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { CreateBucketCommand, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import { type Cleanup, endWithParent } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
+import { eventually } from "../support/eventually.js";
 import { freePort } from "../support/redis.js";
 
 const WEED = process.env.SAFEFILE_TEST_WEED || "weed";

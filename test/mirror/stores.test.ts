@@ -8,9 +8,9 @@ import { parseMirrorUrl } from "../../services/config/mirror-url.js";
 import { DirectoryStore } from "../../services/mirror/stores/directory-store.js";
 import { openStore } from "../../services/mirror/stores/open-store.js";
 import { listOf } from "../history/packs/fixture.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
+import { eventually } from "../support/eventually.js";
 import { assertStore } from "./store-contract.js";
 
 test("a directory is a store", async (t) => {

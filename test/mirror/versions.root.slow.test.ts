@@ -1,4 +1,5 @@
 /** A mirror in a bucket of SeaweedFS with Object Lock, and with the policy of the manual. */
+
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
@@ -11,8 +12,8 @@ import { assertNotLost } from "../../services/mirror/lost-volume.js";
 import { S3Store } from "../../services/mirror/stores/s3-store.js";
 import { startProgram } from "../demo/program.js";
 import { listOf } from "../history/packs/fixture.js";
-import { until } from "../locks/leases/servers.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { findingsOf, mirrored, Origin } from "./rebuild/origin.js";
 import { liveTreeOf } from "./rebuild/trees.js";
 import { REPLICA_KEYS, startS3, whyNoS3 } from "./s3.js";

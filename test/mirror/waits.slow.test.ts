@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import { safefile } from "../support/cli.js";
+import { eventually } from "../support/eventually.js";
 import { startReplica } from "../support/replica.js";
 import { Fixture } from "./fixture.js";
 

@@ -1,4 +1,5 @@
 /** A failure of something on which a replica depends shows with its cause, in the log and as an incident. */
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
@@ -12,11 +13,11 @@ import { collect } from "../clients/fake-server.js";
 import { Authority } from "../support/authority.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
+import { eventually } from "../support/eventually.js";
 import { type Redis, startRedis } from "../support/redis.js";
 import { type Replica, startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect, type World } from "../support/world.js";
-import { eventually } from "./telemetry/eventually.js";
 
 const cleanup = new Cleanup();
 after(() => cleanup.end());

@@ -6,11 +6,11 @@ import { PAGE_MS, pageName } from "../../services/monitoring/report/page.js";
 import { Relay } from "../conformance/relay.js";
 import { Cleanup } from "../support/cleanup.js";
 import { jsonLines, safefile } from "../support/cli.js";
+import { eventually } from "../support/eventually.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
-import { eventually } from "./telemetry/eventually.js";
 
 const config = {
   reportMs: 200,

@@ -4,7 +4,8 @@ import path from "node:path";
 import { test } from "node:test";
 import { CaptureState } from "@safefile/client";
 import { served } from "../clients/served.js";
-import { run as job, until } from "../restore/jobs.js";
+import { run as job } from "../restore/jobs.js";
+import { until } from "../support/eventually.js";
 import { collect, diffOf, moment } from "./fixture.js";
 import { treeAt } from "./outside-model.js";
 

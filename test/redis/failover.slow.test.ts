@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import {
   cutOff,
   hostsOf,
@@ -11,7 +12,6 @@ import {
   startCluster,
   startPair,
   startSentinel,
-  until,
 } from "./groups.js";
 import { Load } from "./load.js";
 

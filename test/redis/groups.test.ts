@@ -10,18 +10,9 @@ import { examine, RedisSettingError } from "../../services/redis/examination.js"
 import { Servers } from "../../services/redis/servers.js";
 import { Authority } from "../support/authority.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { freePort, REDIS_RIGHTS } from "../support/redis.js";
-import {
-  hostsOf,
-  idOf,
-  inSync,
-  type Node,
-  startCluster,
-  startNode,
-  startPair,
-  startSentinel,
-  until,
-} from "./groups.js";
+import { hostsOf, idOf, inSync, type Node, startCluster, startNode, startPair, startSentinel } from "./groups.js";
 
 const examined = (url: string, login: RedisLogin = {}) =>
   examine(

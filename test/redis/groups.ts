@@ -1,22 +1,16 @@
 /** Real Redis servers behind sentinels and in a cluster. */
-import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
+
 import { Redis as RedisClient } from "ioredis";
 import type { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { freePort, type Redis, type RedisOptions, startRedis } from "../support/redis.js";
 
 export interface Node extends Redis {
   readonly admin: RedisClient;
 }
 
-const WAIT_MS_MAX = 60_000;
 /** A first replica gets its data at once, and not after five seconds. */
 const QUICK_SYNC = ["--repl-diskless-sync-delay", "0"];
-
-export async function until(what: string, isSo: () => unknown): Promise<void> {
-  for (const lateMs = performance.now() + WAIT_MS_MAX; !(await isSo()); await sleep(25))
-    assert.ok(performance.now() < lateMs, `waited in vain until ${what}`);
-}
 
 export async function startNode(options: RedisOptions): Promise<Node> {
   const redis = await startRedis(options);
@@ -27,7 +21,7 @@ export async function startNode(options: RedisOptions): Promise<Node> {
 
 export const hostsOf = (nodes: readonly Redis[]): string => nodes.map(({ port }) => `127.0.0.1:${port}`).join(",");
 
-export const inSync = (replica: Node): Promise<void> =>
+export const inSync = (replica: Node): Promise<unknown> =>
   until("the replica has its data", async () => (await replica.admin.info()).includes("master_link_status:up"));
 
 /** Cuts a replica off, so that it misses all writes from here on. It keeps trying, as after a fault of the network. */

@@ -4,7 +4,7 @@ import test from "node:test";
 import { status } from "@grpc/grpc-js";
 import { Redis } from "ioredis";
 import { Relay } from "../conformance/relay.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
+import { eventually } from "../support/eventually.js";
 import { assertIndexed, threeServers } from "./three-servers.js";
 
 test("I5: all replicas follow the index, also one that was frozen, and old data on a server counts for nothing", async (t) => {

@@ -4,9 +4,9 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, type SafefileClient, SafefileError } from "@safefile/client";
 import type { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
-import { until } from "./groups.js";
 import { begin } from "./site.js";
 
 /** The refusals that a failover may cause. None of them has changed anything. */

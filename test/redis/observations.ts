@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { SafefileClient } from "@safefile/client";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import type { Cleanup } from "../support/cleanup.js";
+import { eventually } from "../support/eventually.js";
 
 /** Begins a watch of `path`. The result waits until the kinds of its events, joined by commas, match a pattern. */
 export async function watched(cleanup: Cleanup, client: SafefileClient, path: string) {

@@ -43,7 +43,7 @@ async function refusedStart(cleanup: Cleanup, url: string): Promise<string> {
 }
 
 /** Repeats a call until it succeeds. Fails at once when the error claims that a file is locked. */
-async function eventually<T>(call: () => Promise<T>, untilMs = 60_000): Promise<T> {
+async function onceAccepted<T>(call: () => Promise<T>, untilMs = 60_000): Promise<T> {
   for (const endMs = performance.now() + untilMs; ; await sleep(50)) {
     try {
       return await call();
@@ -76,7 +76,7 @@ test("a full Redis is named in the error, and no caller is told that the file is
   assert.equal(Buffer.from((await client.read("a")).bytes).toString(), "1");
   assert.match(replica.logs(), /127\.0\.0\.1:\d+ is full \(OOM\)/);
   await admin.config("SET", "maxmemory", "0");
-  await eventually(() => client.write("a", Buffer.from("2")));
+  await onceAccepted(() => client.write("a", Buffer.from("2")));
 });
 
 test("after a failover, a replica continues with the new primary", { timeout: 600_000 }, async (t) => {
@@ -98,8 +98,8 @@ test("after a failover, a replica continues with the new primary", { timeout: 60
   address.port = next.port;
   await nextAdmin.replicaof("NO", "ONE");
   await oldAdmin.replicaof("127.0.0.1", next.port);
-  await eventually(() => client.write("b", Buffer.from("2")));
-  const again = await eventually(() => client.append("log", Buffer.from("line\n"), { requestId: "once" }));
+  await onceAccepted(() => client.write("b", Buffer.from("2")));
+  const again = await onceAccepted(() => client.append("log", Buffer.from("line\n"), { requestId: "once" }));
   assert.equal(again.result.operationId, first.result.operationId);
   assert.equal(await nextAdmin.zcard((await nextAdmin.keys("safefile:*}:paths"))[0] ?? ""), 2);
   assert.match(replica.logs(), /is a replica and takes no changes \(READONLY\)/);
@@ -221,7 +221,7 @@ test("an eviction policy that may evict any key is refused at the start, and als
   await assert.rejects(client.write("a", Buffer.from("2")), /set its maxmemory-policy to noeviction/);
   assert.equal(Buffer.from((await client.read("a")).bytes).toString(), "1");
   await admin.config("SET", "maxmemory-policy", "noeviction");
-  await eventually(() => client.write("a", Buffer.from("2")));
+  await onceAccepted(() => client.write("a", Buffer.from("2")));
 });
 
 test("a replica waits for a Redis that does not answer for 8 s during its start", { timeout: 600_000 }, async (t) => {
@@ -243,6 +243,6 @@ test("a replica waits for a Redis that does not answer for 8 s during its start"
     await sleep(8_000);
     redis.signal("SIGCONT");
     const { client } = connect(cleanup, await started);
-    await eventually(() => client.write("a", Buffer.from("1")));
+    await onceAccepted(() => client.write("a", Buffer.from("1")));
   }
 });

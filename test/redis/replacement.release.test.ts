@@ -1,4 +1,5 @@
 /** The steps of "Replace a Redis server" in docs/production.md, and what happens without them. */
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -6,7 +7,7 @@ import http2 from "node:http2";
 import test from "node:test";
 import { Redis } from "ioredis";
 import { Relay } from "../conformance/relay.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
+import { eventually } from "../support/eventually.js";
 import { startRedis } from "../support/redis.js";
 import { hasIncidents, watched } from "./observations.js";
 import { assertIndexed, threeServers } from "./three-servers.js";

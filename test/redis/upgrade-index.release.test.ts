@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import test from "node:test";
-import { eventually } from "../monitoring/telemetry/eventually.js";
+import { eventually } from "../support/eventually.js";
 import { releasedVersion } from "./first-version.js";
 import { assertIndexed, threeServers } from "./three-servers.js";
 

@@ -3,13 +3,13 @@ import test from "node:test";
 import { AdminService } from "@safefile/client";
 import { Redis } from "ioredis";
 import { Relay } from "../conformance/relay.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import { Cleanup } from "../support/cleanup.js";
+import { eventually, until } from "../support/eventually.js";
 import { freePort } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
-import { cutOff, startPair, until } from "./groups.js";
+import { cutOff, startPair } from "./groups.js";
 import { hasIncidents, watched } from "./observations.js";
 import { threeServers } from "./three-servers.js";
 

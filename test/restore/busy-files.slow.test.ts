@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { test } from "node:test";
 import { served } from "../clients/served.js";
-import { until } from "./jobs.js";
+import { until } from "../support/eventually.js";
 
 test("beside programs that keep writing", async (t) => {
   const { client, volume, run, text } = await served(t);

@@ -65,14 +65,6 @@ export async function watch(client: SafefileClient, id: string) {
 
 export const run = async (client: SafefileClient, request: Request) => watch(client, await start(client, request));
 
-export async function until(isReached: () => Promise<boolean> | boolean): Promise<void> {
-  const untilMs = performance.now() + 1_800_000;
-  while (!(await isReached())) {
-    assert.ok(performance.now() < untilMs, `never: ${isReached}`);
-    await sleep(50);
-  }
-}
-
 /** All below `root`, with bytes, modes, owners, extended attributes, ACLs and times. */
 export async function treeOf(root: string) {
   const tree = new Map<string, { readonly rest: object; readonly mtimeNs: bigint }>();

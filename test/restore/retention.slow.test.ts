@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { served } from "../clients/served.js";
-import { now, run, start, undoOf, until, watch } from "./jobs.js";
+import { until } from "../support/eventually.js";
+import { now, run, start, undoOf, watch } from "./jobs.js";
 
 test("retention keeps what a running job needs, and a job neither guesses nor goes past a removed revision", async (t) => {
   const { client, text } = await served(t);

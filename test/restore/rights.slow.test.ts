@@ -1,4 +1,5 @@
 /** A job reveals nothing of paths that its caller may not read, and has only the rights that its caller still has. */
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -8,8 +9,9 @@ import { after, test } from "node:test";
 import { AdminService, ErrorReason, OverwritePolicy, SafefileClient } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile, tempDir } from "../support/cli.js";
+import { until } from "../support/eventually.js";
 import { Guarded } from "../system/guarded.js";
-import { now, type Request, run, start, until, watch } from "./jobs.js";
+import { now, type Request, run, start, watch } from "./jobs.js";
 
 const RULES = `
   permit (principal == Safefile::Identity::"token:admin", action, resource);

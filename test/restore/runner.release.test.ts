@@ -17,9 +17,10 @@ import { isReason, RestoreAction, SafefileClient } from "@safefile/client";
 import { eachOf } from "../../services/model/async/each.js";
 import { RESTORES } from "../jobs/kinds.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import type { Replica } from "../support/replica.js";
 import { Guarded } from "../system/guarded.js";
-import { assertTree, now, run, start, treeOf, undoOf, until, watch } from "./jobs.js";
+import { assertTree, now, run, start, treeOf, undoOf, watch } from "./jobs.js";
 
 const FILES = Number(process.env.SAFEFILE_TEST_RESTORE_FILES ?? 1_000);
 const HOUR_MS = 3_600_000;

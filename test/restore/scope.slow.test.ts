@@ -1,4 +1,5 @@
 /** A job does all of a move or none of it, acts under its caller's lock, and never more than its arguments say. */
+
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
@@ -7,8 +8,9 @@ import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
+import { until } from "../support/eventually.js";
 import { startWorld } from "../support/world.js";
-import { now, planOf, type Request, run, start, undoOf, until, watch } from "./jobs.js";
+import { now, planOf, type Request, run, start, undoOf, watch } from "./jobs.js";
 
 const cleanup = new Cleanup();
 after(() => cleanup.end());

@@ -1,13 +1,14 @@
 /** The history of a deployed path across its releases, and after its link or its releases were deleted. */
+
 import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { after, test } from "node:test";
 import { isWithin } from "../../services/model/paths/path.js";
 import { runHere } from "../clients/in-process.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import { all } from "../support/all.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
+import { eventually } from "../support/eventually.js";
 import { startWorld } from "../support/world.js";
 import { plant } from "./site.js";
 

@@ -1,14 +1,15 @@
 /** Programs of version 0.4.0 keep working at a deployed path, and no call there looks complete when it is not. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { deploy, RecoveryService, type SafefileError, sync } from "@safefile/client";
 import { runHere } from "../clients/in-process.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import { all } from "../support/all.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
+import { eventually } from "../support/eventually.js";
 import { startWorld } from "../support/world.js";
 import { plant } from "./site.js";
 

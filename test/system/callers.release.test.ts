@@ -9,6 +9,7 @@ import * as grpc from "@grpc/grpc-js";
 import { IncidentKind, isReason, SafefileClient, SafefileError } from "@safefile/client";
 import { Authority, type Pair } from "../support/authority.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { type Redis, startRedis } from "../support/redis.js";
 import { type Replica, startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
@@ -100,12 +101,6 @@ test("a Unix socket needs no credentials, and its mode says who may connect", as
   assert.equal(await call({ address: SOCKET, token: "bad" }), "UNAUTHENTICATED UNAUTHENTICATED unknown");
 });
 
-/** Waits for the next time that the replica reads its files. */
-async function until(what: string, isDone: () => Promise<boolean>): Promise<void> {
-  for (const lateMs = performance.now() + 25_000; !(await isDone()); await sleep(200))
-    assert.ok(performance.now() < lateMs, `${what}\n${replica.logs().slice(-2_000)}`);
-}
-
 /** Calls all the time, as an application does, while connections and certificates are renewed. */
 function callSteadily(options: Options): { end(): Promise<{ failures: string[]; calls: number }> } {
   const client = new SafefileClient(options);
@@ -144,7 +139,7 @@ test("files are read again while callers go on, and a wrong one is recorded", as
   const steady = callSteadily({ address, ca: inDirectory("both.pem"), token: "steady" });
   copyFileSync(pair.cert, inDirectory("cert.pem"));
   allow("good", "new");
-  await until("the new token is refused", async () => (await call({ ...overTls(), token: "new" })) === "OK");
+  await until("the new token is refused", async () => (await call({ ...overTls(), token: "new" })) === "OK", 25_000);
   const [incident, ...others] = await incidents();
   assert.deepEqual(others, []);
   assert.match(incident?.message ?? "", /tlsKeyFile: .+ does not belong to the certificate in/);
@@ -154,8 +149,12 @@ test("files are read again while callers go on, and a wrong one is recorded", as
   allow("new");
   copyFileSync(next.ca, inDirectory("ca.pem"));
   const overNext = { ca: next.ca };
-  await until("the new certificate is missing", async () => (await call({ ...overNext, token: "new" })) === "OK");
-  await until("the old token is accepted", async () => (await call({ ...overNext, token: "good" })) !== "OK");
+  await until(
+    "the new certificate is missing",
+    async () => (await call({ ...overNext, token: "new" })) === "OK",
+    25_000,
+  );
+  await until("the old token is accepted", async () => (await call({ ...overNext, token: "good" })) !== "OK", 25_000);
   assert.deepEqual(
     (await incidents()).map(({ isOver }) => isOver),
     [true],

@@ -4,8 +4,8 @@ import { lstat, open, readdir, readFile, rm, truncate, utimes } from "node:fs/pr
 import path from "node:path";
 import { after, before, type TestContext, test } from "node:test";
 import { FileOpsService, RecoveryService, RestoreState, RevisionKind, SafefileError } from "@safefile/client";
-import { until } from "../locks/leases/servers.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { type Answer, ask } from "../support/raw.js";
 import { startReplica } from "../support/replica.js";
 import { connect, startWorld, stateOf, type World } from "../support/world.js";

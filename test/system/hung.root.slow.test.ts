@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { readdir, readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { IncidentKind, type ListIncidentsResponse, type WriteFileResponse } from "@safefile/client";
 import { Freezable, whyNoFreezing } from "../faults/frozen.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { ask } from "../support/raw.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
@@ -29,14 +29,6 @@ async function start(cleanup: Cleanup) {
   const replica = await startReplica({ cleanup, volume: disk.root, redis: [redis.url], env: SETTINGS });
   const { raw, client } = connect(cleanup, replica);
   return { disk, replica, raw, client };
-}
-
-async function until(what: string, condition: () => Promise<boolean>): Promise<void> {
-  for (let look = 0; look < 600; look++) {
-    if (await condition()) return;
-    await sleep(50);
-  }
-  assert.fail(`never: ${what}`);
 }
 
 /** The state letter of a thread (see proc(5)), or "" if there is no such thread. */
@@ -73,8 +65,8 @@ test("I14: while the volume hangs, the replica still answers health checks and c
     return { write: { path: `m${n}.txt`, data: Buffer.from("x"), options: { requestId: `many-${n}` } } };
   });
   const stream = raw.send(ask(file.writeFiles, ...many), { deadlineMs: 600_000 });
-  await until("a thread is stuck", async () => (await stuckThreads(replica.pid)) > 0);
-  await until("health says NOT_SERVING", async () => (await health(raw)) === "NOT_SERVING");
+  await until("a thread is stuck", async () => (await stuckThreads(replica.pid)) > 0, 30_000);
+  await until("health says NOT_SERVING", async () => (await health(raw)) === "NOT_SERVING", 30_000);
 
   // These calls have no deadline that would end them. The replica itself has to answer.
   for (const { code, info, message } of await Promise.all(writes)) {
@@ -96,7 +88,7 @@ test("I14: while the volume hangs, the replica still answers health checks and c
   assert.ok((await stuckThreads(replica.pid)) > 0, "the volume answered meanwhile, so nothing was tested");
 
   disk.thaw();
-  await until("health says SERVING", async () => (await health(raw)) === "SERVING");
+  await until("health says SERVING", async () => (await health(raw)) === "SERVING", 30_000);
   for (let n = 0; n < WRITES; n++) {
     const { code, messages, message } = await raw.send(write(n));
     assert.equal(code, "OK", message);
@@ -120,12 +112,12 @@ test("I14: a replica exits on SIGTERM even if its volume hangs", {
   const cleanup = Cleanup.of(t);
   const { disk, replica, raw } = await start(cleanup);
   disk.freeze(cleanup);
-  await until("health says NOT_SERVING", async () => (await health(raw)) === "NOT_SERVING");
+  await until("health says NOT_SERVING", async () => (await health(raw)) === "NOT_SERVING", 30_000);
   const drained = await raw.send(ask(admin.drainReplica, { reason: "the volume hangs" }));
   assert.equal(drained.code, "OK", drained.message);
-  await until("nobody listens any more", async () => (await health(raw)) === "UNAVAILABLE");
+  await until("nobody listens any more", async () => (await health(raw)) === "UNAVAILABLE", 30_000);
   // The other threads stay until the kernel has answered them.
-  await until("its main thread is gone", async () => (await threadState(replica.pid, replica.pid)) === "Z");
+  await until("its main thread is gone", async () => (await threadState(replica.pid, replica.pid)) === "Z", 30_000);
   disk.thaw();
   assert.deepEqual(await replica.exited, { code: null, signal: "SIGKILL" });
 });

@@ -14,8 +14,8 @@ import {
 import { Redis } from "ioredis";
 import { type FilePath, pathHash } from "../../services/model/paths/path.js";
 import { Freezable, whyNoFreezing } from "../faults/frozen.js";
-import { until } from "../locks/leases/servers.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { ask } from "../support/raw.js";
 import { startRedis } from "../support/redis.js";
 import { type Replica, startReplica } from "../support/replica.js";
@@ -37,7 +37,7 @@ async function found(client: SafefileClient, kind: IncidentKind): Promise<Incide
 }
 
 /** Incidents are recorded in the background, so this waits until a matching one is there. */
-async function eventually(client: SafefileClient, kind: IncidentKind, isIt = (_: Incident) => true): Promise<Incident> {
+async function incidentOf(client: SafefileClient, kind: IncidentKind, isIt = (_: Incident) => true): Promise<Incident> {
   for (let look = 0; look < 600; look++) {
     const incident = (await found(client, kind)).find(isIt);
     if (incident) return incident;
@@ -89,7 +89,7 @@ test("I7: a killed replica is one incident, however many replicas survive, and e
     await victim.kill();
     killed.push(victim.incarnation);
     const isThis = ({ subjectIncarnation }: Incident) => subjectIncarnation === victim.incarnation;
-    const incident = await eventually(clients[0], IncidentKind.REPLICA_DEAD, isThis);
+    const incident = await incidentOf(clients[0], IncidentKind.REPLICA_DEAD, isThis);
     assert.ok(isOver(incident));
     assert.ok(survivors.some(({ incarnation }) => incarnation === incident.incarnation));
   }
@@ -114,7 +114,7 @@ test("an outside change and a damaged file are incidents that name the file and 
   await client.write("outside.txt", Buffer.from("ours"));
   await writeFile(path.join(volume, "outside.txt"), secret.repeat(3));
   await client.write("outside.txt", Buffer.from("ours again"));
-  const external = await eventually(client, IncidentKind.EXTERNAL_CHANGE);
+  const external = await incidentOf(client, IncidentKind.EXTERNAL_CHANGE);
   assert.deepEqual([external.path, external.revision, external.outcome], ["outside.txt", 2n, 1]);
   assert.match(external.traceId, /^[0-9a-f]{32}$/);
 
@@ -127,7 +127,7 @@ test("an outside change and a damaged file are incidents that name the file and 
     if ((await stat(object)).size === large.length) await writeFile(object, Buffer.from(large).fill("x", 0, 1));
   }
   for (let again = 0; again < 3; again++) await assert.rejects(client.readRevision("damaged.txt", 1));
-  const corrupt = await eventually(client, IncidentKind.CORRUPTION);
+  const corrupt = await incidentOf(client, IncidentKind.CORRUPTION);
   assert.deepEqual([corrupt.path, corrupt.revision, isOver(corrupt)], ["damaged.txt", 1n, false]);
   assert.equal((await found(client, IncidentKind.CORRUPTION)).length, 1, "the same damage, told once");
   assert.deepEqual(
@@ -144,15 +144,15 @@ test("a Redis that lost its data, or does not answer, is an incident that is res
   await client.write("a.txt", Buffer.from("a"));
   assert.deepEqual(await all(client), [], "the first index of a new volume is no incident");
   await flush(redis);
-  const lost = await eventually(client, IncidentKind.INDEX);
+  const lost = await incidentOf(client, IncidentKind.INDEX);
   assert.ok(isOver(lost));
   assert.match(lost.message, /rebuilt/);
 
   await redis.kill();
   const isAway = ({ message }: Incident) => /does not answer/.test(message);
-  assert.ok(!isOver(await eventually(client, IncidentKind.INDEX, isAway)));
+  assert.ok(!isOver(await incidentOf(client, IncidentKind.INDEX, isAway)));
   await startRedis({ cleanup, port: redis.port });
-  await eventually(client, IncidentKind.INDEX, (incident) => isAway(incident) && isOver(incident));
+  await incidentOf(client, IncidentKind.INDEX, (incident) => isAway(incident) && isOver(incident));
 });
 
 test("a replay after a power cut is an incident, and Redis learns of the changes that it did not know", async (t) => {
@@ -175,7 +175,7 @@ test("a replay after a power cut is an incident, and Redis learns of the changes
   assert.equal(await direct.del(head), 1);
   await direct.hset(watermarks, replica.incarnation, 0);
   const again = connect(cleanup, await startReplica({ cleanup, volume, redis: [redis.url], env: FAST }));
-  assert.match((await eventually(again.client, IncidentKind.REPLAY)).message, /1 files published again/);
+  assert.match((await incidentOf(again.client, IncidentKind.REPLAY)).message, /1 files published again/);
   assert.match((await direct.hget(head, "h")) ?? "", new RegExp(`^1 ${replica.incarnation}`));
 });
 
@@ -198,7 +198,7 @@ test("I11: a full volume refuses changes at once, and is an incident that is rec
   // Changes are refused until a checkpoint that has begun on the reserve has ended.
   const isRefused = (error: Error) => assert.match(error.message, /space is being freed/);
   await until(async () => (await client.write("b.txt", large).catch(isRefused)) !== undefined);
-  assert.match((await eventually(client, IncidentKind.VOLUME, isOver)).message, /full/);
+  assert.match((await incidentOf(client, IncidentKind.VOLUME, isOver)).message, /full/);
 });
 
 test("I10: a replica with a failed flush leaves an incident behind, and its death is another one", async (t) => {
@@ -216,9 +216,9 @@ test("I10: a replica with a failed flush leaves an incident behind, and its deat
     answer = await raw.send(ask(file.writeFile, { path: `a${n}.txt`, data: Buffer.from("a") }));
   assert.notEqual(answer.code, "OK");
   assert.equal((await failing.exited).code, 70);
-  const lost = await eventually(survivor.client, IncidentKind.DURABILITY);
+  const lost = await incidentOf(survivor.client, IncidentKind.DURABILITY);
   assert.equal(lost.incarnation, failing.incarnation);
-  const dead = await eventually(survivor.client, IncidentKind.REPLICA_DEAD);
+  const dead = await incidentOf(survivor.client, IncidentKind.REPLICA_DEAD);
   assert.equal(dead.subjectIncarnation, failing.incarnation);
 });
 
@@ -243,7 +243,7 @@ test("I3: an operation that a rival fenced is an incident", { timeout: 120_000 }
     paused.signal("SIGCONT");
     fenced = (await Promise.all(writes)).filter(({ info }) => info?.reason === "LOCK_FENCED").length;
   }
-  const incident = await eventually(other.client, IncidentKind.OPERATION_FENCED);
+  const incident = await incidentOf(other.client, IncidentKind.OPERATION_FENCED);
   assert.match(incident.path, /^[0-3]\.txt$/);
   assert.equal(incident.incarnation, paused.incarnation);
   assert.ok(incident.operationId.startsWith(paused.incarnation));
@@ -261,7 +261,7 @@ test("a watch continues after its token without repeating or missing an incident
     await client.write(name, Buffer.from("ours"));
     await writeFile(path.join(volume, name), "from outside");
     await client.write(name, Buffer.from("ours again"));
-    await eventually(client, IncidentKind.EXTERNAL_CHANGE, (incident) => incident.path === name);
+    await incidentOf(client, IncidentKind.EXTERNAL_CHANGE, (incident) => incident.path === name);
   };
   const quiet = watch(t, client, { severityMin: EventSeverity.ERROR });
   const first = watch(t, client);

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import test, { after } from "node:test";
 import { LockService } from "#gen/lock_service_pb.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import { all } from "../support/all.js";
 import { Cleanup } from "../support/cleanup.js";
 import { MAIN, NODE, safefile } from "../support/cli.js";
+import { eventually } from "../support/eventually.js";
 import { startWorld } from "../support/world.js";
 
 const cleanup = new Cleanup();

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { after, before, type TestContext, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import {
   IncidentKind,
   LockEventKind,
@@ -11,6 +10,7 @@ import {
   type WatchLocksResponse,
 } from "@safefile/client";
 import { Redis } from "ioredis";
+import { until } from "../support/eventually.js";
 import { acquire, Cluster, exclusive, reasonOf, release, shared, tokenOf, tree, writeUnder } from "./locking.js";
 
 const FAST = { SAFEFILE_WATCH_POLL_MS: "50", SAFEFILE_WATCH_HEARTBEAT_MS: "200", SAFEFILE_LEASE_KEEP_MS: "0" };
@@ -26,15 +26,6 @@ after(() => cluster.cleanup.end());
 
 const { listLocks, breakLock } = LockService.method;
 const bytes = Buffer.from("text");
-
-async function until<T>(what: string, find: () => Promise<T | undefined>): Promise<T> {
-  for (let look = 0; look < 1_000; look++) {
-    const found = await find();
-    if (found !== undefined) return found;
-    await sleep(10);
-  }
-  return assert.fail(`not seen: ${what}`);
-}
 
 test("ListLocks shows client locks, leases of changes and waiting callers, on either replica", async () => {
   const lock = await acquire(one, [tree("l"), exclusive("m")], {
@@ -207,9 +198,7 @@ async function watch(t: TestContext, client: SafefileClient, path: string, resum
     events,
     /** Waits for exactly these events in this order. */
     saw: async (...wanted: string[]) => {
-      await until(`${wanted.join(" ")}; seen: ${kinds().join(" ")}`, async () =>
-        kinds().length >= wanted.length ? true : undefined,
-      ).catch(() => undefined);
+      await until(() => kinds().length >= wanted.length, 10_000).catch(() => undefined);
       assert.deepEqual(kinds(), wanted);
     },
   };

@@ -4,6 +4,7 @@ import path from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LockMode, type SafefileClient, type SafefileError } from "@safefile/client";
+import { until } from "../support/eventually.js";
 import { acquire, Cluster, exclusive, reasonOf, release, renew, shared, tokenOf, tree, writeUnder } from "./locking.js";
 
 const cluster = new Cluster();
@@ -131,14 +132,6 @@ const renewQuietly = (lockId: string) =>
   one.write("l/none", bytes, { lockId, lockWaitMs: 0, ifRevision: 1 }).catch((error: SafefileError) => {
     if (error.reason !== "PRECONDITION_FAILED") throw error;
   });
-
-async function until(isSo: () => Promise<boolean>): Promise<void> {
-  for (let look = 0; look < 1_000; look++) {
-    if (await isSo()) return;
-    await sleep(10);
-  }
-  assert.fail("it did not come to that");
-}
 
 test("a lock lasts for its ttl from its start or last renewal, with a default and a limit", async () => {
   const short = await acquire(one, [exclusive("t/a")], { ttlMs: 0 });

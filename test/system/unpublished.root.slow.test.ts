@@ -1,4 +1,5 @@
 /** Real obstacles at three trees, as an operator of two replicas with a mirror meets them after a restart. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -8,10 +9,10 @@ import { rebuild } from "../../services/mirror/rebuild/rebuild.js";
 import { RebuildReport } from "../../services/mirror/rebuild/report.js";
 import { whyNoDisk } from "../faults/disk.js";
 import { SmallDisk } from "../faults/small-disk.js";
-import { eventually } from "../monitoring/telemetry/eventually.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile, tempDir } from "../support/cli.js";
 import { ioError, startCore, type Tamper, toRemove, toWrite } from "../support/core.js";
+import { eventually } from "../support/eventually.js";
 import { giveToOrdinaryUser } from "../support/ordinary-user.js";
 import { startRedis } from "../support/redis.js";
 import { type Replica, startReplica } from "../support/replica.js";

@@ -9,7 +9,8 @@ import { SafefileClient, type UploadOptions } from "@safefile/client";
 import { Cluster } from "../crash/cluster.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile, tempDir } from "../support/cli.js";
-import { keptFiles, received, until, uploadNames } from "./upload-stream.js";
+import { until } from "../support/eventually.js";
+import { keptFiles, received, uploadNames } from "./upload-stream.js";
 
 const MIB = 1024 * 1024;
 const BYTES = randomBytes(24 * MIB);

@@ -8,7 +8,8 @@ import { crc32c } from "@node-rs/crc32";
 import { MutationOptionsSchema, PreconditionSchema } from "#gen/common_pb.js";
 import { Cluster } from "../crash/cluster.js";
 import { Cleanup } from "../support/cleanup.js";
-import { type Header, keptFiles, received, UploadStream, until, uploadNames } from "./upload-stream.js";
+import { until } from "../support/eventually.js";
+import { type Header, keptFiles, received, UploadStream, uploadNames } from "./upload-stream.js";
 
 const MIB = 1024 * 1024;
 const BYTES = randomBytes(2 * MIB);

@@ -5,7 +5,8 @@ import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { Cluster } from "../crash/cluster.js";
 import { Cleanup } from "../support/cleanup.js";
-import { type Header, keptFiles, received, UploadStream, until, uploadNames } from "./upload-stream.js";
+import { until } from "../support/eventually.js";
+import { type Header, keptFiles, received, UploadStream, uploadNames } from "./upload-stream.js";
 
 const MIB = 1024 * 1024;
 const BYTES = randomBytes(5 * MIB);

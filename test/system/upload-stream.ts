@@ -1,7 +1,6 @@
 import { once } from "node:events";
 import { readdir, stat } from "node:fs/promises";
 import path from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { crc32c } from "@node-rs/crc32";
@@ -13,6 +12,7 @@ import {
   type UploadHeaderSchema,
 } from "#gen/file_ops_service_pb.js";
 import type { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { type Answer, answerOf } from "../support/raw.js";
 
 export type Header = MessageInitShape<typeof UploadHeaderSchema>;
@@ -98,15 +98,6 @@ export async function keptFiles(volume: string): Promise<Kept[]> {
     return sizeBytes === undefined ? [] : [{ file, state: `${file}.state`, sizeBytes }];
   });
   return (await Promise.all(files)).flat();
-}
-
-/** Waits until `look` finds something. The test's own timeout ends the wait. */
-export async function until<T>(look: () => Promise<T | undefined>): Promise<T> {
-  for (;;) {
-    const found = await look();
-    if (found !== undefined) return found;
-    await sleep(20);
-  }
 }
 
 /** Waits until one file holds at least `sizeBytes`. */

@@ -1,10 +1,11 @@
 /** A call that waits for a lock does not hold up the writers of what it only reads. */
+
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { after, test } from "node:test";
 import { FileOpsService, LockService, TreeJobAction, TreeService } from "@safefile/client";
-import { until } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
 import { ask } from "../support/raw.js";
 import { startWorld } from "../support/world.js";
 import { acquire, exclusive, reasonOf, release } from "./locking.js";

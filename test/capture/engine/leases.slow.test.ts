@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { leaseTrees } from "../../../services/locks/leases/tree-lease.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
-import { until } from "../../locks/leases/servers.js";
 import { World } from "../../support/core.js";
+import { until } from "../../support/eventually.js";
 import { capture, plant } from "./fixture.js";
 
 test("a capture waits for a call that has leased a changed path, however slow, but not for a job", async (t) => {

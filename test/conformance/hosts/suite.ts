@@ -1,4 +1,5 @@
 /** What hosts.root.release.test.ts runs in namespaces of its own. The tests follow each other on one site. */
+
 import assert from "node:assert/strict";
 import { readFileSync, statSync } from "node:fs";
 import { connect } from "node:net";
@@ -9,6 +10,7 @@ import { eachOf } from "../../../services/model/async/each.js";
 import { serverCredentials } from "../../clients/certificates.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { tempDir } from "../../support/cli.js";
+import { until } from "../../support/eventually.js";
 import { readCases } from "../case.js";
 import { Driver } from "../driver.js";
 import { languages } from "../languages.js";
@@ -25,7 +27,6 @@ const CONCURRENCY = 4;
  * which each connection needs only a few calls.
  */
 const PAUSE_MS = { failover: 250, rotation: CONNECTION_AGE_MS / 3 };
-const WAIT_MS_MAX = 60_000;
 const timeout = 5 * 60_000;
 
 const cleanup = new Cleanup();
@@ -182,9 +183,4 @@ async function underLoad(
   );
   for (const writer of writers) await writer.check(volume);
   t.diagnostic(`${writers.reduce((sum, { rounds }) => sum + 2 * rounds, 0)} calls of ${writers.length} clients`);
-}
-
-async function until(isSo: () => boolean): Promise<void> {
-  for (const lateMs = performance.now() + WAIT_MS_MAX; !isSo(); await sleep(50))
-    assert(performance.now() < lateMs, `not within ${WAIT_MS_MAX} ms: ${isSo}`);
 }

@@ -2,21 +2,17 @@ import assert from "node:assert/strict";
 import { cp, readdir, readFile, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { IncidentKind, type SafefileClient } from "@safefile/client";
 import { ulid } from "ulid";
 import { Cleanup } from "../../support/cleanup.js";
 import { safefile } from "../../support/cli.js";
+import { until } from "../../support/eventually.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";
 import { connect } from "../../support/world.js";
 
 const DAY_MS = 86_400_000;
-
-async function until(isSo: () => Promise<boolean>): Promise<void> {
-  while (!(await isSo())) await sleep(20);
-}
 
 async function has(client: SafefileClient, kind: IncidentKind, text: RegExp, unresolvedOnly = false): Promise<boolean> {
   for await (const each of client.incidents({ unresolvedOnly }))

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { test } from "node:test";
-import { eventually } from "../../monitoring/telemetry/eventually.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { eventually } from "../../support/eventually.js";
 import { tempVolume } from "../../support/volume.js";
 import { packed, server, siteOf } from "./site.js";
 

@@ -1,13 +1,15 @@
 /** The consistent cut of a snapshot, with replicas that act at chosen moments. */
+
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import type { Snapshot } from "../../../services/model/snapshot.js";
 import { type Core, ioError, World } from "../../support/core.js";
+import { until } from "../../support/eventually.js";
 import { submit, writing } from "../../trees/scenario.js";
 import { beside, FAST } from "../forget/fixture.js";
-import { snap, textIn, until } from "./fixture.js";
+import { snap, textIn } from "./fixture.js";
 
 const cutOf = ({ history }: Core) => history.manifests.known.manifest.instant;
 

@@ -1,6 +1,5 @@
 /** What the tests of snapshots do and look at. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { OWN_WORK } from "../../../services/access/shares.js";
 import type { SnapshotSpec } from "../../../services/history/snapshots/snapshots.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
@@ -20,8 +19,4 @@ export async function textIn(engine: Engine, snapshot: Snapshot, file: string): 
   const point = { timeMs: 0, askedMs: 0, snapshot };
   const { revision } = await new Timeline(engine.revisions).at(file as FilePath, point);
   return revision?.content && (await read(engine, revision.content));
-}
-
-export async function until(condition: () => boolean | undefined | Promise<boolean | undefined>): Promise<void> {
-  while (!(await condition())) await sleep(2);
 }

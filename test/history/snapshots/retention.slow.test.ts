@@ -1,4 +1,5 @@
 /** Snapshots beside retention, forgetting, purges and verification. */
+
 import assert from "node:assert/strict";
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { test } from "node:test";
@@ -11,11 +12,12 @@ import type { Snapshot } from "../../../services/model/snapshot.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
 import { Rng } from "../../locks/leases/rng.js";
 import { type Core, toWrite, World } from "../../support/core.js";
+import { until } from "../../support/eventually.js";
 import { put, retire } from "../cold/fixture.js";
 import { at } from "../deltas/edits.js";
 import { FAST, forgetAtOnce, numbersOf, purge } from "../forget/fixture.js";
 import { assertTidy, pack, policy, prune, textOf, upTo } from "../kept.js";
-import { snap, textIn, until } from "./fixture.js";
+import { snap, textIn } from "./fixture.js";
 
 const ROUNDS = Number(process.env.SAFEFILE_TEST_ROUNDS ?? 100);
 const SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);

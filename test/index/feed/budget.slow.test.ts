@@ -11,8 +11,8 @@ import { Timeline } from "../../../services/read/query/timeline.js";
 import { isCold, retire } from "../../history/cold/fixture.js";
 import { beside, forgetAtOnce } from "../../history/forget/fixture.js";
 import { policy, prune, upTo } from "../../history/kept.js";
-import { until } from "../../redis/groups.js";
 import { type Core, type CoreOptions, toWrite, World } from "../../support/core.js";
+import { until } from "../../support/eventually.js";
 
 const A = "a" as FilePath;
 

@@ -1,4 +1,5 @@
 /** What has to hold after any damage and one repair (I21). */
+
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
@@ -8,7 +9,7 @@ import type { Report } from "../../../services/integrity/repair/report.js";
 import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import { refusalOf } from "../../../services/replica/refusals.js";
 import { listOf } from "../../history/packs/fixture.js";
-import { until } from "../../locks/leases/servers.js";
+import { until } from "../../support/eventually.js";
 import { stored } from "../verify/store.js";
 import { storeOf } from "./site.js";
 import { PINNED, type Revision, type Template } from "./template.js";

@@ -1,4 +1,5 @@
 /** A volume with every kind of file, made once by real replicas. Each case of the matrix begins with a copy of it. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -9,8 +10,8 @@ import { refOf } from "../../../services/history/packs/pack-file.js";
 import { Packs } from "../../../services/history/packs/packs.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
 import { listOf, noise } from "../../history/packs/fixture.js";
-import { until } from "../../locks/leases/servers.js";
 import type { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";

@@ -4,7 +4,7 @@ import type { LockRecords } from "../../../services/locks/client-locks/records.j
 import { Tracker } from "../../../services/locks/client-locks/tracker.js";
 import type { Quorum } from "../../../services/locks/leases/quorum.js";
 import type { LockServer } from "../../../services/locks/leases/server.js";
-import { until } from "../leases/servers.js";
+import { until } from "../../support/eventually.js";
 
 const ID = "nonce.1";
 const ENTRY = JSON.stringify({ r: 1, u: "", t: [["a", "p", "x"]], o: {} });

@@ -7,12 +7,13 @@ import type { Leases } from "../../../services/locks/leases/leases.js";
 import { pathTarget, type Target } from "../../../services/locks/leases/target.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { type Redis, startRedis } from "../../support/redis.js";
 import { ownClocks, stepClock } from "./clocks.js";
 import { leaseRequest } from "./lease-request.js";
 import { reasonOf } from "./reason.js";
 import { Rng } from "./rng.js";
-import { LIMITS, Observer, Replicas, start, until } from "./servers.js";
+import { LIMITS, Observer, Replicas, start } from "./servers.js";
 
 /**
  * The longest time for which no request gets a contended lease while its holder and a majority of the lock servers

@@ -8,9 +8,10 @@ import type { HeldLease, Leases } from "../../../services/locks/leases/leases.js
 import { formatEntry, type LockServer } from "../../../services/locks/leases/server.js";
 import { subtreeTarget } from "../../../services/locks/leases/target.js";
 import { Cleanup, endWithParent } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { startRedis } from "../../support/redis.js";
 import { leaseRequest } from "./lease-request.js";
-import { Replicas, start, until } from "./servers.js";
+import { Replicas, start } from "./servers.js";
 
 /** Returns the state of `id` at a server, and how long it lasts there. */
 async function look(server: LockServer, id: string): Promise<{ state: string; leftMs: number }> {

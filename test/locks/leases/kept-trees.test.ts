@@ -4,9 +4,10 @@ import { setImmediate as turn } from "node:timers/promises";
 import { isKeptTreeLease } from "../../../services/locks/leases/entry.js";
 import type { Leases } from "../../../services/locks/leases/leases.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { leaseRequest } from "./lease-request.js";
 import { Rng } from "./rng.js";
-import { Replicas, start, until } from "./servers.js";
+import { Replicas, start } from "./servers.js";
 
 const LIMITS = { leaseMs: 120_000, leaseKeepMs: 60_000, volumeLeaseMs: 60_000, volumeLeaseAfterMs: 20 };
 

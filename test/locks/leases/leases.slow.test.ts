@@ -7,9 +7,10 @@ import type { HeldLease, LeaseRequest, Leases } from "../../../services/locks/le
 import { pathTarget, subtreeTarget, type Target } from "../../../services/locks/leases/target.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { leaseRequest } from "./lease-request.js";
 import { Rng } from "./rng.js";
-import { LIMITS, Observer, Replicas, start, until } from "./servers.js";
+import { LIMITS, Observer, Replicas, start } from "./servers.js";
 
 const shared = (path: string): Target => ({ path: path as FilePath, scope: "path", mode: "shared" });
 const path = (name: string): Target => pathTarget(name as FilePath);

@@ -6,9 +6,10 @@ import type { LockServer } from "../../../services/locks/leases/server.js";
 import { subtreeTarget } from "../../../services/locks/leases/target.js";
 import type { LeaseId } from "../../../services/model/operation.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { startRedis } from "../../support/redis.js";
 import { leaseRequest } from "./lease-request.js";
-import { Replicas, start, until } from "./servers.js";
+import { Replicas, start } from "./servers.js";
 
 test("with one of three servers gone, a request for a held path is refused as busy, at once and later", async (t) => {
   const cleanup = Cleanup.of(t);

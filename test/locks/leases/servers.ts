@@ -1,10 +1,10 @@
 import { randomUUID } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { LeaseLimits } from "../../../services/locks/leases/lease-limits.js";
 import { type HeldLease, Leases } from "../../../services/locks/leases/leases.js";
 import { type LockRow, type LockServer, parseRow, type Safety } from "../../../services/locks/leases/server.js";
 import { conflict, type Target } from "../../../services/locks/leases/target.js";
 import type { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { type Redis, startRedis } from "../../support/redis.js";
 
 export const LIMITS: LeaseLimits = {
@@ -78,17 +78,6 @@ export class Replicas {
 export async function linesOf(server: LockServer): Promise<LockRow[]> {
   const [, , , lines] = await server.ask("list", "-", 100_000);
   return (lines as [string, string, number][]).flatMap(([id, text, leftMs]) => parseRow(id, text, leftMs) ?? []);
-}
-
-const UNTIL_MS = 60_000;
-
-/** Waits until `isSo` returns true, and fails the test when that takes too long. */
-export async function until(isSo: () => boolean | Promise<boolean>, msMax = UNTIL_MS): Promise<void> {
-  const endMs = performance.now() + msMax;
-  while (!(await isSo())) {
-    if (performance.now() > endMs) throw new Error(`it did not become so in ${msMax} ms: ${isSo}`);
-    await sleep(2);
-  }
 }
 
 interface Seen {

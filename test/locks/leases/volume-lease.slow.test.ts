@@ -6,9 +6,10 @@ import type { HeldLease, LeaseRequest, Leases } from "../../../services/locks/le
 import { pathTarget, subtreeTarget, type Target } from "../../../services/locks/leases/target.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { leaseRequest } from "./lease-request.js";
 import { Rng } from "./rng.js";
-import { Observer, Replicas, start, until } from "./servers.js";
+import { Observer, Replicas, start } from "./servers.js";
 
 /**
  * With these settings a replica takes the volume at its second request within a minute, and does not give it back by

@@ -1,4 +1,5 @@
 /** Accidents that meet the whole share with its `.safefile`, while a replica runs. */
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -8,10 +9,10 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { SafefileClient } from "@safefile/client";
 import { packed } from "../../history/root/site.js";
-import { eventually } from "../../monitoring/telemetry/eventually.js";
 import { startReceiver } from "../../monitoring/telemetry/receiver.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { safefile } from "../../support/cli.js";
+import { eventually } from "../../support/eventually.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";

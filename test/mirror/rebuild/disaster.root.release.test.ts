@@ -6,6 +6,7 @@
  * SAFEFILE_TEST_DISASTERS sets how many losses each store sees, and SAFEFILE_TEST_DISASTER_MS the longest time from the
  * fault to the loss.
  */
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -17,8 +18,8 @@ import { pathToFileURL } from "node:url";
 import { SafefileClient, SafefileError } from "@safefile/client";
 import { rebuild } from "../../../services/mirror/rebuild/rebuild.js";
 import { RebuildReport } from "../../../services/mirror/rebuild/report.js";
-import { until } from "../../locks/leases/servers.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { startRedis } from "../../support/redis.js";
 import { type Replica, runReplicasAsRoot, startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";

@@ -1,4 +1,5 @@
 /** Rebuilds that are interrupted, that meet damage, and whose history or directory has links in the way. */
+
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
@@ -9,8 +10,8 @@ import { type RebuildProgress, RebuildReport } from "../../../services/mirror/re
 import { Filler } from "../../../services/volume/fill/filler.js";
 import { startProgram } from "../../demo/program.js";
 import { flip } from "../../integrity/verify/store.js";
-import { until } from "../../locks/leases/servers.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { findingsOf, mirrored, Origin } from "./origin.js";
 import { liveTreeOf, onlyWhere } from "./trees.js";
 

@@ -1,4 +1,5 @@
 /** Rebuilds of one encrypted volume that has every kind of entry and change. */
+
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
@@ -10,8 +11,8 @@ import { setXattr } from "../../../services/volume/native.js";
 import { onDisk } from "../../../services/volume/on-disk.js";
 import { startProgram } from "../../demo/program.js";
 import { listOf } from "../../history/packs/fixture.js";
-import { until } from "../../locks/leases/servers.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { type AclEntry, ownerToGive, setAcl } from "../../support/rights.js";
 import { differing, findingsOf, mirrored, Origin } from "./origin.js";
 import { liveTreeOf, onlyWhere } from "./trees.js";

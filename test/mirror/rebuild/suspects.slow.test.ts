@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import test from "node:test";
 import type { SafefileClient } from "@safefile/client";
-import { eventually } from "../../monitoring/telemetry/eventually.js";
 import { all } from "../../support/all.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { eventually } from "../../support/eventually.js";
 import { mirrored, Origin } from "./origin.js";
 
 const marked = async (client: SafefileClient) =>

@@ -5,9 +5,9 @@ import { test } from "node:test";
 import { isReason, Outcome, type SafefileClient } from "@safefile/client";
 import { Disk, whyNoDisk } from "../../faults/disk.js";
 import { SmallDisk } from "../../faults/small-disk.js";
-import { until } from "../../locks/leases/servers.js";
 import { pretendReboot } from "../../storage/recovery/copy.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { startRedis } from "../../support/redis.js";
 import { type Replica, startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";
@@ -34,7 +34,7 @@ async function writeUntil(client: SafefileClient, directory: string, count: numb
   assert(written >= count);
 }
 
-const completed = (volume: string, { incarnation }: Replica): Promise<void> =>
+const completed = (volume: string, { incarnation }: Replica): Promise<unknown> =>
   until(() => existsSync(path.join(volume, `.safefile/audit/${incarnation}r`)), WAIT_MS);
 
 /** Compares the trail with the history of the files. Returns the events. */

@@ -8,6 +8,7 @@ import { listAll } from "../../../services/locks/leases/view.js";
 import { leaseRequest } from "../../locks/leases/lease-request.js";
 import { LIMITS as SHARED } from "../../locks/leases/servers.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { type OtlpSink, type Span, startOtlpSink } from "../../support/otlp.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
@@ -57,14 +58,6 @@ function points(sink: OtlpSink, name: string): Point[] {
     count: Number(count ?? asInt ?? asDouble),
     sum: Number(sum ?? 0),
   }));
-}
-
-async function until(what: string, isSo: () => boolean | Promise<boolean>): Promise<void> {
-  const untilMs = performance.now() + 30_000;
-  while (!(await isSo())) {
-    assert(performance.now() < untilMs, what);
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
 }
 
 test("the stage `lock` records its wait and links to the holder's trace, and the metrics count waits and holds", async (t) => {

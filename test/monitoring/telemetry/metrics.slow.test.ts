@@ -11,11 +11,11 @@ import { collect } from "../../clients/fake-server.js";
 import { Authority } from "../../support/authority.js";
 import { Cleanup, endWithParent } from "../../support/cleanup.js";
 import { tempDir } from "../../support/cli.js";
+import { eventually } from "../../support/eventually.js";
 import { type OtlpSink, startOtlpSink } from "../../support/otlp.js";
 import { freePort } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
 import { startWorld, type World } from "../../support/world.js";
-import { eventually } from "./eventually.js";
 
 const fileOf = (name: string): string => fileURLToPath(new URL(`../../../../${name}`, import.meta.url));
 const textOf = (name: string): string => readFileSync(fileOf(name), "utf8");

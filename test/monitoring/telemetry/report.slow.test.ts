@@ -11,11 +11,11 @@ import { collect } from "../../clients/fake-server.js";
 import { Site } from "../../faults/site.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { jsonLines, safefile } from "../../support/cli.js";
+import { eventually } from "../../support/eventually.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";
 import { connect, startWorld } from "../../support/world.js";
-import { eventually } from "./eventually.js";
 
 const WRITES = Number(process.env.SAFEFILE_TEST_REPORT_WRITES ?? 40);
 const MINUTE = 60_000;

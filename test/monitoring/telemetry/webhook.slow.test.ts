@@ -7,10 +7,10 @@ import { NamedFiles } from "../../../services/config/named-files.js";
 import { Endpoint, signatureOf } from "../../../services/monitoring/webhook/endpoint.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { tempDir } from "../../support/cli.js";
+import { eventually } from "../../support/eventually.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
 import { connect, startWorld } from "../../support/world.js";
-import { eventually } from "./eventually.js";
 import { startReceiver } from "./receiver.js";
 
 test("an incident is signed, retried, taken over from a killed replica, and not sent again after a restart", async (t) => {

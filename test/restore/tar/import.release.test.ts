@@ -6,7 +6,6 @@ import { link, mkdir, open, readdir, readFile, truncate, utimes, writeFile } fro
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { RestoreState, SafefileClient } from "@safefile/client";
 import { Header } from "tar";
@@ -14,6 +13,7 @@ import { paddingOf } from "../../../services/model/pax.js";
 import { type WrittenEntry, writeTar } from "../../../services/restore/tar/tar-writer.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { jsonLines, safefile, tempDir } from "../../support/cli.js";
+import { until } from "../../support/eventually.js";
 import { ask } from "../../support/raw.js";
 import { startReplica } from "../../support/replica.js";
 import { connect, startWorld } from "../../support/world.js";
@@ -27,10 +27,6 @@ const cleanup = new Cleanup();
 after(() => cleanup.end());
 const { client, raw, volume, replica } = await startWorld(cleanup, { SAFEFILE_UPLOAD_BYTES_MAX: "4000000" });
 const spoolsIn = (root: string): string[] => readdirSync(`${root}/.safefile/imports`);
-
-async function until(holds: () => boolean): Promise<void> {
-  for (const endMs = Date.now() + 60_000; !holds(); await sleep(5)) assert(Date.now() < endMs, String(holds));
-}
 
 async function refused(archive: Uint8Array, message: RegExp): Promise<void> {
   await assert.rejects(client.importTree("refused/in", archive), { message, outcome: "NOT_COMMITTED" });

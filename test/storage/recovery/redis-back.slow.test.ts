@@ -3,24 +3,15 @@ import { cp, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
-import { SafefileClient, type WatchFilesResponse } from "@safefile/client";
+import { SafefileClient, type SafefileError, type WatchFilesResponse } from "@safefile/client";
 import { Redis as RedisClient } from "ioredis";
 import { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { type Redis, startRedis } from "../../support/redis.js";
 import { type Replica, startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";
 
-const WAIT_MS = 30_000;
 const bytes = (text: string): Buffer => Buffer.from(text);
-
-async function until(what: string, condition: () => Promise<boolean> | boolean): Promise<void> {
-  const deadline = performance.now() + WAIT_MS;
-  while (!(await condition())) {
-    assert(performance.now() < deadline, what);
-    await sleep(20);
-  }
-}
 
 interface Setting {
   readonly cleanup: Cleanup;
@@ -168,17 +159,26 @@ test("I8: an index that goes back to an older state while files are written beco
   const { ask } = setting;
   const done = new AbortController();
   cleanup.defer(() => done.abort());
+  const acknowledged = new Set<string>();
+  const failures: unknown[] = [];
+  const moreWrites = async (): Promise<void> => {
+    const wanted = acknowledged.size + 20;
+    await until("writes are acknowledged", () => acknowledged.size >= wanted);
+  };
   const writers = Promise.all(
     Array.from({ length: 4 }, async (_, at) => {
       for (let n = 0; !done.signal.aborted; n++) {
         const client = setting.clients[n % 2] as SafefileClient;
         // Most paths are written only once, so that no later change of the same path indexes a missing one.
-        await client.write(n % 3 ? `once/${at}-${n}` : `shared/${n % 5}`, bytes(`${n}`)).catch(() => undefined);
+        await client.write(n % 3 ? `once/${at}-${n}` : `shared/${n % 5}`, bytes(`${n}`)).then(
+          ({ operationId }) => acknowledged.add(operationId),
+          (error: unknown) => failures.push(error),
+        );
       }
     }),
   );
-  for (let round = 0; round < 2; round++) await setBack(setting, () => sleep(1_000).then(() => undefined));
-  await sleep(500);
+  for (let round = 0; round < 2; round++) await setBack(setting, moreWrites);
+  await moreWrites();
   done.abort();
   await writers;
   const expected = async (): Promise<number> => {
@@ -188,6 +188,9 @@ test("I8: an index that goes back to an older state while files are written beco
     return count;
   };
   const made = await expected();
+  // A write may be refused while Redis is away. Then it makes no revision.
+  for (const failure of failures) assert.match(`${(failure as SafefileError).outcome} ${failure}`, /^NOT_COMMITTED /);
+  assert.equal(made, acknowledged.size);
   await until("every revision is indexed", async () => (await ask(revisionsIn)) === made);
   // A rebuild from the volume gives the same index.
   const reported = await ask(dump);

@@ -1,12 +1,13 @@
 /** A replay on a file system that refuses to publish some acknowledged changes again. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { eventually } from "../../monitoring/telemetry/eventually.js";
 import { safefile } from "../../support/cli.js";
 import { refusal, toRemove } from "../../support/core.js";
+import { eventually } from "../../support/eventually.js";
 import { giveToOrdinaryUser, IS_ROOT } from "../../support/ordinary-user.js";
 import { startReplica } from "../../support/replica.js";
 import { beforeCut } from "./after-cut.js";

@@ -1,12 +1,13 @@
 /** Moves, copies and deletions in batches, by the command, on one replica whose batches have 4 entries. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, test } from "node:test";
 import { isReason, type SafefileClient, TreeJobState } from "@safefile/client";
 import { collect } from "../../clients/fake-server.js";
-import { until } from "../../restore/jobs.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { jsonLines, safefile } from "../../support/cli.js";
+import { until } from "../../support/eventually.js";
 import { startRedis } from "../../support/redis.js";
 import { type Replica, startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";

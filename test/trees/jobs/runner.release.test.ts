@@ -1,4 +1,5 @@
 /** Tree jobs that outlast their runners, meet other programs, and keep to the rights of their callers. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
@@ -11,9 +12,9 @@ import type { FilePath } from "../../../services/model/paths/path.js";
 import { TREE_JOBS, type TreeJobEntry, type TreeWork } from "../../../services/trees/jobs/job.js";
 import { TreeJobRunner } from "../../../services/trees/jobs/runner.js";
 import { collect } from "../../clients/fake-server.js";
-import { until } from "../../restore/jobs.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { World } from "../../support/core.js";
+import { until } from "../../support/eventually.js";
 import type { Replica } from "../../support/replica.js";
 import { Guarded } from "../../system/guarded.js";
 import { modeAt, shown } from "../fixture.js";

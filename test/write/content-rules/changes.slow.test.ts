@@ -7,12 +7,13 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { Cleanup } from "../../support/cleanup.js";
 import { tempDir } from "../../support/cli.js";
+import { until } from "../../support/eventually.js";
 import { type Answer, ask, type Call } from "../../support/raw.js";
 import { startReplica } from "../../support/replica.js";
 import { connect, startWorld } from "../../support/world.js";
 import { file, type Options, recovery, type Step, upload } from "../../system/bad-case.js";
 import { Caller } from "../../system/guarded.js";
-import { type Header, received, UploadStream, until, uploadNames } from "../../system/upload-stream.js";
+import { type Header, received, UploadStream, uploadNames } from "../../system/upload-stream.js";
 import { PNG, writeRules } from "./ruled.js";
 
 const cleanup = new Cleanup();

@@ -1,20 +1,16 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
-import { type TestContext, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { test } from "node:test";
 import { whyNoDisk } from "../../faults/disk.js";
 import { SmallDisk } from "../../faults/small-disk.js";
 import { listOf } from "../../history/packs/fixture.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { safefile } from "../../support/cli.js";
+import { until } from "../../support/eventually.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
 import { connect } from "../../support/world.js";
-
-async function until(t: TestContext, isDone: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await isDone())) await sleep(20, undefined, { signal: t.signal });
-}
 
 test("a quota that only the file server knows fails the command, and is an incident until it is removed", {
   skip: whyNoDisk("xfs"),
@@ -34,9 +30,9 @@ test("a quota that only the file server knows fails the command, and is an incid
   assert.match(moved.stderr, /committed and in the history, but not visible at "team\/a".*EXDEV/);
   assert.equal(readFileSync(`${volume}/a`, "utf8"), "only copy");
   const open = async () => (await listOf(client.incidents({ unresolvedOnly: true }))).map(({ path }) => path);
-  await until(t, async () => (await open()).includes("team/a"));
+  await until(async () => (await open()).includes("team/a"));
   assert.equal((await safefile(["verify"], replica)).code, 1);
   xfs("chattr -P");
-  await until(t, async () => (await open()).length === 0);
+  await until(async () => (await open()).length === 0);
   assert.equal(readFileSync(`${volume}/team/a`, "utf8"), "only copy");
 });

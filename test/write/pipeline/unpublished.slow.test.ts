@@ -1,13 +1,14 @@
 /** Obstacles that no look foresees, and that show only after the commit point. */
+
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
-import { type TestContext, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { test } from "node:test";
 import type { SafeOperationError } from "../../../services/errors/index.js";
 import type { FilePath } from "../../../services/model/paths/path.js";
 import { findingsOf, revisionOf } from "../../integrity/verify/store.js";
 import { beforeCut } from "../../storage/recovery/after-cut.js";
 import { type Core, ioError, refusal, type Tamper, toRemove, toWrite, World } from "../../support/core.js";
+import { until } from "../../support/eventually.js";
 
 const MOVE = [toRemove("source"), toWrite("target", "only copy")];
 
@@ -25,10 +26,6 @@ function obstructed(code: string) {
 
 const missingIn = async (core: Core) =>
   (await findingsOf(core)).map(({ problem, path, revision }) => `${problem} ${path} ${revision}`).sort();
-
-async function until(t: TestContext, isDone: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await isDone())) await sleep(20, undefined, { signal: t.signal });
-}
 
 for (const code of ["EXDEV", "ENOSPC", "EPERM"])
   test(`I2/I5: a move that meets ${code} after its commit point says so, keeps its file, and ends by itself`, async (t) => {
@@ -52,7 +49,7 @@ for (const code of ["EXDEV", "ENOSPC", "EPERM"])
     assert.equal((await refusal(core.write("target", "another request"))).outcome, "NOT_COMMITTED");
 
     obstacle.code = undefined;
-    await until(t, () => !existsSync(`${world.root}/source`));
+    await until(() => !existsSync(`${world.root}/source`));
     assert.equal(readFileSync(`${world.root}/target`, "utf8"), "only copy");
     assert.equal((await core.changeAll(MOVE, "move")).unpublished, undefined);
     assert.deepEqual(await missingIn(core), []);

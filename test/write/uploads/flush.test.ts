@@ -3,7 +3,6 @@ import { randomBytes } from "node:crypto";
 import { readdir, readFile, stat } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
-import { setImmediate } from "node:timers/promises";
 import { OWN_WORK } from "../../../services/access/shares.js";
 import { operationId } from "../../../services/model/operation.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
@@ -14,6 +13,7 @@ import { keptKey } from "../../../services/write/uploads/kept-name.js";
 import { KeptUpload } from "../../../services/write/uploads/kept-upload.js";
 import { Upload } from "../../../services/write/uploads/upload.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { tempVolume } from "../../support/volume.js";
 
 const LIMITS = { inlineBytesMax: 1_000, uploadBytesMax: 1_000_000, uploadSyncBytes: 50_000 };
@@ -72,24 +72,17 @@ async function start(t: TestContext) {
   };
 }
 
-async function until(holds: () => boolean | Promise<boolean>, what: string): Promise<void> {
-  for (let look = 0; !(await holds()); look++) {
-    assert.ok(look < 5_000, what);
-    await setImmediate();
-  }
-}
-
 test("I7: an upload is flushed while more bytes arrive, and only the bytes from before the flush count as safe", async (t) => {
   const { upload, flushes, believed } = await start(t);
   await upload.write(PIECE, 0);
-  await until(() => flushes.length === 1, "no flush began");
+  await until("no flush began", () => flushes.length === 1);
   await upload.write(PIECE.subarray(0, 40_000), PIECE.length);
   assert.equal(await believed(), 0, "bytes counted as safe during their flush");
   flushes[0]?.resolve();
-  await until(async () => (await believed()) > 0, "the flush was not recorded");
+  await until("the flush was not recorded", async () => (await believed()) > 0);
   assert.equal(await believed(), PIECE.length, "what came while it was flushed may not have been");
   const disposed = upload[Symbol.asyncDispose]();
-  await until(() => flushes.length === 2, "what is left was not flushed");
+  await until("what is left was not flushed", () => flushes.length === 2);
   flushes[1]?.resolve();
   await disposed;
   assert.equal(await believed(), PIECE.length + 40_000);
@@ -102,13 +95,13 @@ test("an upload has at most one flush under way, and receives no more than may b
   const second = upload.write(PIECE, PIECE.length).then(() => {
     isReceived = true;
   });
-  await until(() => flushes.length === 1, "no flush began");
-  await until(async () => (await sizeBytes()) === 2 * PIECE.length, "the second piece was not written");
+  await until("no flush began", () => flushes.length === 1);
+  await until("the second piece was not written", async () => (await sizeBytes()) === 2 * PIECE.length);
   assert.equal(isReceived, false, "went on without bound");
   assert.equal(flushes.length, 1);
   flushes[0]?.resolve();
   await second;
-  await until(() => flushes.length === 2, "the second flush did not begin");
+  await until("the second flush did not begin", () => flushes.length === 2);
   flushes[1]?.resolve();
   upload.drop();
   await upload[Symbol.asyncDispose]();
@@ -117,7 +110,7 @@ test("an upload has at most one flush under way, and receives no more than may b
 test("I10: a failed flush fails the upload, is not repeated, and leaves no bytes behind", async (t) => {
   const { upload, flushes, held } = await start(t);
   await upload.write(PIECE, 0);
-  await until(() => flushes.length === 1, "no flush began");
+  await until("no flush began", () => flushes.length === 1);
   flushes[0]?.reject(Object.assign(new Error("input/output error"), { code: "EIO" }));
   await assert.rejects(upload.finish(), /input\/output error/);
   // The kernel reports a failure only once. A second flush would never end in this test.

@@ -8,9 +8,10 @@ import { test } from "node:test";
 import { AdminService, type ListAuditEventsResponse } from "#gen/admin_service_pb.js";
 import { ErrorReason } from "#gen/errors_pb.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { until } from "../../support/eventually.js";
 import { ask } from "../../support/raw.js";
 import { startWorld } from "../../support/world.js";
-import { type Header, keptFiles, received, UploadStream, until } from "../../system/upload-stream.js";
+import { type Header, keptFiles, received, UploadStream } from "../../system/upload-stream.js";
 
 const MIB = 2 ** 20;
 const BYTES = randomBytes(2 * MIB);
