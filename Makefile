@@ -16,8 +16,10 @@ redis = export REDIS_SERVER_BIN="$$(scripts/ensure-redis.sh)"
 
 .PHONY: help setup build console-pictures packages install-times generate docs vendor check check-lint check-layers check-types check-protos check-docs test test-quick test-slow test-release test-all test-nfs conformance crash plants linear sim fuzz model coverage mutate run recover demo bench bench-quick bench-paired bench-locks bench-network bench-peers profile soak clean
 
+##@ Build
+
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 
 setup: node_modules/.package-lock.json ## install packages, Node 24 and, where none is found, Redis
 	@node -e 'process.exit(parseInt(process.versions.node) >= 24 ? 0 : 1)' || { echo "Safefile needs Node 24 and npm could not install it for this platform ($$(node -p 'process.platform + "-" + process.arch')): install Node 24 by hand." >&2; exit 1; }
@@ -76,6 +78,11 @@ version: build ## set a new version in all packages, lock files, deployment file
 vendor: setup ## copy the third-party protos from their packages
 	@scripts/vendor-protos.sh
 
+clean: ## remove what was built; packages, ./data and ./.tools stay
+	@rm -rf dist lib share clients/cli/lib clients/cli/share clients/cli/bundle clients/typescript/dist clients/cli/dist clients/cli/services/dist
+
+##@ Check
+
 check: check-lint check-layers check-types check-protos check-docs check-version ## lint, layers, types, protos, versions, drift of generated code and pages, links
 
 check-lint: setup ## formatting and lint rules
@@ -96,6 +103,8 @@ check-docs: build ## made pages are current, and no link or path in docs and com
 .PHONY: version check-version
 check-version: build ## every package, lock file, deployment file and page has the version of package.json
 	@node dist/scripts/version/main.js --check
+
+##@ Test
 
 # The name of a test file says its tier. TESTS=test/locks/leases runs the files of every tier there.
 test: build ## the fast tier: every RPC and every promise, without root or other toolchains; or the files whose path holds $TESTS
@@ -123,6 +132,8 @@ test-times: ## record in test/times.txt how long each file took in the latest ru
 # LANGUAGES=go,rust for some; PLANTS=all plants each case's bug for each language, too.
 conformance: build ## run one table of cases with the clients of all languages
 	@$(redis) && $(if $(LANGUAGES),SAFEFILE_TEST_LANGUAGES="$(LANGUAGES)") $(if $(PLANTS),SAFEFILE_TEST_PLANTS="$(PLANTS)") node scripts/test.mjs test/conformance
+
+##@ Search for faults
 
 # KILLS, ZOMBIES, COMMITS, CUTS (for each of FILE_SYSTEMS, as ext4,xfs,btrfs) say how much; POINTS=all, every error at every call.
 crash_counts = $(foreach name,KILLS ZOMBIES COMMITS CUTS FILE_SYSTEMS POINTS,$(if $($(name)),SAFEFILE_TEST_$(name)="$($(name))"))
@@ -170,6 +181,8 @@ coverage: build ## branches of journal, commit and recovery that the fast tests 
 mutate: build ## change journal and commit in small ways that the tests must notice; FILES=storage/journal/frame.js for one
 	@$(redis) && scripts/mutate.sh $(FILES)
 
+##@ Run
+
 run: build ## start one replica with its own Redis and a volume in ./data
 	@$(redis) && exec node dist/services/run.js
 
@@ -182,6 +195,8 @@ recover: build ## recover a volume after a power cut, before other programs star
 
 demo: build ## show the story on a real tree
 	@$(redis) && exec node dist/demo/main.js
+
+##@ Measure
 
 # SAFEFILE_BENCH_DIR puts the volumes elsewhere, SAFEFILE_BENCH_WHERE says where that is; SAFEFILE_BENCH_CASES names
 # words of titles, as bench/cases.ts has them, for some of it only, which SAFEFILE_BENCH_RECORD=1 records, too.
@@ -252,6 +267,3 @@ bench-peers: ## install what the benchmarks compare with: etcd, MinIO, SeaweedFS
 # It also judges the replicas' memory and the time of snapshots (bench/soak/goals.ts).
 soak: build ## an hour of mixed load with a kill every minute; judges every answer, adds to bench/RESULTS.md
 	@$(redis) && exec node --enable-source-maps dist/bench/soak/main.js
-
-clean: ## remove what was built; packages, ./data and ./.tools stay
-	@rm -rf dist lib share clients/cli/lib clients/cli/share clients/cli/bundle clients/typescript/dist clients/cli/dist clients/cli/services/dist

@@ -89,7 +89,7 @@ export function languages(): readonly Language[] {
 export const ALL_REQUIRED = process.env.SAFEFILE_TEST_LANGUAGES_REQUIRED === "1";
 
 /** The clients that CI tests. The first builds of Go, Java and Rust take minutes. */
-const QUICK: readonly string[] = ["typescript-lowest", "python"];
+export const QUICK: readonly string[] = ["typescript-lowest", "python"];
 
 /** Declares the tests of a suite for the clients of one tier. */
 export function withClientsOf(tier: "slow" | "release", declare: (clients: readonly Language[]) => void): void {
