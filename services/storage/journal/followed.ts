@@ -1,11 +1,16 @@
 import { Serial } from "../../model/async/serial.js";
-import { type IncarnationId, partsOf } from "../../model/operation.js";
+import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
 import type { Volume } from "../../volume/volume.js";
 import { FrameType } from "./frame.js";
 import { JOURNAL_START, journalDirectory, segmentOf } from "./position.js";
-import { JournalCorruptError, JournalReader } from "./reader.js";
+import { JournalCorruptError, JournalReader, type LocatedFrame } from "./reader.js";
 import { decodeOperation } from "./record.js";
 import { type RecordLocation, Table } from "./table.js";
+
+/** The most that the volume's thread reads in one call. */
+const NEXT_BYTES = 64 * 1024;
+/** Field 1 of OperationRecord, with a length. */
+const OPERATION_ID_TAG = 0x0a;
 
 /**
  * Finds records in the journal of another incarnation (one run of a replica process). Most lookups are for recent
@@ -48,6 +53,9 @@ export class Followed {
   }
 
   private async search(sequence: number): Promise<RecordLocation | undefined> {
+    // Where replicas share paths, the record is mostly among the next few. To find the journal's end instead means to
+    // search megabytes of preallocated zeros.
+    if (this.reader && !this.table.get(sequence)) this.noteAll(await this.reader.readNext(NEXT_BYTES));
     if (this.table.get(sequence)) return this.table.get(sequence);
     await this.readOn();
     while (!this.table.get(sequence) && this.first > this.lowest) {
@@ -81,11 +89,20 @@ export class Followed {
   }
 
   private async fill(reader: JournalReader): Promise<void> {
-    for await (const frames of reader.readOn()) {
-      for (const { type, payload, at } of frames)
-        if (type === FrameType.operation) this.table.set(partsOf(decodeOperation(payload).operation).sequence, at);
-    }
+    for await (const frames of reader.readOn()) this.noteAll(frames);
   }
+
+  private noteAll(frames: readonly LocatedFrame[]): void {
+    for (const { type, payload, at } of frames)
+      if (type === FrameType.operation) this.table.set(partsOf(operationIn(payload)).sequence, at);
+  }
+}
+
+/** Decodes only the id of a record. Writers put it first: a byte for its tag, and one for its length. */
+function operationIn(payload: Uint8Array): OperationId {
+  const [tag, length = 0x80] = payload;
+  if (tag !== OPERATION_ID_TAG || length >= 0x80) return decodeOperation(payload).operation;
+  return String.fromCharCode(...payload.subarray(2, 2 + length)) as OperationId;
 }
 
 function isCorrupt(error: unknown): true {

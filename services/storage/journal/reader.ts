@@ -106,6 +106,26 @@ export class JournalReader {
     }
   }
 
+  /**
+   * The valid records within the next `sizeBytes`, by one call to the volume. It stops at anything else, and proves
+   * nothing about what follows: that takes `readOn`.
+   */
+  async readNext(sizeBytes: number): Promise<LocatedFrame[]> {
+    const { volume, incarnation, segment, offset: from } = this;
+    const name = volume.control(segmentName(incarnation, segment));
+    const piece = (await unless(["ENOENT"], volume.readPiece(name, sizeBytes, from))) ?? new Uint8Array();
+    const bytes = Buffer.from(piece.buffer, piece.byteOffset, piece.length);
+    const frames: LocatedFrame[] = [];
+    for (;;) {
+      const frame = decodeFrame(bytes, this.offset - from, this.id, this.recordBytesMax);
+      if (typeof frame !== "object" || frame.sequence - 1 !== this.sequence || frame.durableSequence > this.sequence)
+        return frames;
+      frames.push({ ...frame, at: { incarnation, segment, offset: this.offset } });
+      this.sequence = frame.sequence;
+      this.offset += FRAME_HEADER_BYTES + frame.payload.length;
+    }
+  }
+
   async hasNextSegment(): Promise<boolean> {
     return (await this.volume.stat(this.volume.control(segmentName(this.incarnation, this.segment + 1)))) !== undefined;
   }
