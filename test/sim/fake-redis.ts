@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { EventEmitter } from "node:events";
 import type { Redis } from "ioredis";
-import { LOCK_TABLE_SCRIPT } from "../../services/locks/leases/script.js";
+import { LOCK_TABLE_SCRIPT, UNLOGGED_LOCK_TABLE_SCRIPT } from "../../services/locks/leases/script.js";
 import { FakeLockTable } from "../locks/leases/fake-lock-table.js";
 import { SCRIPTS, text } from "./fake-index.js";
 
@@ -13,7 +13,8 @@ interface Value {
 /** Constant, because this server never restarts. It only loses its data by a flush. */
 const RUN_ID = "f".repeat(40);
 
-const LOCK_TABLE_SHA1 = createHash("sha1").update(LOCK_TABLE_SCRIPT).digest("hex");
+const sha1Of = (script: string): string => createHash("sha1").update(script).digest("hex");
+const LOCK_TABLES = new Set([LOCK_TABLE_SCRIPT, UNLOGGED_LOCK_TABLE_SCRIPT].map(sha1Of));
 
 /** The data of one Redis server: only the types that the service uses, with expiry by the clock of the simulation. */
 export class FakeRedis {
@@ -107,7 +108,7 @@ export class FakeRedis {
   }
 
   script(sha1: string, keyCount: number, given: readonly unknown[]): unknown {
-    if (sha1 === LOCK_TABLE_SHA1) return this.table.run(String(given[keyCount]), given.slice(keyCount + 1).map(text));
+    if (LOCK_TABLES.has(sha1)) return this.table.run(String(given[keyCount]), given.slice(keyCount + 1).map(text));
     const script = SCRIPTS[sha1];
     if (!script) throw new UnknownScriptError(sha1);
     const args = given.flat() as (string | Buffer)[];

@@ -17,6 +17,7 @@ import { Polls } from "./polls.js";
 import { type Granted, Quorum } from "./quorum.js";
 import { acquireReading } from "./reading.js";
 import type { HeldLease, LeaseRequest } from "./request.js";
+import { LOCK_TABLE_SCRIPT, UNLOGGED_LOCK_TABLE_SCRIPT } from "./script.js";
 import { LockServer, type Safety } from "./server.js";
 import { endReason, timeoutOf } from "./wait-ends.js";
 import { Waiter, type WaitingRequest } from "./waiter.js";
@@ -94,7 +95,8 @@ export class Leases {
         (await safety.isNothingGranted()),
       restore: (server) => safety.restore(server),
     };
-    const servers = urls.map((url) => new LockServer(url, volumeId, limits, own, listener, onError, connect));
+    const script = urls.length > 2 ? UNLOGGED_LOCK_TABLE_SCRIPT : LOCK_TABLE_SCRIPT;
+    const servers = urls.map((url) => new LockServer(url, volumeId, limits, own, listener, onError, connect, script));
     this.quorum = new Quorum(servers, limits.leaseMs);
     this.entries = new NewEntries(this.quorum, limits.agingMs);
     this.queues = new PathQueues(limits.leaseKeepMs, limits.leasesKeptMax, (held) => this.giveBack(held));

@@ -200,3 +200,13 @@ end
 
 return redis.error_reply('no such verb: ' .. verb)
 `;
+
+/**
+ * The script for one of several lock servers. Its changes reach that server's replicas, but not its append-only file, so
+ * no lease waits for a flush. A server that restarts then lacks entries or has outdated ones, as after a failover: it
+ * does not vote for a term, the other servers have the leases, and client locks come back from the volume. A single
+ * server logs its table, because that lets leases outlast its restart.
+ */
+export const UNLOGGED_LOCK_TABLE_SCRIPT = `
+if redis.set_repl and redis.REPL_REPLICA then redis.set_repl(redis.REPL_REPLICA) end
+${LOCK_TABLE_SCRIPT}`;

@@ -12,7 +12,6 @@ import { AutoPipeline } from "../../redis/auto-pipeline.js";
 import { type Connect, failingFast, silentMsMaxOf } from "../../redis/connecting.js";
 import { RedisErrors, reconnectToPrimary } from "../../redis/errors.js";
 import type { LockEntry, Owner } from "./entry.js";
-import { LOCK_TABLE_SCRIPT } from "./script.js";
 import type { Mode, Scope, Target } from "./target.js";
 
 export interface LockServerLimits {
@@ -76,7 +75,6 @@ export interface LockRow {
   readonly remainingMs: number;
 }
 
-const SHA1 = createHash("sha1").update(LOCK_TABLE_SCRIPT).digest("hex");
 const ADMIT_RETRY_MS = 50;
 const PROBE_MS = 100;
 
@@ -95,6 +93,7 @@ export class LockServer {
   private readonly client: Redis;
   private readonly subscriber: Redis;
   private readonly prefix: string;
+  private readonly sha1: string;
   /** The `run_id` of the Redis process that was admitted as a voter; undefined while the server may not vote. */
   private votingRun: string | undefined;
   private silent = false;
@@ -124,7 +123,9 @@ export class LockServer {
     private readonly listener: LockServerListener,
     private readonly onError: (error: Error) => void,
     connect: Connect,
+    private readonly script: string,
   ) {
+    this.sha1 = createHash("sha1").update(script).digest("hex");
     this.prefix = `safefile:{${volumeId}}:lock:`;
     this.name = redisServer(url);
     this.client = connect(url, { ...failingFast(limits.commandTimeoutMs), reconnectOnError: reconnectToPrimary() });
@@ -233,7 +234,7 @@ export class LockServer {
 
   private async evaluate(verb: Verb, args: (string | number)[]): Promise<Reply> {
     try {
-      return (await this.gathering.evaluate(SHA1, LOCK_TABLE_SCRIPT, this.prefix, [verb, ...args])) as Reply;
+      return (await this.gathering.evaluate(this.sha1, this.script, this.prefix, [verb, ...args])) as Reply;
     } catch (error) {
       throw this.noteSilence(error);
     }
