@@ -268,6 +268,7 @@ export class Leases {
     const path = soloPath(entry);
     if (path) {
       held.lost.addEventListener("abort", () => this.queues.lose(path, held), { once: true });
+      if (waiter.blocker && isPathLease(waiter.blocker.entry.id)) this.queues.shared.note(path);
       // Tree leases cache the last operation on each path. Changes under this path lease bypass that cache, so clear
       // the path's entry.
       for (const lease of this.trees.out) lease.noteOperation(path, undefined);
@@ -347,8 +348,10 @@ export class Leases {
     const waiter = this.waiters.get(id);
     if (!held && waiter) waiter.wantedRank = Math.min(waiter.wantedRank, rank);
     if (!held) return;
-    held.want(rank);
     const path = soloPath(held.entry);
+    // Each server sends the message. Only the first one finds the lease unwanted.
+    if (path && held.mayBeKept) this.queues.shared.note(path);
+    held.want(rank);
     if (path) this.queues.want(path);
   }
 

@@ -1,6 +1,7 @@
 import type { FilePath } from "../../model/paths/path.js";
 import type { LockEntry } from "./entry.js";
 import type { PathLease } from "./path-lease.js";
+import { SharedPaths } from "./shared-paths.js";
 import { conflict, pathTarget } from "./target.js";
 import type { Waiter } from "./waiter.js";
 
@@ -38,18 +39,24 @@ const LATE_PART = 1 / 8;
  * - used: other operations wait. `pass` hands the lease to the next one, unless another replica's request comes first.
  * - idle: no operation here wants the lease. It is kept for `keepMs`, then given back; `want` gives it back at once.
  *   If another replica wants it already, it is kept only if contended and recently granted, for `LINGER_MS`.
+ *   The lease of a shared path goes back with this replica's next request, or else after `LINGER_MS`.
  */
 export class PathQueues {
   private readonly queues = new Map<FilePath, PathQueue>();
   /** Paths with an idle lease, and until when each is kept. Insertion order is the order of expiry. */
   private readonly idle = new Map<FilePath, number>();
+  readonly shared: SharedPaths;
+  /** The shared paths among the idle ones. */
+  private readonly leaving = new Set<FilePath>();
   private sweeping: NodeJS.Timeout | undefined;
 
   constructor(
     private readonly keepMs: number,
     private readonly keptMax: number,
     private readonly giveBack: (held: PathLease) => void,
-  ) {}
+  ) {
+    this.shared = new SharedPaths(keepMs);
+  }
 
   /**
    * Puts `waiter` into the queue by its rank. Once woken, it uses the lease it was handed, or asks the lock servers.
@@ -111,7 +118,9 @@ export class PathQueues {
       this.giveBack(held);
     } else if (!next) {
       this.idle.set(path, performance.now() + this.keepMs);
-      if (lingers) queue.lingering = setTimeout(() => this.drop(path, queue), LINGER_MS).unref();
+      if (!lingers && this.shared.has(path)) this.leaving.add(path);
+      if (lingers || this.leaving.has(path))
+        queue.lingering = setTimeout(() => this.drop(path, queue), LINGER_MS).unref();
       else this.sweepIn(this.keepMs);
     }
     this.move(path, queue, held);
@@ -150,6 +159,7 @@ export class PathQueues {
   private endIdle(path: FilePath, queue: PathQueue): boolean {
     clearTimeout(queue.lingering);
     queue.lingering = undefined;
+    this.leaving.delete(path);
     return this.idle.delete(path);
   }
 
@@ -182,9 +192,10 @@ export class PathQueues {
     if (queue) this.drop(path, queue);
   }
 
-  /** Gives back the idle leases that `entry` conflicts with. */
+  /** Gives back the idle leases that `entry` conflicts with, and those of shared paths, in one write with it. */
   yieldTo(entry: LockEntry): void {
     if (this.idle.size === 0) return;
+    for (const path of this.leaving) this.want(path);
     for (const target of entry.targets) {
       if (target.scope === "path") this.want(target.path as FilePath);
       else for (const [path, queue] of [...this.queues]) if (conflict(pathTarget(path), target)) this.drop(path, queue);
