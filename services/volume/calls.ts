@@ -59,6 +59,7 @@ export interface FileCalls {
     control: number,
     paths: readonly FilePath[],
     lists: readonly string[],
+    likely?: readonly (string | undefined)[],
   ): Promise<(Surveyed | undefined)[]>;
   /** Lists many directories in `.safefile`. An implementation that cannot batch these calls returns an empty array. */
   listAll(control: number, names: readonly string[]): Promise<(string[] | undefined)[]>;

@@ -42,7 +42,6 @@ import {
   type Space,
   type Stat,
   type StatAndBytes,
-  type Surveyed,
   unless,
   type Volume,
 } from "./volume.js";
@@ -144,8 +143,8 @@ export class PosixVolume implements Volume {
     return await this.stat(live);
   }
 
-  survey(paths: readonly FilePath[], lists: readonly string[]): Promise<(Surveyed | undefined)[]> {
-    return this.calls.survey(this.root, this.controlDirectory, paths, lists);
+  survey(paths: readonly FilePath[], lists: readonly string[], likely: readonly (string | undefined)[] = []) {
+    return this.calls.survey(this.root, this.controlDirectory, paths, lists, likely);
   }
 
   listAll(names: readonly string[]): Promise<(string[] | undefined)[]> {

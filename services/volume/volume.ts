@@ -220,9 +220,14 @@ export interface Volume {
   peek(path: FilePath): Promise<Stat | undefined>;
   /**
    * Stats each `paths[i]`, then lists each control directory `lists[i]`, all in one round trip to the worker thread.
-   * Any result may be undefined. The caller must then use `peek` and `list` for that path.
+   * Any result may be undefined. The caller must then use `peek` and `list` for that path. If a directory has the
+   * name `likely[i]`, only that name is returned, which is cheaper.
    */
-  survey?(paths: readonly FilePath[], lists: readonly string[]): Promise<(Surveyed | undefined)[]>;
+  survey?(
+    paths: readonly FilePath[],
+    lists: readonly string[],
+    likely?: readonly (string | undefined)[],
+  ): Promise<(Surveyed | undefined)[]>;
   /** `list` of control directories in one round trip; a missing one is empty. For an undefined result, call `list`. */
   listAll?(names: readonly string[]): Promise<(string[] | undefined)[]>;
   /**

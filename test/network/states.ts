@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { SafefileClient } from "@safefile/client";
 import { Cluster } from "../crash/cluster.js";
 import { runTransfers } from "../linear/transfers.js";
 import { Cleanup } from "../support/cleanup.js";
@@ -28,10 +29,22 @@ export async function checkStates(mounted: Mounted, config: Readonly<Record<stri
           [undefined, "moved", `${round}`],
         );
     }
+    await checkListings(clients[0]!, clients[1]!);
     const { problems, summary } = await runTransfers(clients, 100, 20_000 * SLOWNESS);
     assert.deepEqual(problems, []);
     return summary;
   } finally {
     await cleanup.end();
+  }
+}
+
+/** A listing that is answered from memory shows at once what the other host has acknowledged. */
+async function checkListings(reader: SafefileClient, writer: SafefileClient): Promise<void> {
+  const revisions = Array.from({ length: 16 }, () => 1);
+  await Promise.all(revisions.map((_, at) => writer.write(`listed/${10 + at}`, "0")));
+  for (let round = 1; round <= 6; round++) {
+    await writer.write(`listed/${10 + (round % 2)}`, `${round}`);
+    revisions[round % 2]! += 1;
+    assert.deepEqual(await Array.fromAsync(reader.list("listed"), ({ revision }) => Number(revision)), revisions);
   }
 }

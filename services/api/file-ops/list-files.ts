@@ -27,7 +27,7 @@ export const listFiles =
     const { recursive } = request;
     const { files, leftOut, next } = rights.mayReadAll(directory)
       ? await listing.page(directory, { recursive, after, count, id })
-      : await new VisibleListing(listing, live, rights, recursive, id).page(directory, { after, count });
+      : await new VisibleListing(listing, listing.files, rights, recursive, id).page(directory, { after, count });
     const shown: (FileInfo | undefined)[] = [...files];
     await eachOf(request.verify ? files : [], VERIFIED_PARALLEL, async (info, at) => {
       signal.throwIfAborted();

@@ -37,7 +37,7 @@ interface Visibility {
 export class VisibleListing {
   constructor(
     private readonly listing: Listing,
-    private readonly files: Files,
+    private readonly files: Pick<Files, "peekAll">,
     private readonly rights: Rights,
     private readonly isRecursive: boolean,
     /** The id that all pages of one listing share. `Listing` uses it to reuse a sorted directory between pages. */

@@ -14,11 +14,19 @@ import { hasContent } from "../../model/link.js";
 import type { FilePath } from "../../model/paths/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { isProven } from "../../storage/journal/unchanged.js";
-import { type Baton, batonDirectory } from "../../storage/protocol/baton.js";
+import { type Baton, type BatonLocation, batonDirectory } from "../../storage/protocol/baton.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { etagOf, type Head, type Heads, ignoreDamage, outsideEtagOf } from "../../storage/protocol/heads.js";
 import { isStale } from "../../volume/network/stale-names.js";
-import { type Handle, ignoreNotPlain, type LiveName, type Stat, unless, type Volume } from "../../volume/volume.js";
+import {
+  type Handle,
+  ignoreNotPlain,
+  type LiveName,
+  type Stat,
+  type Surveyed as SurveyedPath,
+  unless,
+  type Volume,
+} from "../../volume/volume.js";
 import type { FileLineage } from "./lineage.js";
 import { asInvalid } from "./tree.js";
 
@@ -39,7 +47,21 @@ const SURVEY_PATHS = 125;
  */
 const SURVEY_PARALLEL = 2;
 /** Enough concurrent stats to keep the volume's thread and the event loop busy at the same time. */
-const PEEK_PARALLEL = 32;
+export const PEEK_PARALLEL = 32;
+
+type OnNewest = (info: FileInfo, stat: Stat) => void;
+
+/** Calls `describe` for as many of the paths at a time as one survey takes. */
+export async function inSurveys(
+  paths: readonly FilePath[],
+  describe: (some: readonly FilePath[]) => Promise<(FileInfo | undefined)[]>,
+): Promise<(FileInfo | undefined)[]> {
+  const parts = Array.from({ length: Math.ceil(paths.length / SURVEY_PATHS) }, (): (FileInfo | undefined)[] => []);
+  await eachOf(parts.keys(), SURVEY_PARALLEL, async (at) => {
+    parts[at] = await describe(paths.slice(at * SURVEY_PATHS, (at + 1) * SURVEY_PATHS));
+  });
+  return parts.flat();
+}
 
 /**
  * Stats and opens live files for readers. The path's baton (its ownership record, which names the last operation) and
@@ -75,29 +97,38 @@ export class Files {
     return shownRightsOf(mode, rights);
   }
 
-  /** Like `stat`, for listings: also describes special files, and returns undefined when nothing is there. */
-  async peek(path: FilePath): Promise<FileInfo | undefined> {
-    return await this.describe(path, (live) => this.volume.stat(live), false).catch(ignoreNotPlain);
+  /**
+   * Like `stat`, for listings: also describes special files, and returns undefined when nothing is there. `onNewest` is
+   * called if the file is that of the last operation that has taken the path's baton.
+   */
+  async peek(path: FilePath, onNewest?: OnNewest): Promise<FileInfo | undefined> {
+    return await this.describe(path, (live) => this.volume.stat(live), false, onNewest).catch(ignoreNotPlain);
   }
 
   /** Like `peek` for each path, in batches that need few round trips to the I/O thread. */
-  async peekAll(paths: readonly FilePath[]): Promise<(FileInfo | undefined)[]> {
-    const infos: (FileInfo | undefined)[] = paths.map(() => undefined);
-    const open: [at: number, path: FilePath, found: Surveyed | undefined][] = [];
-    const starts = Array.from({ length: Math.ceil(paths.length / SURVEY_PATHS) }, (_, at) => at * SURVEY_PATHS);
-    await eachOf(starts, SURVEY_PARALLEL, async (start) => {
-      const some = paths.slice(start, start + SURVEY_PATHS);
+  peekAll(paths: readonly FilePath[]): Promise<(FileInfo | undefined)[]> {
+    return inSurveys(paths, async (some) => {
       const locations = some.map((path) => this.batons.locationOf(path));
-      const surveyed = await this.volume.survey?.(some, locations.map(batonDirectory));
-      const lists = surveyed?.map((each) => (each?.stat.type === "file" ? each.names : undefined));
-      const batons = lists ? await this.batons.inLists(some, locations, lists) : [];
-      for (const [at, path] of some.entries()) {
-        const stat = surveyed?.[at]?.stat;
-        const found = stat && { stat, baton: batons[at] };
-        infos[start + at] = found && (withoutHistory(path, found) ?? (await this.byEntry(path, found)));
-        if (!infos[start + at]) open.push([start + at, path, found]);
-      }
+      return this.peekSurveyed(some, locations, await this.volume.survey?.(some, locations.map(batonDirectory)));
     });
+  }
+
+  /** Like `peekAll`, given a survey of the paths and of their batons at `locations`. */
+  async peekSurveyed(
+    paths: readonly FilePath[],
+    locations: readonly BatonLocation[],
+    surveyed: readonly (SurveyedPath | undefined)[] | undefined,
+  ): Promise<(FileInfo | undefined)[]> {
+    const infos: (FileInfo | undefined)[] = [];
+    const open: [at: number, path: FilePath, found: Surveyed | undefined][] = [];
+    const lists = surveyed?.map((each) => (each?.stat.type === "file" ? each.names : undefined));
+    const batons = lists ? await this.batons.inLists(paths, locations, lists) : [];
+    for (const [at, path] of paths.entries()) {
+      const stat = surveyed?.[at]?.stat;
+      const found = stat && { stat, baton: batons[at] };
+      infos[at] = found && (withoutHistory(path, found) ?? (await this.byEntry(path, found)));
+      if (!infos[at]) open.push([at, path, found]);
+    }
     await eachOf(open, PEEK_PARALLEL, async ([at, path, found]) => {
       infos[at] = (found && (await this.seenBefore(path, found))) ?? (await this.peek(path));
     });
@@ -201,6 +232,7 @@ export class Files {
     path: FilePath,
     probe: (live: LiveName) => Promise<Stat | undefined>,
     withXattrs: boolean,
+    onNewest?: OnNewest,
   ): Promise<FileInfo | undefined> {
     for (let attempts = 1; ; attempts++) {
       await using live = await unless(["ENOENT", "ENOTDIR"], this.volume.locate(path));
@@ -219,7 +251,9 @@ export class Files {
       if (origin.by === "SERVICE") {
         const { content } = origin.head.change;
         const shown = withXattrs && content && shownAttributesOf(await this.completed(content, live as LiveName));
-        return { ...plainOf(path, stats), ...revisionOf(origin.head), ...shown };
+        const info = { ...plainOf(path, stats), ...revisionOf(origin.head), ...shown };
+        if (origin.isNewest) onNewest?.(info, stats);
+        return info;
       }
       if (origin.by === "OVERTAKEN" && attempts < READS_MAX) continue;
       const info = noRevisionOf(path, stats, origin.by === "OVERTAKEN" || origin.isManaged);

@@ -43,7 +43,7 @@ export class Listing {
 
   constructor(
     volume: Volume,
-    private readonly files: Files,
+    readonly files: Pick<Files, "peekAll">,
     /** The most entries of one directory; a larger one is refused with LIMIT_EXCEEDED. */
     entriesMax: number,
   ) {

@@ -26,10 +26,12 @@ import type { FilePath } from "../../model/paths/path.js";
 import { ManagedPaths } from "../../past/managed-paths.js";
 import { Files } from "../../read/query/files.js";
 import { FileLineage } from "../../read/query/lineage.js";
+import { ListedFiles } from "../../read/query/listed-files.js";
 import { Listing } from "../../read/query/listing.js";
 import { Outcomes } from "../../read/query/outcomes.js";
 import { Revisions } from "../../read/query/revisions.js";
 import { CommitPauses } from "../../read/query/state/commit-pauses.js";
+import { RecentChanges } from "../../read/query/state/recent-changes.js";
 import { Timeline } from "../../read/query/timeline.js";
 import { Scheduler } from "../../scheduler/scheduler.js";
 import { Attempt } from "../../storage/protocol/attempt.js";
@@ -180,7 +182,9 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   );
 
   const files = new Files(volume, batons, heads, new FileLineage(volume, journals, batons, heads));
-  const listing = new Listing(volume, files, config.listEntriesMax);
+  const recent = new RecentChanges(volume, journals, checkpoints, config.recordBytesMax);
+  const listed = new ListedFiles({ volume, files, batons, heads, manifests: archive.manifests, recent });
+  const listing = new Listing(volume, listed, config.listEntriesMax);
   const revisions = new Revisions(index, batons, heads, resolver, files);
   const outcomes = new Outcomes(index, journals, heads, revisions);
   const contents = contentRules && new Contents(contentRules, volume, store, files, outcomes);

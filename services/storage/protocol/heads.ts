@@ -204,6 +204,11 @@ export class Heads {
     this.seen.set(path, { operation, inode, ctimeNs, mtimeNs, matches, isPresumed });
   }
 
+  /** Whether the last comparison of the path's bytes has shown that they are not those of its revision. */
+  hasRefuted(path: FilePath): boolean {
+    return this.seen.peek(path)?.matches === false;
+  }
+
   /** Whether the plain file with `stats` is unchanged since this replica found it to be what `head` left. */
   hasSeen({ record, change: { path, content } }: Head, stats: Stat): boolean {
     const seen = this.seen.get(path);

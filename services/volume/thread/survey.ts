@@ -25,6 +25,7 @@ export function surveySync(
   control: number,
   paths: readonly FilePath[],
   lists: readonly string[],
+  likely: readonly (string | undefined)[] = [],
 ): PackedSurvey {
   const stats = new Uint8Array(paths.length * STATX_BYTES);
   let parent: string | undefined;
@@ -39,7 +40,8 @@ export function surveySync(
       stats.set(scratch, at * STATX_BYTES);
   }
   if (directory !== undefined) releaseSync(directory);
-  return [stats, lists.map((name) => listSync(control, name))];
+  const hasLikely = (at: number) => likely[at] && statxSync(control, `${lists[at]}/${likely[at]}`, scratch) === "found";
+  return [stats, lists.map((name, at) => (hasLikely(at) ? likely[at] : listSync(control, name)))];
 }
 
 /**
