@@ -106,10 +106,11 @@ export class ClientLocks {
   /** Waits for all targets. Throws like `Leases.acquire`, and LIMIT_EXCEEDED when there are too many locks. */
   async acquire(wanted: ClientLockRequest, permit: Permit): Promise<{ lock: HeldLock; waitedMs: number }> {
     const sinceMs = performance.now();
-    const earlier = await this.earlier(wanted);
+    const all = await this.records.all();
+    const earlier = await this.earlier(wanted, all);
     if (earlier) return { lock: earlier, waitedMs: 0 };
     using _waiting = this.waiting.add(wanted.identity);
-    await this.checkQuota(permit, this.waiting.of(wanted.identity) - 1);
+    await this.checkQuota(permit, this.waiting.of(wanted.identity) - 1, all);
     const hold = await this.leases.acquire({
       targets: wanted.targets,
       path: errorPathOf(wanted.targets),
@@ -144,17 +145,29 @@ export class ClientLocks {
   private async establish(wanted: ClientLockRequest, hold: HeldLease): Promise<HeldLock> {
     wanted.signal.throwIfAborted();
     const { entry } = hold;
-    const { ttlMs, requestId, identity, requestSha256, labels } = wanted;
+    const { ttlMs } = wanted;
     const over = await this.records.conflicting(entry.targets, entry.id);
     // Check the lease before removing anything. If this process was paused until its lease expired, the files in `over`
     // may belong to newer locks that are still held.
     hold.assertHeld();
     await this.records.remove(over);
     hold.assertHeld();
+    // The draft is not begun earlier, because its creation would block the listing of the same directory.
+    const record = await this.records.add(entry.id, this.withTokens(wanted, hold));
+    await hold.leave();
+    wanted.signal.throwIfAborted();
+    if (!(await this.prolong(record, ttlMs)))
+      throw new LockEndedError({ lockId: entry.id, path: errorPathOf(entry.targets) });
+    return { record, remainingMs: ttlMs };
+  }
+
+  /** Raises the epochs of the paths, and returns the new lock's record. */
+  private async withTokens(wanted: ClientLockRequest, { entry }: HeldLease): Promise<LockRecord> {
+    const { ttlMs, requestId, identity, requestSha256, labels } = wanted;
     const exclusive = entry.targets.filter(({ mode }) => mode === "exclusive").map(({ path }) => path);
     const { tokens } = await this.fence.raiseTogether(exclusive);
     const rising = tokens[Symbol.iterator]();
-    const record = {
+    return {
       entry,
       tokens: entry.targets.map(({ mode }) => (mode === "exclusive" ? (rising.next().value ?? 0) : 0)),
       ttlMs,
@@ -164,12 +177,6 @@ export class ClientLocks {
       acquireTimeMs: Date.now(),
       identity,
     };
-    await this.records.add(record);
-    await hold.leave();
-    wanted.signal.throwIfAborted();
-    if (!(await this.prolong(record, ttlMs)))
-      throw new LockEndedError({ lockId: entry.id, path: errorPathOf(entry.targets) });
-    return { record, remainingMs: ttlMs };
   }
 
   /** Lets the lock last for `ttlMs` from here on. Returns whether a majority of the servers still had it. */
@@ -193,10 +200,10 @@ export class ClientLocks {
   }
 
   /** Finds the lock that an earlier call with this request id got, if it is still held. */
-  private async earlier(wanted: ClientLockRequest): Promise<HeldLock | undefined> {
+  private async earlier(wanted: ClientLockRequest, all: readonly LockRecord[]): Promise<HeldLock | undefined> {
     const { requestId, requestSha256 } = wanted;
     if (requestId === "") return undefined;
-    for (const record of await this.records.all()) {
+    for (const record of all) {
       if (!isSameRequest(record, wanted)) continue;
       const lock = await this.find(record.entry.id);
       if (!lock) continue;
@@ -309,11 +316,11 @@ export class ClientLocks {
    * Throws if one more lock would exceed a quota. `waiting` is the number of the caller's other pending requests, which
    * count as if they were granted.
    */
-  private async checkQuota(permit: Permit, waiting: number): Promise<void> {
+  private async checkQuota(permit: Permit, waiting: number, listed: readonly LockRecord[]): Promise<void> {
     const { shares, records } = this;
     const { identity } = permit;
     const limit = this.limits.callerLocksMax || Number.POSITIVE_INFINITY;
-    let all = await records.all();
+    let all = listed;
     let own = all.filter((record) => record.identity === identity);
     if (own.length + waiting >= (identity ? Math.min(limit, shares.share) : limit)) {
       // The file of an expired lock stays for a while, and must not count.

@@ -1,9 +1,10 @@
 import { ulid } from "ulid";
+import { allOf, eachOf } from "../../model/async/each.js";
 import { coalesced } from "../../model/async/serial.js";
 import type { LeaseId } from "../../model/operation.js";
 import { renameOnce } from "../../volume/network/repeats.js";
 import { readWhole } from "../../volume/network/stale-names.js";
-import { type Name, succeeded, type Volume } from "../../volume/volume.js";
+import { type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { formatEntry, type LockServer, tuplesOf } from "../leases/server.js";
 import { conflict, type Target } from "../leases/target.js";
 import { listServer } from "../leases/view.js";
@@ -15,6 +16,11 @@ const BROKEN = ".broken";
 const TERM = /^(.+\.[0-9]+)\.([0-9]+)$/;
 /** The age at which a draft (a temporary file not yet renamed into place) counts as left behind by a dead replica. */
 const DRAFT_MS_MAX = 3_600_000;
+/** Most files of locks are smaller, and a local volume reads them by one call. */
+const PIECE_BYTES = 8 * 1024;
+const READS_PARALLEL = 16;
+
+const markersAmong = (leaves: readonly string[]) => Map.groupBy(leaves, (leaf) => TERM.exec(leaf)?.[1]);
 
 /** The file of a lock, and when the lock was acquired or last renewed, by the volume's clock. */
 export interface Kept {
@@ -35,6 +41,8 @@ export class LockRecords {
   /** A cache of parsed lock files. The content of a lock file never changes, so each is read only once. */
   private readonly read = new Map<LeaseId, LockRecord>();
   private made = false;
+  /** The time-to-live markers in the last listing, by the id of their lock. */
+  private seenMarkers = new Map<string | undefined, string[]>();
 
   constructor(private readonly volume: Volume) {}
 
@@ -43,25 +51,24 @@ export class LockRecords {
   }
 
   private async leaves(): Promise<string[]> {
-    return (await this.volume.list(this.volume.control(DIRECTORY))) ?? [];
+    const leaves = (await this.volume.list(this.volume.control(DIRECTORY))) ?? [];
+    this.seenMarkers = markersAmong(leaves);
+    return leaves;
   }
 
   /** All locks that have a file. Concurrent calls share a listing, since thousands of lock calls may each need one. */
   readonly all: () => Promise<readonly LockRecord[]> = coalesced(() => this.readAll());
 
   /** The names of the time-to-live markers, by the id of their lock. */
-  private readonly markers = coalesced(async () => Map.groupBy(await this.leaves(), (leaf) => TERM.exec(leaf)?.[1]));
+  private readonly markers = coalesced(async () => markersAmong(await this.leaves()));
 
   private async readAll(): Promise<LockRecord[]> {
     const ids = (await this.leaves()).filter(isLockId);
     const listed = new Set<LeaseId>(ids);
     for (const id of this.read.keys()) if (!listed.has(id)) this.read.delete(id);
-    const found: LockRecord[] = [];
-    for (const id of ids) {
-      const record = this.read.get(id) ?? (await this.recordOf(id));
-      if (record) found.push(record);
-    }
-    return found;
+    const unread = ids.filter((id) => !this.read.has(id));
+    await eachOf(unread, READS_PARALLEL, (id) => this.recordOf(id));
+    return ids.flatMap((id) => this.read.get(id) ?? []);
   }
 
   /**
@@ -79,6 +86,10 @@ export class LockRecords {
   }
 
   private async textOf(leaf: string): Promise<string | undefined> {
+    if (this.volume.kind === "local") {
+      const piece = await unless(["ENOENT"], this.volume.readPiece(this.name(leaf), PIECE_BYTES, 0));
+      if (!piece || piece.length < PIECE_BYTES) return piece && Buffer.from(piece).toString();
+    }
     return (await readWhole(this.volume, this.name(leaf)))?.toString();
   }
 
@@ -87,27 +98,43 @@ export class LockRecords {
     return isLockId(id) && (await this.volume.stat(this.name(id))) !== undefined;
   }
 
-  /** Writes the file of a lock, durably. The file is complete before it gets its name. */
-  async add(record: LockRecord): Promise<void> {
-    await this.create(record.entry.id, toText(record));
-    this.read.set(record.entry.id, record);
+  /**
+   * Writes the file of a lock, durably. Its draft is created while `coming` is pending, and is complete before it gets
+   * its name.
+   */
+  async add(id: LeaseId, coming: Promise<LockRecord>): Promise<LockRecord> {
+    await this.create(id, coming.then(toText));
+    const record = await coming;
+    this.read.set(id, record);
+    return record;
   }
 
-  private async create(leaf: string, text: string): Promise<void> {
+  private async create(leaf: string, coming: Promise<string>): Promise<void> {
+    const draft = this.name(`${DRAFT}${ulid()}`);
+    try {
+      await allOf([coming, this.writeDraft(draft, coming)]);
+    } catch (error) {
+      await this.volume.unlink(draft).catch(() => undefined);
+      throw error;
+    }
+    await renameOnce(this.volume, draft, this.name(leaf));
+    await this.volume.syncDirectory(this.volume.control(DIRECTORY));
+  }
+
+  private async writeDraft(draft: Name, coming: Promise<string>): Promise<void> {
     if (!this.made) {
       await succeeded(this.volume.makeDirectory(this.volume.control(DIRECTORY)), ["EEXIST"]);
       await this.volume.syncDirectory(this.volume.control("."));
       this.made = true;
     }
-    const draft = this.name(`${DRAFT}${ulid()}`);
-    await this.volume.createWith(draft, text, true);
-    await renameOnce(this.volume, draft, this.name(leaf));
-    await this.volume.syncDirectory(this.volume.control(DIRECTORY));
+    await using file = await this.volume.create(draft);
+    await file.write(Buffer.from(await coming), 0);
+    await file.sync();
   }
 
   /** Stores the result of a BreakLock call, so that a retry gets the same answer. */
   async mark(id: LeaseId, text: string): Promise<void> {
-    if (isLeaseId(id)) await this.create(`${id}${BROKEN}`, text);
+    if (isLeaseId(id)) await this.create(`${id}${BROKEN}`, Promise.resolve(text));
   }
 
   /** Reads what `mark` has kept. */
@@ -127,8 +154,8 @@ export class LockRecords {
     }
     if (removed.length === 0) return removed;
     await this.volume.syncDirectory(this.volume.control(DIRECTORY));
-    const markers = await this.markers();
-    for (const leaf of removed.flatMap((id) => markers.get(id) ?? []))
+    // `removeRest` finds a marker that another replica has made since the last listing.
+    for (const leaf of removed.flatMap((id) => this.seenMarkers.get(id) ?? []))
       await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);
     return removed;
   }

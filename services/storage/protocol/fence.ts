@@ -3,6 +3,7 @@
  * the path. Raising the epoch first aborts or completes any operation in progress on the path.
  */
 import { LRUCache } from "lru-cache";
+import { allOf } from "../../model/async/each.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath, PathHash } from "../../model/paths/path.js";
@@ -84,9 +85,8 @@ export class Fence {
    * batons.
    */
   private async syncEach(directories: Iterable<string>): Promise<boolean> {
-    for (const name of directories)
-      if (!(await succeeded(this.volume.syncDirectory(this.volume.control(name)), ["ENOENT"]))) return false;
-    return true;
+    const sync = (name: string) => succeeded(this.volume.syncDirectory(this.volume.control(name)), ["ENOENT"]);
+    return (await allOf([...directories].map(sync))).every(Boolean);
   }
 
   /**

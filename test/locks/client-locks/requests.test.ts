@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OWN_WORK } from "../../../services/access/shares.js";
+import { pathTarget } from "../../../services/locks/leases/target.js";
+import type { FilePath } from "../../../services/model/paths/path.js";
+import type { Name, Volume } from "../../../services/volume/volume.js";
+import { type Tamper, World } from "../../support/core.js";
+
+const COUNTED = ["list", "create", "createWith", "rename", "link", "unlink", "syncDirectory", "openRead"] as const;
+
+test("the requests of a client lock and its release", async (t) => {
+  const calls: string[] = [];
+  const counting =
+    (call: (typeof COUNTED)[number]) =>
+    (real: Volume, name: Name, ...rest: unknown[]) => {
+      const directory = /\/(locks|batons)\b/.exec(name.at)?.[1];
+      if (directory) calls.push(`${call} ${directory}`);
+      return Reflect.apply(real[call], real, [name, ...rest]);
+    };
+  const tamper: Tamper = Object.fromEntries(COUNTED.map((call) => [call, counting(call)]));
+  const { clientLocks, leases } = await (await World.start(t)).core({ config: { volumeKind: "network" }, tamper });
+  const lockAndRelease = async (requestId: string) => {
+    const terms = { targets: [pathTarget("a" as FilePath)], ttlMs: 60_000, waitMs: 0, priority: 0, requestId };
+    const caller = { identity: "", requestSha256: "", name: "", party: "", labels: {}, traceId: "", signal: t.signal };
+    const { lock } = await clientLocks.acquire({ ...terms, ...caller }, OWN_WORK);
+    assert.ok(await clientLocks.release(lock.record.entry.id, ""));
+  };
+  await lockAndRelease("first");
+  await lockAndRelease("second");
+  calls.length = 0;
+  const asks = t.mock.method(leases.quorum.servers[0]!, "ask").mock;
+  await lockAndRelease("counted");
+  assert.deepEqual(calls, [
+    // The draft is begun before the fence, and so overlaps with it.
+    ...["list locks", "list locks", "create locks"],
+    ...["list batons", "rename batons", "syncDirectory batons"],
+    ...["rename locks", "syncDirectory locks"],
+    ...["unlink locks", "syncDirectory locks"],
+  ]);
+  assert.deepEqual(
+    asks.calls.map((call) => call.arguments[0]),
+    ["acquire", "renew", "look", "release"],
+  );
+});
