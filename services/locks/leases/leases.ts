@@ -213,7 +213,8 @@ export class Leases {
         throw timeoutOf(waiter, path && this.queues.first(path, 1)[0], request.path, waitedMs);
       // Add jitter. Replicas that ask at the same time can split the servers' votes, and must not retry in lockstep.
       const againMs = mayAsk ? pollMs * (0.5 + Math.random() / 2) : Number.POSITIVE_INFINITY;
-      await waiter.sleep(Math.min(waitMs - waitedMs, againMs), signal);
+      if (againMs < waitMs - waitedMs && this.askers <= ASKERS_MAX) await this.polls.sleep(waiter, againMs, signal);
+      else await waiter.sleep(Math.min(waitMs - waitedMs, againMs), signal);
       if (mayAsk && this.askers > ASKERS_MAX)
         await this.polls.turnOf(waiter, Math.min(2 * pollMs, waiter.sinceMs + waitMs - performance.now()), signal);
       waiter.arm();

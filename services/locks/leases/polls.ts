@@ -10,6 +10,23 @@ const ASKING_MAX = 8;
 export class Polls {
   private asking = 0;
   private readonly due = new Set<Waiter>();
+  private round = { waiters: new Set<Waiter>(), dueMs: 0 };
+
+  /**
+   * Lets `waiter` sleep until its next poll, which is due within `againMs`. A few waiters poll at the same moment, so that
+   * they share one write to each server.
+   */
+  async sleep(waiter: Waiter, againMs: number, signal: AbortSignal): Promise<void> {
+    const nowMs = performance.now();
+    const { waiters: others, dueMs: theirMs } = this.round;
+    if (others.size === 0 || others.size >= ASKING_MAX || theirMs <= nowMs)
+      this.round = { waiters: new Set(), dueMs: nowMs + againMs };
+    const { waiters, dueMs } = this.round;
+    waiters.add(waiter);
+    await waiter.sleep(Math.min(againMs, dueMs - nowMs), signal);
+    waiters.delete(waiter);
+    if (!waiter.isWoken && !signal.aborted) for (const other of waiters) other.wake();
+  }
 
   /** Counts a question to the lock servers until disposal, and then starts the next poll. */
   count(): Disposable {

@@ -102,13 +102,14 @@ local function wanted(targets, id)
 end
 
 -- Tells replicas that hold one of these paths alone, or a tree that overlaps them, that an entry waits. They may keep
--- such leases, or pass them from one operation to the next, until another replica wants them.
+-- such leases, or pass them from one operation to the next, until another replica wants them. No other
+-- holder, such as a client's lock, would give way.
 local function tellHolders(entry, id)
   local seen, count = {}, 0
   local function look(path, matters)
     for member in members(path, '-inf', -1, matters) do
       local theirs = string.sub(member, 3)
-      if theirs ~= id and theirs ~= entry.u and not seen[theirs] then
+      if theirs ~= id and theirs ~= entry.u and not seen[theirs] and string.find(theirs, '%.[pv]') then
         seen[theirs] = true
         count = count + 1
         say('want ' .. theirs .. ' ' .. string.format('%.0f', entry.r))

@@ -25,7 +25,7 @@ export interface WaitingRequest {
 /** A request of this replica that waits for its lease: what wakes it, and what it has learned meanwhile. */
 export class Waiter {
   private endSleep: (() => void) | undefined;
-  private isWoken = false;
+  isWoken = false;
   private said = new Set<LockServer>();
   private others: NodeJS.Timeout | undefined;
   /** A lease that another operation of this replica passed on. */

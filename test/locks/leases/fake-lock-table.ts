@@ -125,6 +125,7 @@ export class FakeLockTable {
    */
   private tellHolders(entry: LockEntry): void {
     for (const { state, entry: theirs } of this.table.list()) {
+      if (!/\.[pv]/.test(theirs.id)) continue;
       const isInTheWay = theirs.targets.some(
         (target) => target.mode === "exclusive" && entry.targets.some((own) => conflict(own, target)),
       );
