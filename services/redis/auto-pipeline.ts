@@ -25,7 +25,8 @@ export class AutoPipeline {
     if (this.isUnderWay || !stream?.cork) return;
     this.isUnderWay = true;
     stream.cork();
-    process.nextTick(() => {
+    // Each request arrives in a callback of its own, so `nextTick` would send their commands one by one.
+    setImmediate(() => {
       this.isUnderWay = false;
       stream.uncork();
     });
