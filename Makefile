@@ -216,8 +216,8 @@ bench-trees: build ## commands on whole trees beside restic and rsync; adds to b
 	@$(redis) && exec node dist/bench/trees/main.js
 
 .PHONY: bench-headline
-bench-headline: ## measure and record overwrites beside other servers, at two replicas and traced, in five minutes
-	@SAFEFILE_BENCH_CASES="Beside other servers,Two replicas" SAFEFILE_BENCH_RECORD=1 $(MAKE) bench
+bench-headline: ## measure and record overwrites beside other servers and traced, the cluster and a volume with latency, in ten minutes
+	@SAFEFILE_BENCH_CASES="Beside other servers,Traces,Cluster,Volume with" SAFEFILE_BENCH_RECORD=1 $(MAKE) bench
 
 # COMMAND=PATH measures an installed `safefile`.
 .PHONY: bench-starts

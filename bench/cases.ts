@@ -47,17 +47,17 @@ export const CASES: readonly Case[] = [
     isQuick: true,
   },
   {
-    title: "Two replicas, and traces",
+    title: "Traces",
     unit: "operations a second",
     columns: [{ ...at(64, { workload: "write", ...small }), title: "overwrite, 64" }],
-    contenders: ["Safefile with Redis", "two replicas", "every call traced"],
+    contenders: ["Safefile with Redis", "every call traced"],
     isQuick: false,
   },
   {
     title: "Streams and replicas: overwrites of 4 KiB, by concurrency",
     unit: "operations a second",
     columns: [1, 64].map((concurrency) => at(concurrency, { workload: "write", ...small })),
-    contenders: ["Safefile", "Safefile, WriteFiles", "Safefile, 2 replicas", "Safefile, 2 replicas, 2 trees"],
+    contenders: ["Safefile", "Safefile, WriteFiles", "Safefile, 2 replicas, 2 trees"],
     isQuick: false,
   },
   {

@@ -34,16 +34,21 @@ export interface Sent {
   readonly refused: number;
 }
 
+/** Builds the program in a folder of bench/, and returns its path. Throws LeftOutError if Go is not installed. */
+export function buildGo(folder: string): string {
+  const { status, stdout, stderr } = spawnSync("bash", [BUILD, folder], { encoding: "utf8" });
+  if (status === 1) throw new LeftOutError(stdout.trim());
+  if (status !== 0) throw new Error(`bench/${folder} does not build:\n${stderr}`);
+  return stdout.trim();
+}
+
 /** The load generator in Go. Node's client would take a quarter of two cores from the server that it measures. */
 export class Generator {
   private constructor(private readonly program: string) {}
 
   /** Throws LeftOutError if Go is not installed. */
   static build(): Generator {
-    const { status, stdout, stderr } = spawnSync("bash", [BUILD], { encoding: "utf8" });
-    if (status === 1) throw new LeftOutError(stdout.trim());
-    if (status !== 0) throw new Error(`The generator does not build:\n${stderr}`);
-    return new Generator(stdout.trim());
+    return new Generator(buildGo("generator"));
   }
 
   /** Throws if a write fails, unless it was beyond the caller's limit. */

@@ -11,7 +11,7 @@ import { callerLimits } from "./figures/caller-limits.js";
 import { capture } from "./figures/capture.js";
 import { coldPaths } from "./figures/cold-paths.js";
 import { compaction } from "./figures/compaction.js";
-import { type Figure, figuresTable, type Measure } from "./figures/figure.js";
+import { figuresTable, type Measure } from "./figures/figure.js";
 import { forgetting } from "./figures/forgetting.js";
 import { largeTransaction } from "./figures/large-transaction.js";
 import { listing } from "./figures/listing.js";
@@ -25,6 +25,9 @@ import { revisions } from "./figures/revisions.js";
 import { scale } from "./figures/scale.js";
 import { versions } from "./figures/versions.js";
 import type { Findings } from "./load.js";
+import { cluster } from "./patterns/cluster.js";
+import { latency } from "./patterns/latency.js";
+import { CLUSTER, LATENCY } from "./patterns/patterns.js";
 import { LeftOutError } from "./peers.js";
 import { ContenderProcess } from "./process.js";
 import { type Found, tableOf } from "./report.js";
@@ -38,7 +41,7 @@ const ONLY = (process.env.SAFEFILE_BENCH_CASES ?? "").split(",").filter(Boolean)
 /** A run of some cases is mostly an experiment, so it only prints unless it is told to record. */
 const isRecorded = !isQuick && (ONLY.length === 0 || process.env.SAFEFILE_BENCH_RECORD === "1") && mayRecord();
 
-/** The beginnings of the names that run only when they are asked for, so that the rest ends within twenty minutes. */
+/** The beginnings of the names that run only when they are asked for, so that the rest ends within 25 minutes. */
 const ON_REQUEST = [
   ...["Cost of whole files", "Ten files", "Stat", "Growth", "revisions", "packed history", "scale", "cold paths"],
   ...["compaction", "forgetting", "versions", "replay", "large transaction", "capture", "mirror"],
@@ -112,7 +115,10 @@ const FIGURES: Readonly<Record<string, Measure>> = {
   "caller limits": callerLimits,
 };
 
-async function measure(each: Measure, base: string): Promise<Figure[]> {
+/** The measurements that write their own table. */
+const TABLES = { [CLUSTER]: cluster, [LATENCY]: latency };
+
+async function measure<T>(each: (cleanup: Cleanup, directory: string) => Promise<T>, base: string): Promise<T> {
   const cleanup = new Cleanup();
   try {
     const directory = await mkdtemp(path.join(base, "figure-"));
@@ -128,7 +134,7 @@ const isWanted = (name: string): boolean =>
     ? ONLY.some((word) => name.includes(word))
     : isQuick || !ON_REQUEST.some((start) => name.startsWith(start));
 
-const NAMES = [...CASES.map(({ title }) => title), ...Object.keys(FIGURES)];
+const NAMES = [...CASES.map(({ title }) => title), ...Object.keys(TABLES), ...Object.keys(FIGURES)];
 const unknown = ONLY.find((word) => !NAMES.some((name) => name.includes(word)));
 if (unknown) {
   process.stderr.write(`SAFEFILE_BENCH_CASES: none of these names contains "${unknown}":\n${NAMES.join("\n")}\n`);
@@ -178,6 +184,8 @@ try {
       const table = tableOf(each, await runCase(each, base));
       return `${ROUNDS} rounds of ${MS} ms after ${WARM_MS / 1_000} s of warming up.\n${table}${notesOf(each)}`;
     });
+  for (const [name, each] of Object.entries(TABLES))
+    if (!isQuick && isWanted(name)) await report(name, () => measure(each, base));
   for (const [name, each] of Object.entries(FIGURES))
     if (!isQuick && isWanted(name)) await report(name, async () => figuresTable(await measure(each, base)));
 } finally {

@@ -27,18 +27,26 @@ function ratios(found: Found, of: RowName, to: RowName, column: number): number[
   });
 }
 
+/** The medians of some rounds, below their ratios if there are any. */
+export function cellText(
+  runs: readonly Findings[],
+  compared: readonly number[],
+  rateOf = ({ perSecond }: Findings): number => perSecond,
+): string {
+  if (runs.length === 0) return "–";
+  const p50 = median(runs.map(({ p50Ms }) => p50Ms));
+  const p99 = median(runs.map(({ p99Ms }) => p99Ms));
+  const ratio = compared.length > 0 ? `${ratioOf(compared)}<br>` : "";
+  const us = median(runs.map(({ processorUs = Number.NaN }) => processorUs));
+  return `${ratio}${digits(median(runs.map(rateOf)))}<br>${digits(p50)} / ${digits(p99)} ms<br>${digits(us)} µs`;
+}
+
 export function tableOf(each: Case, found: Found): string {
   const [first] = each.contenders as [RowName];
   const cell = (contender: RowName, column: number): string => {
     const runs = found.get(contender)?.[column] ?? [];
-    if (runs.length === 0) return "–";
-    const rate = digits(median(runs.map((run) => value(each, column, run))));
-    const p50 = median(runs.map(({ p50Ms }) => p50Ms));
-    const p99 = median(runs.map(({ p99Ms }) => p99Ms));
     const compared = contender === first ? [] : ratios(found, contender, first, column);
-    const ratio = compared.length > 0 ? `${ratioOf(compared)}<br>` : "";
-    const us = median(runs.map(({ processorUs = Number.NaN }) => processorUs));
-    return `${ratio}${rate}<br>${digits(p50)} / ${digits(p99)} ms<br>${digits(us)} µs`;
+    return cellText(runs, compared, (run) => value(each, column, run));
   };
   const rows = each.contenders.map(
     (contender) => `| ${contender} | ${each.columns.map((_, column) => cell(contender, column)).join(" | ")} |`,
@@ -62,12 +70,12 @@ export interface Cell {
   readonly processor: string;
 }
 
-/** Reads a table of `tableOf`. A contender or a column that was not measured has no cell. */
-export function cellOf(table: string, contender: RowName, column: string): Cell | undefined {
+/** Reads a cell of `cellText`. A row or a column that was not measured has no cell. */
+export function cellOf(table: string, row: string, column: string): Cell | undefined {
   const rows = table
     .split("\n")
     .flatMap((line) => (line.startsWith("|") ? [line.split("|").map((cell) => cell.trim())] : []));
-  const text = rows.find(([, name]) => name === contender)?.[rows[0]?.indexOf(column) ?? -1] ?? "";
+  const text = rows.find(([, name]) => name === row)?.[rows[0]?.indexOf(column) ?? -1] ?? "";
   const [, rate, latency, processor = ""] = /(?:^|<br>)([\d,.]+)<br>([\d,.]+ \/ [\d,.]+ ms)<br>(.*)/.exec(text) ?? [];
   return rate && latency ? { rate, latency, processor } : undefined;
 }

@@ -61,8 +61,8 @@ async function launch(
   return { pids: [Number(child.pid)], version: `${version}`.split("\n", 1)[0] ?? "", logs: () => logs };
 }
 
-async function safefile(environment: Environment, count = 1, env: Record<string, string> = {}): Promise<Started> {
-  const { replicas, redis } = await startSafefile(environment, count, env);
+async function safefile(environment: Environment, env: Record<string, string> = {}): Promise<Started> {
+  const { replicas, redis } = await startSafefile(environment, 1, env);
   return { addresses: replicas.map(({ address }) => address), pids: [...replicas.map(({ pid }) => pid), redis.pid] };
 }
 
@@ -75,7 +75,7 @@ async function traced(environment: Environment): Promise<Started> {
   });
   await once(collector.listen(0, "127.0.0.1"), "listening");
   environment.cleanup.defer(() => collector.close().closeAllConnections());
-  const started = await safefile(environment, 1, {
+  const started = await safefile(environment, {
     OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${(collector.address() as AddressInfo).port}`,
     OTEL_TRACES_EXPORTER: "otlp",
     OTEL_TRACES_SAMPLER: "always_on",
@@ -85,14 +85,20 @@ async function traced(environment: Environment): Promise<Started> {
   return { ...started, check: () => assert(batches > 0, "the replica has exported no span") };
 }
 
-async function etcd(environment: Environment): Promise<Started> {
-  const [address = "", members] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-  const started = await launch(environment, "etcd", [
-    ...["--data-dir=data", "--quota-backend-bytes=8000000000", `--initial-cluster=default=http://${members}`],
-    ...[`--listen-client-urls=http://${address}`, `--advertise-client-urls=http://${address}`],
-    ...[`--listen-peer-urls=http://${members}`, `--initial-advertise-peer-urls=http://${members}`],
-  ]);
-  return { ...started, protocol: "etcd", addresses: [address] };
+export async function etcd(environment: Environment, count = 1): Promise<Started> {
+  const addresses = (await freePorts(2 * count)).map((port) => `127.0.0.1:${port}`);
+  const peers = addresses.splice(count).map((address) => `http://${address}`);
+  const members = await Promise.all(
+    addresses.map((address, at) =>
+      launch(environment, "etcd", [
+        ...[`--name=m${at}`, `--data-dir=data${at}`, "--quota-backend-bytes=8000000000"],
+        `--initial-cluster=${peers.map((url, member) => `m${member}=${url}`)}`,
+        ...[`--listen-client-urls=http://${address}`, `--advertise-client-urls=http://${address}`],
+        ...[`--listen-peer-urls=${peers[at]}`, `--initial-advertise-peer-urls=${peers[at]}`],
+      ]),
+    ),
+  );
+  return { ...members[0], pids: members.flatMap(({ pids }) => pids), protocol: "etcd", addresses };
 }
 
 async function minio(environment: Environment): Promise<Started> {
@@ -127,7 +133,6 @@ async function filer(environment: Environment): Promise<Started> {
 const SERVERS = {
   "SeaweedFS filer": filer,
   "Safefile with Redis": safefile,
-  "two replicas": (environment: Environment) => safefile(environment, 2),
   "every call traced": traced,
   etcd,
   MinIO: minio,

@@ -16,7 +16,6 @@ export const CONTENDERS = {
   Safefile: safefile(1),
   "Safefile, WriteFiles": async (environment) => stream(await startSafefile(environment, 1), environment),
   "Safefile, guarded": async (environment) => unary((await startGuarded(environment)).clients),
-  "Safefile, 2 replicas": safefile(2),
   "Safefile, 2 replicas, 2 trees": twoTrees,
   "Safefile, one by one": oneByOne,
   "dd conv=fsync": dd,

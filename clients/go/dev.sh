@@ -76,7 +76,7 @@ build() {
 format() {
   local unformatted
   cd "$here"
-  unformatted=$(gofmt -l . "$repository/bench/generator")
+  unformatted=$(gofmt -l . "$repository/bench")
   if [[ -n $unformatted ]]; then
     echo "gofmt would change: $unformatted" >&2
     return 1

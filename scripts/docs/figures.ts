@@ -1,9 +1,11 @@
 /** Takes the figures of the README and of the performance page from the recorded results of the benchmarks. */
 import { CASES, type Case, type RowName } from "../../bench/cases.js";
 import { overviewOf } from "../../bench/overview.js";
+import { CLUSTER, CLUSTER_CALLERS, CLUSTER_COLUMNS, PATTERNS } from "../../bench/patterns/patterns.js";
 import { cellOf } from "../../bench/report.js";
-import { originOf, sectionIn, sectionsOf } from "../../bench/results.js";
+import { originOf, sectionIn } from "../../bench/results.js";
 import type { Page } from "./page.js";
+import { clusterFiguresOf, latencyFiguresOf, recorded } from "./pattern-figures.js";
 import { treeFiguresOf } from "./tree-figures.js";
 
 const BEGIN = "<!-- Figures from bench/RESULTS.md, made by `make docs`. -->";
@@ -16,7 +18,7 @@ function caseOf(start: string): Case {
 }
 
 const OVERWRITE = caseOf("Beside other servers");
-const VARIANTS = caseOf("Two replicas");
+const VARIANTS = caseOf("Traces");
 const READ = caseOf("Read of 4 KiB");
 const LARGE = caseOf("Large files");
 
@@ -33,7 +35,6 @@ const VARIANT = { of: VARIANTS, column: "overwrite, 64", peers: ["Safefile with 
 const ROWS: readonly Row[] = [
   { what: "overwrite of 4 KiB, 1 caller", column: "overwrite, 1", ...SERVED },
   { what: "the same, 64 callers", column: "overwrite, 64", ...SERVED },
-  { what: "the same at two replicas", ours: "two replicas", ...VARIANT },
   { what: "the same, all traced", ours: "every call traced", ...VARIANT },
   { what: "new file of 4 KiB, 64 callers", column: "create, 64", ...SERVED },
   { what: "read of 4 KiB, 1 caller", of: READ, column: "1", peers: ["bare grpc-js", "hand loop"] },
@@ -51,13 +52,13 @@ function withVersion(section: string, name: string): string {
 
 function summaryOf(results: string): string {
   const rows = ROWS.flatMap(({ what, of, column, ours = "Safefile", peers }) => {
-    const section = sectionsOf(results).find((each) => each.startsWith(`## ${of.title}\n`));
+    const section = recorded(results, of.title);
     if (!section) return [];
     const own = cellOf(section, ours, column);
     if (!own) throw new Error(`"${of.title}" in RESULTS.md has no figure of ${ours} for ${column}`);
     const theirs = peers.flatMap((name) => {
       const cell = cellOf(section, name, column);
-      const shown = of === VARIANTS ? "one replica, untraced" : withVersion(section, name);
+      const shown = of === VARIANTS ? "untraced" : withVersion(section, name);
       return cell ? [`${shown}: ${cell.rate}`] : [];
     });
     // One large transfer has no spread of latencies.
@@ -68,25 +69,29 @@ function summaryOf(results: string): string {
   return [head, "|---|---|---|---|---|", ...rows].join("\n");
 }
 
-const HEADLINE: readonly (readonly [RowName, string])[] = [
-  ["Safefile with Redis", "plain files with versions, flushed"],
-  ["etcd", "keys with versions, flushed"],
+const HEADLINE: readonly (readonly [name: RowName, what: string, inCluster?: string])[] = [
+  ["Safefile with Redis", "plain files with versions, flushed", CLUSTER_COLUMNS.three],
+  ["etcd", "keys with versions, flushed", CLUSTER_COLUMNS.etcd],
   ["MinIO", "objects with versions; flushes the content, not its name"],
   ["SeaweedFS filer", "no versions; flushes the content, not its name"],
 ];
 
-function headlineOf(section: string): string {
+function headlineOf(section: string, cluster: string): string {
   const { version, cores } = originOf(section);
-  const rows = HEADLINE.flatMap(([name, what]) => {
+  const other = cluster && originOf(cluster).version !== version ? `, version ${originOf(cluster).version}` : "";
+  const rows = HEADLINE.flatMap(([name, what, inCluster]) => {
     const [one, many] = ["overwrite, 1", "overwrite, 64"].map((column) => cellOf(section, name, column));
     const title = `${withVersion(section, name)}: ${what}`;
-    return one && many ? [`| ${title} | ${one.rate} | ${many.rate} | ${many.latency} | ${many.processor} |`] : [];
+    const three = (inCluster && cellOf(cluster, PATTERNS.busy, inCluster)?.rate) ?? "–";
+    return one && many
+      ? [`| ${title} | ${one.rate} | ${many.rate} | ${many.latency} | ${many.processor} | ${three} |`]
+      : [];
   });
   return [
     `Overwrites of 4 KiB a second on ext4, measured with version ${version} on ${cores} cores that callers and server share:`,
     "",
-    "| | 1 caller | 64 callers | latency p50 / p99 at 64 | server's processor time at 64 |",
-    "|---|---|---|---|---|",
+    `| | 1 caller | 64 callers | latency p50 / p99 at 64 | server's processor time at 64 | cluster of three: ${CLUSTER_CALLERS} callers, 1 KiB${other} |`,
+    "|---|---|---|---|---|---|",
     ...rows,
   ].join("\n");
 }
@@ -103,8 +108,14 @@ export function figurePages(read: (file: string) => string): Page[] {
     return { path: file, text: [before, ...parts].join(BEGIN) };
   };
   return [
-    filled("README.md", headlineOf(overwrites)),
-    filled("docs/performance.md", summaryOf(results), treeFiguresOf(results)),
+    filled("README.md", headlineOf(overwrites, recorded(results, CLUSTER))),
+    filled(
+      "docs/performance.md",
+      summaryOf(results),
+      clusterFiguresOf(results),
+      treeFiguresOf(results),
+      latencyFiguresOf(results),
+    ),
     { path: "bench/overview.svg", text: overviewOf(OVERWRITE, overwrites) },
   ];
 }

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { CASES } from "../../bench/cases.js";
+import { CLUSTER, CLUSTER_COLUMNS, LATENCY, LATENCY_COLUMNS } from "../../bench/patterns/patterns.js";
+import { Rounds } from "../../bench/patterns/rounds.js";
 import { type Found, tableOf } from "../../bench/report.js";
 import { machine, withSection } from "../../bench/results.js";
 import { figurePages } from "../../scripts/docs/figures.js";
@@ -31,4 +33,20 @@ test("a new measurement reaches the README, its chart and the performance page, 
   assert.deepEqual(ticks, ["1", "16", "64"]);
   assert.match(chart, />8,000</);
   assert.equal(chart.match(/<path /g)?.length, 3);
+});
+
+test("the cluster and the volume with latency reach the README and the performance page", async () => {
+  const at = (perSecond: number) => async () => ({ perSecond, p50Ms: perSecond / 10, p99Ms: 99 });
+  const cluster = new Rounds(["busy", "watch"], CLUSTER_COLUMNS);
+  await cluster.run({ one: at(501), three: at(303), etcd: at(707) });
+  const latency = new Rounds(["queue"], LATENCY_COLUMNS);
+  await latency.run({ many: at(135), manyByHand: () => undefined, one: at(111), oneByHand: () => undefined });
+  const results = Object.entries({ [CLUSTER]: cluster, [LATENCY]: latency }).reduce(
+    (text, [title, rounds]) => withSection(text, `## ${title}\n\n${machine()}.\n\n${rounds.table(() => [2])}`),
+    read("bench/RESULTS.md"),
+  );
+  const [readme, performance] = figurePages((file) => (file === "bench/RESULTS.md" ? results : read(file)));
+  assert.match(readme!.text, /^\| Safefile with Redis.* \| 303 \|\n\| etcd .* \| 707 \|$/m);
+  for (const row of ["busy files|501|303|707|", "watchers|50.1 ms|30.3 ms|70.7 ms|", "delete|135|–|11.1 ms|–|"])
+    assert.ok(performance!.text.includes(row), row);
 });
