@@ -36,7 +36,7 @@ export async function runFile(
   const events = run({
     files: [file],
     cwd: ROOT,
-    execArgv: ["--enable-source-maps", ...execArgv],
+    execArgv: [...execArgv],
     env: { ...process.env, ...env },
     timeout: TEST_MS_MAX,
     signal,

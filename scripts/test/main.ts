@@ -29,6 +29,8 @@ import { DROP_ROOT, openTheWay, ordinaryEnvironment } from "./without-root.js";
 const RUN_MS_MAX = Number(process.env.SAFEFILE_TEST_MINUTES ?? 75) * 60_000;
 /** So few files do not repay the start of one more replica. */
 const FEW_FILES = 10;
+/** The assumed time of a file without a recorded one. It starts early, but not before the tours. */
+const NEW_FILE_SECONDS = 60;
 const SEED_MAX = 2 ** 30;
 const UNTRACKED_PROMISES = ["--import", new URL("./untracked-promises.js", import.meta.url).href];
 /** The tests of the command, as scripts/lowest-node.sh names them. */
@@ -46,10 +48,10 @@ interface Choice {
   readonly without?: readonly string[];
 }
 
-/** The files to run, the longest first, so that no long file runs alone in the end. A new file may be long. */
+/** The files to run, the longest first, so that no long file runs alone in the end. */
 function plan({ tier, part, without = [] }: Choice, words: readonly string[]): TestFile[] {
   const recorded = new Map(recordedTimes().map(({ file, seconds }) => [file, seconds]));
-  const seconds = ({ source }: TestFile) => recorded.get(source) ?? Number.MAX_SAFE_INTEGER;
+  const seconds = ({ source }: TestFile) => recorded.get(source) ?? NEW_FILE_SECONDS;
   return testFiles()
     .filter(({ source }) => words.length === 0 || words.some((word) => source.includes(word)))
     .filter(({ source }) => !without.some((word) => source.includes(word)))
@@ -70,8 +72,9 @@ async function runAll(files: readonly TestFile[]): Promise<Counts> {
   // Where files keep what several of them would build.
   if (files.length > 1) process.env.SAFEFILE_TEST_SHARED ??= scratchIn(memory ?? tmpdir());
   const lowest = process.env.SAFEFILE_TEST_LOWEST_NODE;
-  // A file that runs alone, as after a failure, tells which of its tests an uncaught error belongs to.
-  const execArgv = files.length > 1 ? UNTRACKED_PROMISES : [];
+  // A file that runs alone, as after a failure, tells which of its tests an uncaught error belongs to, and names
+  // the lines of the sources. Source maps take a fifth of the start of each file.
+  const execArgv = files.length > 1 ? UNTRACKED_PROMISES : ["--enable-source-maps"];
   const signal = AbortSignal.timeout(RUN_MS_MAX);
   // Each running file listens to these.
   setMaxListeners(0, signal, process);
