@@ -34,6 +34,10 @@ jobs:
             faults,
             history,
             system,
+            command,
+            captures,
+            restores,
+            mirror,
             rest,
           ]
     steps:

@@ -23,6 +23,10 @@ export const PARTS: Readonly<Record<string, readonly string[]>> = {
   faults: ["test/faults/", "test/crash/"],
   history: ["test/history/", "test/capture/engine/", "test/integrity/"],
   system: ["test/system/"],
+  command: ["test/clients/", "test/sync/"],
+  captures: ["test/capture/", "test/past/"],
+  restores: ["test/restore/"],
+  mirror: ["test/mirror/"],
   rest: [""],
 };
 

@@ -6,4 +6,5 @@ for (const on of ["ext4", "xfs"] as const) {
       testRescue({ on, percent, attack, kills: percent === 35 });
   testRescue({ on, percent: 43, attack: "overwritten", fills: true });
 }
+testRescue({ on: "ext4", percent: 35, attack: "encrypted and renamed", fills: true });
 testRescue({ on: "glusterfs", percent: 35, attack: "encrypted and renamed" });
