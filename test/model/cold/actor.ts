@@ -7,6 +7,8 @@ export type Situation =
   | "born again"
   | "born again by a closed actor"
   | "birth stopped by a rival"
+  | "blank beside a baton"
+  | "blank of a rival removed"
   | "retired"
   | "retirement lost to a writer"
   | "read cold"
@@ -35,6 +37,8 @@ export interface Context {
    * Whether each call of a birth is a step. Larger scenarios take a birth as one step, which the small ones justify.
    */
   readonly isBirthInSteps: boolean;
+  /** Whether the actor begins its birth without knowing of `lean-commits`, as an older or outdated replica does. */
+  readonly isBehind: boolean;
   readonly reached: Set<Situation>;
 }
 

@@ -25,6 +25,7 @@ import {
   promised,
   renamed,
   swapped,
+  unlinked,
   withDirectory,
   withHead,
 } from "./state.js";
@@ -105,7 +106,14 @@ export const lateBirth: Actor<Ends> = function* (state, { at }, context) {
     yield ["makes a blank baton", withDirectory(state, [blank(blankName(context, 0))]), DONE];
 };
 
-type Reading = Ends | { readonly at: "list" | "rmdir" | "ask"; readonly acknowledged: Operations };
+export const featureEnabler: Actor<Ends> = function* (state, { at }) {
+  if (at === "start") yield ["enables lean-commits", manifestSynced(swapped(state, { isLean: true })), DONE];
+};
+
+type Reading =
+  | Ends
+  | { readonly at: "list" | "rmdir" | "ask"; readonly acknowledged: Operations }
+  | { readonly at: "judge" | "discard"; readonly acknowledged: Operations; readonly seen: Baton };
 
 /** Must find a head that is no older than what was acknowledged when it began. Only its way to "cold" is modelled. */
 export const reader: Actor<Reading> = function* (state, place, { plant, reached }) {
@@ -116,9 +124,17 @@ export const reader: Actor<Reading> = function* (state, place, { plant, reached 
     case "list": {
       const isSure = !directory || plant === "reader trusts a listing";
       yield ["lists and sees no baton", state, { ...place, at: isSure ? "ask" : "rmdir" }];
-      if (directory?.some(isBlank)) yield ["lists a blank baton", state, { ...place, at: "ask" }];
+      for (const seen of directory?.filter(isBlank) ?? [])
+        yield ["lists a blank baton", state, { ...place, at: "judge", seen }];
       return;
     }
+    case "judge": {
+      const { seen, acknowledged } = place;
+      const counts = !manifest.isLean || state.intents?.includes(seen.owner) || plant === "reader trusts a blank";
+      return yield ["looks for the intent", state, counts ? { at: "ask", acknowledged } : { ...place, at: "discard" }];
+    }
+    case "discard":
+      return yield ["unlinks the blank", unlinked(state, place.seen), { at: "list", acknowledged: place.acknowledged }];
     case "rmdir":
       return yield ["rmdir", afterRmdir(state), { ...place, at: directory?.length ? "list" : "ask" }];
     case "ask": {
@@ -167,7 +183,8 @@ export const retirer: Actor<Retiring> = function* (state, place, { plant, reache
       reached.add(isThere ? "retired" : "retirement lost to a writer");
       if (!isThere) return yield ["unlink: ENOENT", state, DONE];
       const next: Retiring = isFloorLate ? { ...place, at: "floor" } : { at: "rmdir" };
-      return yield ["unlinks the baton", withDirectory(state, []), next];
+      const after = holds(state, place.seen) ? unlinked(state, place.seen) : withDirectory(state, []);
+      return yield ["unlinks the baton", after, next];
     }
     case "rmdir":
       return yield ["rmdir", afterRmdir(state), DONE];

@@ -2,10 +2,12 @@
 import { Violation } from "../search.js";
 import { checkpoint, close, compact } from "./background.js";
 import type { ColdPlant } from "./plants.js";
-import { type Baton, batonOf, chain, isFinished, isWithin, need, packedHead, type State } from "./state.js";
+import { type Baton, batonOf, chain, isBlank, isFinished, isWithin, need, packedHead, type State } from "./state.js";
 
 export function check(state: State, plant: ColdPlant | undefined): void {
-  need((state.directory?.length ?? 0) <= 1, "a path has two batons");
+  // With `lean-commits`, a blank baton may lie anywhere. It counts only while its intent exists.
+  const counts = (each: Baton) => !state.manifest.isLean || !isBlank(each) || state.intents?.includes(each.owner);
+  need((state.directory?.filter(counts).length ?? 0) <= 1, "a path has two batons");
   const baton = batonOf(state);
   if (!baton) need(packedHead(state.manifest) === state.head, "a cold path's head is not in the packs");
   else if (isFinished(baton)) need(baton.last === state.head, "a finished baton does not name the head");

@@ -1,7 +1,7 @@
 /** Small worlds of one path in which every order of steps can be searched. */
 import { NOTHING } from "../state.js";
 import type { Situation } from "./actor.js";
-import { lateBirth, lock, otherProgram, reader, retirer, writer } from "./actors.js";
+import { featureEnabler, lateBirth, lock, otherProgram, reader, retirer, writer } from "./actors.js";
 import { transaction } from "./claims.js";
 import { capturer, forgetter } from "./reservations.js";
 import { type Operations, OUTSIDE, type State } from "./state.js";
@@ -11,8 +11,10 @@ export const ACTORS = {
   B: writer(false),
   C: capturer,
   D: writer(true),
+  E: featureEnabler,
   F: forgetter,
   G: reader,
+  K: lock,
   L: lock,
   N: lateBirth,
   R: retirer,
@@ -31,6 +33,8 @@ export interface ColdScenario {
   readonly mortal: Operations;
   readonly reaches: readonly Situation[];
   readonly isBirthInSteps?: true;
+  /** The actor whose birth ignores `lean-commits`. */
+  readonly behind?: string;
 }
 
 const NEW: State = {
@@ -88,6 +92,9 @@ const of = (start: State, actors: string, mortal: Operations, ...reaches: Situat
 });
 const inSteps = (scenario: ColdScenario): ColdScenario => ({ ...scenario, isBirthInSteps: true });
 
+const lean = (state: State): State => ({ ...state, intents: [], manifest: { ...state.manifest, isLean: true } });
+
+const STRAY = "blank beside a baton";
 const COMMITTED = "transaction committed";
 const DROPPED = "offer dropped by a writer";
 
@@ -96,6 +103,13 @@ export const COLD_SCENARIOS = {
   "two births and retirement": inSteps(of(COLD, "ALR", "", "birth stopped by a rival", "retired")),
   "a birth and a reader": inSteps(of(HOT, "AGR", "", "born again", "read cold")),
   "a birth and forgetting": inSteps(of(DELETED, "AFR", "A", "created after forgetting", DROPPED)),
+  "two lean births": inSteps(of(lean(NEW), "AL", "A", "birth stopped by a rival", "blank of a rival removed", STRAY)),
+  "three lean births": inSteps(of(lean(NEW), "AKL", "", STRAY)),
+  "lean births and retirement": inSteps(of(lean(COLD), "ALR", "", STRAY, "retired")),
+  "lean births and a reader": inSteps(of(lean(COLD), "AGL", "", STRAY, "read cold")),
+  "a lean birth and capture": inSteps(of(lean(COLD), "ACX", "A", "captured", DROPPED)),
+  "a lean birth and a transaction": inSteps(of(lean(COLD), "ATR", "", COMMITTED, "claim stopped")),
+  "lean births begin": { ...inSteps(of({ ...COLD, intents: [] }, "AEGL", "", STRAY, "read cold")), behind: "L" },
   "two writers and retirement": of(
     NEW,
     "ABR",

@@ -83,7 +83,8 @@ export class ColdSpace implements Space<Node> {
     const { plant, reached, scenario } = this;
     // An actor gets only program positions that it has yielded itself.
     const actor = ACTORS[me as keyof typeof ACTORS] as unknown as Actor<ProgramState>;
-    return actor(state, place, { me, plant, reached, isBirthInSteps: scenario.isBirthInSteps ?? false });
+    const isBehind = scenario.behind === me;
+    return actor(state, place, { me, plant, reached, isBehind, isBirthInSteps: scenario.isBirthInSteps ?? false });
   }
 
   private *background(state: State, place: ProgramState): Moves<ProgramState> {

@@ -2,8 +2,9 @@
  * The state of the model of cold paths: one path, its baton, the manifest, the journals, and the truth with which
  * answers are compared. A step returns a new state. Each operation is one letter and has an incarnation of its own.
  *
- * The model leaves out several paths, publication by link or through `committed/`, lost replies, contents and Redis. A
- * swap of the manifest, a checkpoint, a compaction, a survivor's work and a replay are one step each.
+ * The model leaves out several paths, publication by link or through `committed/`, contents, Redis, and lost replies
+ * outside lean births. A swap of the manifest, a checkpoint, a compaction, a survivor's work and a replay are one step
+ * each.
  */
 import { Violation } from "../search.js";
 import { NOTHING, type Operation } from "../state.js";
@@ -51,6 +52,8 @@ export interface Manifest {
   readonly offer: Operation;
   /** The large transaction that has claimed the path. */
   readonly claim?: { readonly owner: Operation; readonly isCommitted: boolean } | undefined;
+  /** The feature `lean-commits`. */
+  readonly isLean?: true;
   /** For the checks alone: the changes that were forgotten. */
   readonly forgotten: Operations;
 }
@@ -67,6 +70,8 @@ export interface State {
   readonly directory: Directory;
   /** The path's files in `births/`. */
   readonly births: readonly string[];
+  /** The same in the subdirectory of `births/`, where a birth without `lean-commits` does not look. */
+  readonly intents?: readonly string[];
   readonly manifest: Manifest;
   readonly live: Content;
   readonly records: readonly Change[];
@@ -119,9 +124,15 @@ export function withDirectory(state: State, directory: Directory): State {
   return before === batonOf(changed) ? changed : { ...changed, oldBatons: including(state.oldBatons, before) };
 }
 
+const besides = ({ directory }: State, baton: Baton): Baton[] =>
+  directory?.filter((each) => nameOf(each) !== nameOf(baton)) ?? [];
+
+export const unlinked = (state: State, baton: Baton): State =>
+  holds(state, baton) ? withDirectory(state, besides(state, baton)) : state;
+
 /** The compare-and-swap; undefined when `seen` is gone. */
 export const renamed = (state: State, seen: Baton, next: Baton): State | undefined =>
-  holds(state, seen) ? withDirectory(state, [next]) : undefined;
+  holds(state, seen) ? withDirectory(state, [next, ...besides(state, seen)]) : undefined;
 
 export const afterRmdir = (state: State): State => (state.directory?.length === 0 ? withDirectory(state, null) : state);
 

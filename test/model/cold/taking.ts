@@ -4,9 +4,11 @@
 import { NOTHING, type Operation } from "../state.js";
 import type { Context, Ends, Moves } from "./actor.js";
 import { meet, type Publishing, publishing } from "./claims.js";
+import { bearLean, type LeanBirth, withoutIntent } from "./lean-birth.js";
 import {
   afterRmdir,
   type Baton,
+  batonOf,
   blank,
   fence,
   including,
@@ -22,11 +24,14 @@ import {
   renamed,
   type State,
   swapped,
+  unlinked,
   withDirectory,
 } from "./state.js";
 
 /** Rivals can stop each other's births for ever. An actor gives up after so many, as it does at its deadline. */
 const BIRTHS_MAX = 2;
+/** A lean birth has more steps. A further actor stands for a second try, since no name is used twice. */
+const LEAN_BIRTHS_MAX = 1;
 
 /** What the baton is taken from. */
 interface Past {
@@ -43,11 +48,15 @@ type Birth = { readonly births: number; readonly early?: Past | undefined } & (
 export type Taking =
   | Ends
   | Birth
+  | { readonly at: "lean birth"; readonly births: number; readonly step: LeanBirth }
+  | { readonly at: "discard"; readonly births: number; readonly seen: Baton }
   | { readonly at: "list" | "rmdir"; readonly births: number }
   | {
       readonly at: "ask" | "resolve";
       readonly births: number;
       readonly seen: Baton;
+      /** `seen` is the blank baton of the actor's own lean birth. */
+      readonly isConfirmed?: true;
       readonly helps?: Publishing | undefined;
     }
   | { readonly at: "take"; readonly births: number; readonly seen: Baton; readonly past: Past }
@@ -68,7 +77,10 @@ export function* take(state: State, place: Taking, context: Context, isLock: boo
     case "list": {
       const { births } = place;
       const early = plant === "manifest before the blank" ? pastOf(state.manifest) : undefined;
-      yield ["lists and sees no baton", state, { at: "birth", births, early }];
+      if (!state.manifest.isLean || (context.isBehind && births === 0))
+        yield ["lists and sees no baton", state, { at: "birth", births, early }];
+      else if (births < LEAN_BIRTHS_MAX)
+        yield ["lists and sees no baton", state, { at: "lean birth", births, step: { at: "intend" } }];
       if (context.isBirthInSteps && state.directory) yield ["lists an empty directory", state, { at: "rmdir", births }];
       for (const seen of state.directory ?? []) {
         const past = { epoch: seen.epoch, last: seen.last };
@@ -80,7 +92,13 @@ export function* take(state: State, place: Taking, context: Context, isLock: boo
     }
     case "rmdir":
       return yield ["rmdir", afterRmdir(state), { ...place, at: "list" }];
+    case "lean birth":
+      return yield* leanBirth(state, place, context);
+    case "discard":
+      reached.add("blank of a rival removed");
+      return yield ["unlinks the blank baton", unlinked(state, place.seen), { at: "list", births: place.births }];
     case "ask": {
+      if (!mayTake(state, place, context)) return yield ["finds lean-commits", state, { ...place, at: "discard" }];
       const { claim } = state.manifest;
       const isIgnored = plant === (claim?.isCommitted ? "committed claim ignored" : "claim ignored");
       if (place.helps || (claim && !isIgnored)) {
@@ -102,6 +120,9 @@ export function* take(state: State, place: Taking, context: Context, isLock: boo
     case "take": {
       const { epoch, last } = place.past;
       const mine = { epoch: epoch + 1, owner: isLock ? last : me, last };
+      // The intent is unlinked concurrently, so before the rename or at any time after it.
+      if (place.seen.owner === blankName(context, place.births - 1))
+        yield ["unlinks its intent", withoutIntent(state, place.seen.owner), place];
       const moved = renamed(state, place.seen, mine);
       if (!moved) return yield ["take: ENOENT", state, { at: "list", births: place.births }];
       need(mine.epoch > state.epoch, "an epoch, which is a fencing token, does not grow");
@@ -112,6 +133,21 @@ export function* take(state: State, place: Taking, context: Context, isLock: boo
       return;
     default:
       yield* bear(state, place, context);
+  }
+}
+
+/** With `lean-commits`, only its maker takes a blank baton. */
+function mayTake(state: State, { seen, isConfirmed }: { seen: Baton; isConfirmed?: true }, { plant }: Context) {
+  if (!state.manifest.isLean || isConfirmed || plant === "any blank taken") return true;
+  return plant === "rival's intended blank taken" && state.intents?.includes(seen.owner);
+}
+
+function* leanBirth(state: State, place: Taking & { at: "lean birth" }, context: Context): Moves<Taking> {
+  const name = blankName(context, place.births);
+  const births = place.births + 1;
+  for (const [label, after, step] of bearLean(state, place.step, name, context)) {
+    if (step.at === "born") yield [label, after, { at: "ask", births, seen: blank(name), isConfirmed: true }];
+    else yield [label, after, step.at === "lost" ? { at: "list", births } : { ...place, step }];
   }
 }
 
@@ -128,6 +164,7 @@ function* bear(state: State, place: Birth, context: Context): Moves<Taking> {
   const born = (before: State): [State, Taking] => {
     if (state.manifest.epochFloor > 0)
       reached.add(state.closed.includes(me) ? "born again by a closed actor" : "born again");
+    if (batonOf(state)) reached.add("blank beside a baton");
     const next = { births: births + 1, seen: blank(name) };
     const after = withDirectory(before, [...(state.directory ?? []), next.seen]);
     return [after, early ? { at: "take", ...next, past: early } : { at: "ask", ...next }];
