@@ -6,8 +6,7 @@
 import type { HistoryDependencies } from "../history/dependencies.js";
 import { eachOf } from "../model/async/each.js";
 import { NO_OPERATION } from "../model/operation.js";
-import { batonName, shardsAmong } from "../storage/protocol/baton.js";
-import { GONE } from "../storage/protocol/baton-files.js";
+import { batonName, GONE, shardsAmong } from "../storage/protocol/baton.js";
 import { namesIn, removeTree } from "../storage/protocol/names.js";
 import { succeeded } from "../volume/volume.js";
 

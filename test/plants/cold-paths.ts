@@ -2,14 +2,15 @@
 import type { Plant } from "./plants.js";
 
 const FILES = "services/storage/protocol/baton-files.js";
+const BIRTH = "services/storage/protocol/birth.js";
 const BARRIER = "services/history/coordination/barrier.js";
 const RETIREMENT = "services/history/coordination/retirement.js";
 
 export const COLD_PATH_PLANTS: readonly Plant[] = [
   {
     name: "a birth leaves the files of its rivals",
-    file: FILES,
-    text: "name !== own && name.endsWith(hash)",
+    file: BIRTH,
+    text: "name !== intent && name.endsWith(hash)",
     planted: "false",
     suite: "cold races",
     says: /a second baton/,
@@ -17,12 +18,30 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
   },
   {
     name: "a birth goes on in a directory that it has not made",
-    file: FILES,
-    text: "(await this.makeDirectory(hash)) &&",
-    planted: "(await this.makeDirectory(hash), true) &&",
+    file: BIRTH,
+    text: "isPlaced = isOwn &&",
+    planted: "isPlaced =",
     suite: "cold races",
     says: /a second baton/,
     by: { only: "no second baton" },
+  },
+  {
+    name: "a lean birth does not look for its intent",
+    file: FILES,
+    text: "if (stands)",
+    planted: "if (true)",
+    suite: "cold races",
+    says: /a second baton/,
+    by: { only: "a cancelled lean birth" },
+  },
+  {
+    name: "a birth goes on in the old way after lean-commits has begun",
+    file: FILES,
+    text: "if (warming.isLean())",
+    planted: "if (false)",
+    suite: "cold races",
+    says: /a second baton/,
+    by: { only: "before lean-commits" },
   },
   {
     name: "two blank batons have the same name",
@@ -99,10 +118,10 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
   {
     name: "a writer reads the manifest before it has a blank baton",
     file: FILES,
-    text: "const blank = names?.find(",
+    text: "const blanks = this.blanksIn(",
     planted: `const early = await warming.headNow();
       warming = { ...warming, headNow: async () => early };
-      const blank = names?.find(`,
+      const blanks = this.blanksIn(`,
     suite: "retirement",
     says: /not ok \d+ - I3: a writer that found a path cold/,
     by: { only: "I3: a writer that found a path cold" },

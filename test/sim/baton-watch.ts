@@ -25,7 +25,9 @@ export class BatonWatch {
     const hash = hot ?? (name.slice(0, 40) as PathHash);
     const [baton] = batonsIn(hot ? { hash } : { hash, isFormat2: true }, [name]);
     // A power cut that keeps no order of names may leave both ends of a rename.
-    if (hot && world.flavour === "ordered") assert(directory.entries.size <= 1, `I3: ${directory.path} has two batons`);
+    // The blank of a cancelled birth may lie beside the baton.
+    if (hot && world.flavour === "ordered")
+      assert(batonsIn({ hash }, [...directory.entries.keys()]).length <= 1, `I3: ${directory.path} has two batons`);
     if (!baton) return;
     if (!directory.entries.has(name)) {
       if (!hot || directory.entries.size > 0) return;

@@ -5,7 +5,7 @@ import { pathHash } from "../../services/model/paths/path.js";
 import type { Engine } from "../../services/replica/wiring/engine.js";
 import { MEMBER_DIRECTORIES } from "../../services/storage/journal/members.js";
 import { type Baton, batonName } from "../../services/storage/protocol/baton.js";
-import { openFormat } from "../../services/storage/protocol/format.js";
+import { LEAN_COMMITS, openFormat, writeFormat } from "../../services/storage/protocol/format.js";
 import { isInnerDirectory } from "../../services/storage/protocol/staging.js";
 import { Client } from "./client.js";
 import { Simulation } from "./cluster.js";
@@ -33,7 +33,11 @@ export async function runSeed(seed: number, flavour?: Flavour, compacts = false)
   let violation: string | undefined;
   try {
     const tree = new FakeVolume(world.disk, world.kind, "first");
-    await openFormat(world.historyDisk?.join(tree) ?? tree, world.format);
+    const volume = world.historyDisk?.join(tree) ?? tree;
+    const format = await openFormat(volume, world.format);
+    // A local volume gets this feature only at its first use.
+    if (world.kind === "local" && world.format === 3 && world.seed % 4 === 0)
+      await writeFormat(volume, { ...format, features: [...format.features, LEAN_COMMITS] });
     world.disk.syncAll();
     world.watch();
     await live(world);

@@ -9,6 +9,7 @@ const NO_HEAD = { last: NO_OPERATION, epochFloor: 0 };
 /** For batons without a manifest: nothing is ever packed or retired. */
 export const NOTHING_RETIRED: ColdPaths = {
   isOn: true,
+  isLean: false,
   barrier: 0,
   waiting: () => undefined,
   refresh: async () => undefined,

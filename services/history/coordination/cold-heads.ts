@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { SingleFlight } from "../../model/async/serial.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/paths/path.js";
-import { formatAllows, hasColdPaths } from "../../old-formats/capabilities.js";
+import { allows, formatAllows, hasColdPaths } from "../../old-formats/capabilities.js";
 import type { ColdHead } from "../../storage/protocol/baton.js";
 import type { ColdGuess, ColdPaths } from "../../storage/protocol/cold-paths.js";
 import { openFormat } from "../../storage/protocol/format.js";
@@ -55,6 +55,10 @@ export class ColdHeads implements ColdPaths {
 
   get isOn(): boolean {
     return hasColdPaths(this.known);
+  }
+
+  get isLean(): boolean {
+    return allows(this.known, "leanCommits");
   }
 
   get barrier(): number {
@@ -139,7 +143,7 @@ export class ColdHeads implements ColdPaths {
     if (witness === undefined) return undefined;
     // Ignore a failure. The caller falls back to `headForWriter`, which reports it.
     const head = await this.headOf(path).catch(() => undefined);
-    return head && manifests.known.name === name ? { ...head, witness } : undefined;
+    return head && manifests.known.name === name ? { ...head, witness, isLean: this.isLean } : undefined;
   }
 
   /**

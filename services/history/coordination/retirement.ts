@@ -15,13 +15,13 @@ import {
   BLANK,
   batonDirectory,
   batonsIn,
+  GONE,
   isFinished,
   isPathHash,
   isWaiting,
   newestBaton,
   shardsAmong,
 } from "../../storage/protocol/baton.js";
-import { GONE } from "../../storage/protocol/baton-files.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { committedName, namesIn } from "../../storage/protocol/names.js";
 import { succeeded, unless } from "../../volume/volume.js";

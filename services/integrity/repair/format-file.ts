@@ -3,6 +3,7 @@ import { ulid } from "ulid";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { isIncarnationId } from "../../model/operation.js";
 import { featuresOf } from "../../old-formats/features.js";
+import { isBirthShard } from "../../storage/protocol/birth.js";
 import {
   checkFormat,
   EXACT_TREES,
@@ -12,6 +13,7 @@ import {
   FormatDamagedError,
   FormatError,
   HISTORY_ROOT,
+  LEAN_COMMITS,
   PATH_ORDER,
   SPREAD_STAGING,
   UPGRADED,
@@ -48,6 +50,7 @@ export async function repairFormat(
   const least = await leastVersion(volume, manifests);
   const needed = new Set(manifests.sound.flatMap(({ manifest }) => featuresOf(manifest)));
   if ((await packFiles(volume)).some(({ isInPathOrder }) => isInPathOrder)) needed.add(PATH_ORDER);
+  if (!manifests.current && (await listed(volume, "births")).some(isBirthShard)) needed.add(LEAN_COMMITS);
   const lacking = [...needed].find((feature) => !stated?.features.includes(feature));
   const most = Math.max(least, ...known, known.length ? 0 : FORMAT_VERSION);
   if (stated && !lacking && stated.version >= least && stated.version <= most) return stated;

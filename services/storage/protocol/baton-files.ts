@@ -3,10 +3,11 @@
  * the last committed operation. A path with a baton is hot. A cold path has none, and its head (newest revision) is
  * found in the packs that the manifest lists.
  */
+import { allOf } from "../../model/async/each.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath, PathHash } from "../../model/paths/path.js";
 import type { Disk } from "../../volume/disk.js";
-import { codeOf, succeeded } from "../../volume/volume.js";
+import { succeeded } from "../../volume/volume.js";
 import {
   type Baton,
   type BatonLocation,
@@ -15,21 +16,17 @@ import {
   batonName,
   type ColdHead,
   coldBaton,
+  GONE,
   type Hint,
   newestBaton,
-  shardOf,
 } from "./baton.js";
+import { Birth } from "./birth.js";
 
 /**
  * How often a lookup lists a baton's directory at most. One listing is not enough: a readdir that races with a rename
  * of the baton may return neither its old nor its new name.
  */
 export const LISTINGS_MAX = 4;
-/**
- * The error codes that prove that a name is gone. ESTALE is not among them: mistaking it for a missing name could leave
- * a baton unreleased, or overlook an existing baton.
- */
-export const GONE = ["ENOENT"];
 const TAKEN = ["ENOTEMPTY", "EEXIST"];
 
 /** The fields to write into a baton when taking it. The new epoch exceeds both the old one and `aboveEpoch`. */
@@ -50,6 +47,10 @@ export interface Warming {
    * the current manifest, and not from an outdated cached one.
    */
   headNow(): Promise<ColdHead | undefined>;
+  /** Whether the volume has `lean-commits` (see `Birth`). After `headNow`, the answer must be as current as that. */
+  isLean(): boolean;
+  /** Called when a competitor has cancelled a lean birth. */
+  onCancelled?(): Promise<void>;
 }
 
 /**
@@ -90,6 +91,12 @@ export function claimed({ isCold: _, ...seen }: Baton, { owner, last, aboveEpoch
   return { ...seen, epoch: Math.max(seen.epoch, aboveEpoch) + 1, owner, last };
 }
 
+/** The baton that `claim` wants for a cold path with this head. */
+async function firstBaton(hash: PathHash, head: ColdHead | undefined, claim: Claiming): Promise<Baton | undefined> {
+  const wanted = head && (await claim(coldBaton(hash, head)));
+  return head && wanted && claimed(coldBaton(hash, head), wanted);
+}
+
 /**
  * File operations on batons, the per-path ownership records (baton.ts). Changes, client locks and crash recovery all
  * acquire a baton here, by `take` or `takeSeen`. The class is stateless, so it also runs on the volume's I/O thread.
@@ -102,7 +109,7 @@ export class BatonFiles {
    * One attempt to take the baton of a path: lists it, calls `claim`, and renames it. Undefined if `claim` declines or
    * another operation wins the race.
    *
-   * A cold path first gets a blank baton, a placeholder without epoch or owner. While the blank exists, the path has no
+   * A cold path first gets a blank baton, a placeholder without epoch or owner. While the blank counts, the path has no
    * other baton and cannot change. So a head that is read after the blank was seen is still current if the rename of
    * the blank succeeds (docs/internals/cold-paths.md).
    */
@@ -113,13 +120,48 @@ export class BatonFiles {
       const wanted = await claim(seen);
       return wanted && (await this.takeSeen(seen, wanted));
     }
-    if (!warming || (names?.length === 0 && !(await this.removeIfEmpty(hash)))) return undefined;
-    const blank = names?.find((name) => name.startsWith(BLANK)) ?? (await this.makeBlank(hash, warming.blankId()));
-    const head = blank && (await warming.headNow());
-    const wanted = head && (await claim(coldBaton(hash, head)));
-    if (!head || !wanted) return undefined;
-    const first = claimed(coldBaton(hash, head), wanted);
-    return (await this.rename(`${batonDirectory(first)}/${blank}`, batonName(first))) ? first : undefined;
+    if (!warming) return undefined;
+    const blanks = this.blanksIn(hash, names);
+    // Without the feature, several blanks are left only if a power cut has undone its beginning.
+    if (blanks[0] && blanks.length === 1 && !warming.isLean())
+      return await this.takeBlank(hash, blanks[0], warming, claim);
+    for (const each of blanks) await each.removeBlank();
+    if (names && !(await this.removeIfEmpty(hash))) return undefined;
+    const birth = new Birth(this.disk, hash, warming.blankId(), warming.isLean());
+    if (birth.isLean) return await this.bearLean(hash, birth, warming, claim);
+    return (await birth.place()) ? await this.takeBlank(hash, birth, warming, claim) : undefined;
+  }
+
+  /** Takes any writer's blank, unless the manifest shows that the volume has got `lean-commits` meanwhile. */
+  private async takeBlank(hash: PathHash, birth: Birth, warming: Warming, claim: Claiming) {
+    const head = await warming.headNow();
+    if (warming.isLean()) return void (await birth.removeBlank());
+    const first = await firstBaton(hash, head, claim);
+    return first && (await this.rename(birth.blank, batonName(first))) ? first : undefined;
+  }
+
+  private async bearLean(hash: PathHash, birth: Birth, warming: Warming, claim: Claiming) {
+    if (!(await birth.place())) return void (await warming.onCancelled?.());
+    let isTaken = false;
+    try {
+      const [stands, head] = await allOf([birth.stands(), warming.headNow()]);
+      if (stands) {
+        const first = await firstBaton(hash, head, claim);
+        if (!first) return undefined;
+        [isTaken] = await allOf([this.rename(birth.blank, batonName(first)), birth.removeIntent()]);
+        if (isTaken) return first;
+      }
+    } finally {
+      // A blank that stays is removed by the path's next writer, or by retirement.
+      if (!isTaken) await Promise.allSettled([birth.removeBlank(), birth.removeIntent()]);
+    }
+    return void (await warming.onCancelled?.());
+  }
+
+  /** The births whose blanks are among `names`. Only a lean birth has an intent beside its blank. */
+  private blanksIn(hash: PathHash, names: readonly string[] = []): Birth[] {
+    const ids = names.flatMap((name) => (name.startsWith(BLANK) ? name.slice(BLANK.length) : []));
+    return ids.map((id) => new Birth(this.disk, hash, id, true));
   }
 
   /** Takes the baton by renaming it from the state `seen`, and raises its epoch. Undefined if `seen` is outdated. */
@@ -133,12 +175,27 @@ export class BatonFiles {
     return this.rename(batonName(seen), batonName(next));
   }
 
-  /** The baton of a hot path. Undefined if the path was cold at some moment of the call. */
-  async probe(hash: PathHash): Promise<Baton | undefined> {
+  /**
+   * The baton of a hot path. Undefined if the path was cold at some moment of the call. `isLeanNow` says whether the
+   * current manifest has `lean-commits`.
+   */
+  async probe(hash: PathHash, isLeanNow: () => Promise<boolean>): Promise<Baton | undefined> {
     for (let attempt = 1; ; attempt++) {
       const names = await this.list(hash);
-      if (names?.length !== 0) return newestBaton({ hash }, names ?? []);
+      const baton = newestBaton({ hash }, names ?? []);
+      if (baton || !names) return baton;
+      const [birth] = this.blanksIn(hash, names);
+      if (birth && (!(await isLeanNow()) || (await birth.stands()))) return undefined;
       if (attempt === 1) continue;
+      // A blank without its intent says nothing: the listing may have missed a baton beside it. Nor does a file that
+      // NFS has hidden. If such an entry cannot be removed, `LISTINGS_MAX` listings without a baton must do.
+      const isCleared = birth
+        ? await birth.removeBlank().then(
+            () => true,
+            () => false,
+          )
+        : names.length === 0;
+      if (!isCleared && attempt >= LISTINGS_MAX) return undefined;
       // An empty listing may have raced with a rename of the baton. Only a successful rmdir proves that the directory
       // is empty. If rmdir fails, as on a read-only volume, accept `LISTINGS_MAX` empty listings instead.
       if (await this.removeIfEmpty(hash).catch(() => attempt >= LISTINGS_MAX)) return undefined;
@@ -156,53 +213,6 @@ export class BatonFiles {
 
   private async list(hash: PathHash): Promise<string[] | undefined> {
     return await this.disk.list(this.disk.control(batonDirectory({ hash })));
-  }
-
-  /**
-   * Creates the path's directory with a blank baton, and returns the blank's name; undefined if a competitor wins.
-   *
-   * A path must never have two batons. So each creator makes a single-use file in `births/`, unlinks its competitors'
-   * files, creates the directory, and renames its file into it. If two creators race, at least one of them lists
-   * `births/` after the other has made its file. If that file is still there, it is unlinked, and its rename fails. If
-   * it was already renamed, the directory exists, and the second mkdir fails.
-   *
-   * Renaming a whole directory into place would be simpler, but on distributed GlusterFS the loser of that race no
-   * longer sees the winner's directory.
-   */
-  private async makeBlank(hash: PathHash, id: `${OperationId}.${number}`): Promise<string | undefined> {
-    const { disk } = this;
-    const own = `${id}.${hash}`;
-    const remove = (name: string) => succeeded(() => disk.unlink(disk.control(`births/${name}`)), GONE);
-    let isPlaced = false;
-    try {
-      // EEXIST means that a network file system retransmitted a call that had already succeeded.
-      await succeeded(() => disk.createWith(disk.control(`births/${own}`), "", false), ["EEXIST"]);
-      for (const name of (await disk.list(disk.control("births"))) ?? [])
-        if (name !== own && name.endsWith(hash)) await remove(name);
-      isPlaced =
-        (await this.makeDirectory(hash)) &&
-        (await this.rename(`births/${own}`, `${batonDirectory({ hash })}/${BLANK}${id}`));
-      return isPlaced ? `${BLANK}${id}` : undefined;
-    } finally {
-      // Errors are ignored. A leftover file is removed when this path next gets a baton, or after this process has
-      // ended.
-      if (!isPlaced) await remove(own).catch(() => undefined);
-    }
-  }
-
-  /** True only if this call has made the directory of the path. */
-  private async makeDirectory(hash: PathHash): Promise<boolean> {
-    const make = (name: string) => succeeded(() => this.disk.makeDirectory(this.disk.control(name)), ["EEXIST"]);
-    for (let isFirst = true; ; isFirst = false) {
-      try {
-        return await make(batonDirectory({ hash }));
-      } catch (error) {
-        if (!GONE.includes(codeOf(error) ?? "")) throw error;
-        // The shard directory is missing: the cleanup of idle batons removes empty ones.
-        if (!isFirst) return false;
-        await make(shardOf(hash));
-      }
-    }
   }
 
   private rename(source: string, target: string): Promise<boolean> {

@@ -112,3 +112,9 @@ export function batonsIn({ hash, isFormat2 }: BatonLocation, names: readonly str
 
 export const newestBaton = (location: BatonLocation, names: readonly string[]): Baton | undefined =>
   batonsIn(location, names).at(-1);
+
+/**
+ * The error codes that prove that a name is gone. ESTALE is not among them: mistaking it for a missing name could leave
+ * a baton unreleased, or overlook an existing baton.
+ */
+export const GONE = ["ENOENT"];

@@ -14,6 +14,8 @@ import type { UnpublishedError } from "./unpublished.js";
  */
 export interface ColdGuess extends ColdHead {
   readonly witness: string;
+  /** Whether that manifest has `lean-commits`. */
+  readonly isLean?: boolean;
 }
 
 /**
@@ -47,6 +49,8 @@ export interface ColdPaths {
    * Whether the volume has cold paths. False before the upgrade to format 3, when every changed path keeps its baton.
    */
   readonly isOn: boolean;
+  /** Whether the volume has the feature `lean-commits`, which changes how a baton is made (see `Birth`). */
+  readonly isLean: boolean;
   readonly claims?: TreeClaims;
   /**
    * The number of the newest barrier, which asks all replicas to finish and checkpoint the work that they have begun.

@@ -1,9 +1,17 @@
+import { LRUCache } from "lru-cache";
+import { pause } from "../../model/async/waiting.js";
+import { entriesAtMost } from "../../model/cache-limit.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath, PathHash } from "../../model/paths/path.js";
 import { unless, type Volume } from "../../volume/volume.js";
 import { type Baton, type BatonLocation, coldBaton, type Hint, isPathHash, newestBaton } from "./baton.js";
 import { BatonFiles, type BatonLayout, type Claiming } from "./baton-files.js";
 import type { ColdPaths } from "./cold-paths.js";
+
+/** The bounds of the random pause after a cancelled birth. It doubles each time, until one competitor gets through. */
+const BACKOFF_MS = 10;
+const BACKOFF_MS_MAX = 1_000;
+const CONTENDED_MAX = 1_000;
 
 /**
  * The layout of batons (per-path ownership records) in format 3. Only a hot (recently changed) path has a baton, in a
@@ -14,6 +22,8 @@ export class HotBatons implements BatonLayout {
   readonly isLasting = true;
   private readonly files: BatonFiles;
   private blanks = 0;
+  /** The last bound of that pause, for the paths whose birth is contended. */
+  private readonly backoffsMs = new LRUCache<PathHash, number>(entriesAtMost(CONTENDED_MAX));
 
   constructor(
     private readonly volume: Volume,
@@ -27,7 +37,7 @@ export class HotBatons implements BatonLayout {
     return { hash };
   }
 
-  take(hash: PathHash, maker: () => OperationId, claim: Claiming, path: FilePath, hint?: Hint) {
+  async take(hash: PathHash, maker: () => OperationId, claim: Claiming, path: FilePath, hint?: Hint) {
     const warming = {
       // The placeholder's unique id. The counter starts at 1, because fast-path/enter.ts uses 0.
       blankId: () => `${maker()}.${++this.blanks}` as const,
@@ -38,12 +48,23 @@ export class HotBatons implements BatonLayout {
         await this.repairIfLost(path, head.last, hint);
         return head;
       },
+      isLean: () => this.cold.isLean,
+      onCancelled: () => this.backOff(hash),
     };
-    return this.files.take(hash, warming, claim);
+    const taken = await this.files.take(hash, warming, claim);
+    if (taken) this.backoffsMs.delete(hash);
+    return taken;
+  }
+
+  /** Without a pause, two writers that both believe that they hold the lease could cancel each other for ever. */
+  private async backOff(hash: PathHash): Promise<void> {
+    const boundMs = Math.min(BACKOFF_MS_MAX, 2 * (this.backoffsMs.get(hash) ?? BACKOFF_MS));
+    this.backoffsMs.set(hash, boundMs);
+    await pause(Math.ceil(Math.random() * boundMs));
   }
 
   async probe(hash: PathHash, path: FilePath, hint?: Hint): Promise<Baton | undefined> {
-    const baton = await this.files.probe(hash);
+    const baton = await this.files.probe(hash, () => this.cold.refresh().then(() => this.cold.isLean));
     if (baton) return baton;
     // The path has no baton, so reload the manifest. Compaction adds a path's newest revision to the manifest before it
     // removes the baton. So a manifest that is read now has that revision, while the cached one may not.

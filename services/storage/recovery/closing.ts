@@ -2,6 +2,7 @@ import { type IncarnationId, isOperationId, type OperationId, partsOf } from "..
 import { type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { atMember } from "../journal/members.js";
 import type { Batons } from "../protocol/batons.js";
+import { isBirthShard } from "../protocol/birth.js";
 import { closedName, namesIn, removeTree, stagingOf } from "../protocol/names.js";
 import { isInnerDirectory } from "../protocol/staging.js";
 
@@ -59,9 +60,14 @@ export class Closing {
         else await removeTree(this.volume, `${directory}/${name}`);
       }
     }
+    for (const shard of (await namesIn(this.volume, "births")).filter(isBirthShard))
+      await removeNamesOf(incarnation, this.volume, `births/${shard}`);
     const history = this.volume.roots?.history;
-    if (!history) return;
-    for (const name of (await history.list(history.control("fenced"))) ?? [])
-      if (name.startsWith(`${incarnation}.`)) await removeTree(history, `fenced/${name}`);
+    if (history) await removeNamesOf(incarnation, history, "fenced");
   }
+}
+
+async function removeNamesOf(incarnation: IncarnationId, volume: Volume, directory: string): Promise<void> {
+  for (const name of (await volume.list(volume.control(directory))) ?? [])
+    if (name.startsWith(`${incarnation}.`)) await removeTree(volume, `${directory}/${name}`);
 }

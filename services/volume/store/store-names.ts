@@ -28,7 +28,8 @@ const TOP = [
 const FILTERED = [
   [`batons/${SHARD}/${HASH}`, `${BATON}|blank\\.[0-9A-Zr.]+`],
   ["incarnations|members|closed|journal|checkpoints|staging", ID],
-  ["births", `(${OPERATION}(\\.\\d+)?|lost)\\.${HASH}`],
+  ["births", `(${OPERATION}(\\.\\d+)?|lost)\\.${HASH}|[0-9a-f]`],
+  ["births/[0-9a-f]", `${OPERATION}\\.\\d+\\.${HASH}`],
   ["batons|objects", SHARD],
   [`batons/${SHARD}`, `${HASH}|${SHARD}`],
   [`batons/${SHARD}/${SHARD}`, `${HASH}\\.(born|${BATON})`],

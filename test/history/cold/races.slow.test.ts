@@ -6,6 +6,7 @@ import { rm, writeFile } from "node:fs/promises";
 import { after, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import type { FilePath } from "../../../services/model/paths/path.js";
+import { tryFeature } from "../../../services/old-formats/features.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
 import { Gate } from "../../../services/storage/protocol/gate.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
@@ -237,4 +238,46 @@ test("what comes while the upgrade lists the old batons is packed before the pau
   });
   await core.history.upgrade();
   assert.deepEqual([packed, await isCold(core, "a"), await keptOf(core, "a")], [[2], true, [1, 2]]);
+});
+
+for (const [title, isLeanFirst] of [
+  ["a cancelled lean birth", true],
+  ["a birth from before lean-commits", false],
+] as const)
+  test(`I3: the blank of ${title} does not count beside a baton`, async () => {
+    const world = await newWorld();
+    const stop = new Stop();
+    const reading: Tamper = {};
+    const core = await world.core({ config, tamper: reading });
+    if (isLeanFirst) assert(await tryFeature(core, "leanCommits"));
+    const stopAt = async ({ at }: { at: string }) => at.includes("/blank.") && (await stop.pass());
+    const tamper: Tamper = {
+      createWith: (real, name, ...rest) => stopAt(name).then(() => real.createWith(name, ...rest)),
+      rename: (real, source, target) => stopAt(target).then(() => real.rename(source, target)),
+      // It leaves its blank behind, as if it were killed.
+      unlink: async (real, name) => (name.at.includes("/blank.") ? undefined : await real.unlink(name)),
+    };
+    const slow = await world.core({ tamper });
+    stop.isArmed = true;
+    const raising = raise(slow);
+    await stop.untilReached();
+    assert(await tryFeature(core, "leanCommits"));
+    const { operation } = await core.write(A, "first");
+    stop.release();
+    assert.equal(await raising, undefined, "a second baton");
+    assert.equal((await batonFiles(world.root)).length, 2);
+    let misses = 6;
+    reading.list = async (real, name) => {
+      const isMissed = IN_BATON_DIRECTORY.test(name.at) && misses-- > 0;
+      return (await real.list(name))?.filter((each) => !isMissed || each.startsWith("blank."));
+    };
+    assert.equal((await core.batons.probe(A))?.last, operation, "an old head");
+    assert.equal((await batonFiles(world.root)).length, 1);
+  });
+
+test("lean births that no lease orders all end, each with its own fencing token", async () => {
+  const core = await (await newWorld()).core({ config });
+  assert(await tryFeature(core, "leanCommits"));
+  const raised = await Promise.all(Array.from({ length: 16 }, () => core.fence.raise([A])));
+  assert.equal(new Set(raised.flatMap(({ tokens }) => tokens)).size, 16);
 });

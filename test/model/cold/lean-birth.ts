@@ -1,5 +1,5 @@
 /**
- * The birth of a baton with the feature `lean-commits` (services/storage/protocol/births.ts). As on NFS, a request may
+ * The birth of a baton with the feature `lean-commits` (services/storage/protocol/birth.ts). As on NFS, a request may
  * take effect and be sent again after any steps of others. As on distributed GlusterFS, no directory is renamed, no
  * link is trusted to fail, and a listing of the path's directory proves nothing about the names that it leaves out.
  */

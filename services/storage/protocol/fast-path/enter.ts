@@ -94,6 +94,7 @@ async function take(disk: Disk, owner: OperationId, known: Baton | Unseen): Prom
   const warming: Warming | undefined = cold && {
     blankId: () => `${owner}.0`,
     headNow: async () => ((await disk.stat(disk.control(cold.witness))) ? cold : undefined),
+    isLean: () => cold.isLean === true,
   };
   return await batons.take(known.hash, warming, claim);
 }
