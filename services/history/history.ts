@@ -5,7 +5,7 @@ import { mapInSlices } from "../model/async/event-loop.js";
 import type { CapturedTree } from "../model/captured-state.js";
 import type { FilePath, PathHash } from "../model/paths/path.js";
 import type { Snapshot } from "../model/snapshot.js";
-import { beginFeature, beginPathOrderIfDue } from "../old-formats/features.js";
+import { beginFeature, beginPathOrderIfDue, tryFeature } from "../old-formats/features.js";
 import { firstPolicies, upgradeTo2 } from "../old-formats/upgrade-to-2.js";
 import { upgradeTo3 } from "../old-formats/upgrade-to-3.js";
 import { Upgrades } from "../old-formats/upgrades.js";
@@ -389,6 +389,9 @@ export class History {
       // Only these two tasks may enable `path-order`. The others also run for dry runs and repairs, which must not
       // change the format.
       if (task === "batch of a capture" || task === "packing and retention") await beginPathOrderIfDue(dependencies);
+      // A local volume gains no speed from `lean-commits`, so it stays open to version 0.5.0.
+      if (task === "packing and retention" && dependencies.volume.kind === "network")
+        await tryFeature(dependencies, "leanCommits");
       await dependencies.time.check();
       return await work(new Maintenance(dependencies, dependencies.time.nowMs, this.damaged, signal, this.packWanted));
     });

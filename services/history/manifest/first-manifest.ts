@@ -1,5 +1,5 @@
 import { formatAllows } from "../../old-formats/capabilities.js";
-import { openFormat } from "../../storage/protocol/format.js";
+import { LEAN_COMMITS, openFormat } from "../../storage/protocol/format.js";
 import type { Volume } from "../../volume/volume.js";
 import { assertCurrent } from "./evidence.js";
 import { EMPTY } from "./manifest.js";
@@ -11,8 +11,12 @@ import { DEFAULT_POLICY } from "./policy.js";
  * is taken as evidence that the manifest was lost.
  */
 export async function beginHistory(volume: Volume, manifests: Manifests): Promise<void> {
-  if ((await manifests.current()).name || !formatAllows(await openFormat(volume), "manifestFirst")) return;
+  if ((await manifests.current()).name) return;
+  const format = await openFormat(volume);
+  if (!formatAllows(format, "manifestFirst")) return;
   await assertCurrent(volume, manifests);
-  await manifests.create({ ...EMPTY, format: 3, heads: [], epochFloor: 0, policies: [DEFAULT_POLICY] });
+  // A volume that was made with the feature has never admitted an older replica.
+  const features = format.features.includes(LEAN_COMMITS) && { leanCommits: true as const };
+  await manifests.create({ ...EMPTY, ...features, format: 3, heads: [], epochFloor: 0, policies: [DEFAULT_POLICY] });
   await manifests.current();
 }

@@ -104,7 +104,7 @@ export async function openFormat(volume: Volume, version = FORMAT_VERSION): Prom
     return checkFormat(made);
   }
   for (const directory of TOP_DIRECTORIES) await succeeded(volume.makeDirectory(volume.control(directory)), ["EEXIST"]);
-  await createFormat(volume, version);
+  await createFormat(volume, version, volume.kind === "network" && version === FORMAT_VERSION ? [LEAN_COMMITS] : []);
   opened.add(volume);
   return checkFormat((await volume.readSmall(name)) ?? "");
 }
