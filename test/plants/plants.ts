@@ -178,7 +178,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "an operation that keeps its baton counts as resolved",
     file: "services/write/pipeline/commit.js",
-    text: "if (isKept)",
+    text: "if (isKept || isLate)",
     planted: "if (false)",
     suite: "kept batons",
     says: /I1: the baton does not name the acknowledged change/,

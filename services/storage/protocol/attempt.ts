@@ -1,6 +1,6 @@
 import { LockFencedError, OutcomeUnknownError } from "../../errors/index.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
-import type { FilePath } from "../../model/paths/path.js";
+import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
 import {
   codeOf,
@@ -327,16 +327,24 @@ export class Attempt implements AsyncDisposable {
   /**
    * After the commit point: publishes what is left and releases the batons. Competitors may have done either already.
    * Returns the attributes of the published files, by index of the part; undefined where they could not be read.
+   *
+   * With `onReleased`, it may return as soon as all is published, and calls that function when the batons are released.
    */
-  async finish(): Promise<readonly (Stat | undefined)[]> {
-    if (this.reached === "published" && this.owned.size === 0) return this.published;
+  async finish(onReleased?: () => void): Promise<readonly (Stat | undefined)[]> {
+    if (this.reached === "published" && this.owned.size === 0 && !onReleased) return this.published;
     const { resolver, batons } = this.shared;
     const isLeft = this.asDirectory && this.reached !== "published";
     // A moved file will be renamed over its staged copy. Close the copy: NFS cannot replace an open file atomically.
     if (isLeft && this.record?.changes.some(followsCopy)) await this.closeFiles();
     const left = isLeft ? await resolver.publishAll(this.operation, true) : undefined;
     const paths = this.paths.filter((path) => this.owned.has(path) && !left?.paths.includes(path));
-    await Promise.all([this.statAll(), ...paths.map((path) => batons.move(this.batonOf(path), this.passedOn(path)))]);
+    const release = async (): Promise<void> => {
+      if (isLeft && !left) await resolver.removeCommitted(this.operation);
+      await Promise.all(paths.map((path) => batons.move(this.batonOf(path), this.passedOn(path))));
+      if (!left) onReleased?.();
+    };
+    const isLate = onReleased && !left && batons.kept.late.begin(paths.map(pathHash), release);
+    await Promise.all([this.statAll(), isLate || release()]);
     if (left) throw left;
     return this.published;
   }

@@ -126,6 +126,7 @@ export class Batons {
    * operation id of this process for its temporary name.
    */
   async take(path: FilePath, maker: () => OperationId, claim: Claiming, hint?: Hint): Promise<Baton | undefined> {
+    await this.kept.late.at(pathHash(path));
     const taken = await this.layout.take(pathHash(path), maker, claim, path, hint);
     if (taken) this.note(taken);
     return taken;
@@ -160,6 +161,7 @@ export class Batons {
     // would see an operation in progress and have to find out whether it has committed. Errors are ignored, so that
     // reads work on a read-only volume.
     if (this.kept.get(hash)) await this.kept.passOn(hash).catch(() => undefined);
+    await this.kept.late.at(hash);
     const baton = await this.layoutOf(location).probe(hash, path, hint);
     return (await this.counts(location)) ? baton : await this.probe(path, hint);
   }

@@ -2,6 +2,7 @@ import { eachOf } from "../../model/async/each.js";
 import type { PathHash } from "../../model/paths/path.js";
 import type { VolumeKind } from "../../volume/kind.js";
 import type { Baton } from "./baton.js";
+import { LateReleases } from "./late-releases.js";
 
 /** The maximum number of entries in `KeptBatons`. It bounds the work at shutdown, when all of them must be released. */
 const KEPT_MAX: Record<VolumeKind, number> = { local: 4_096, network: 256 };
@@ -24,6 +25,7 @@ interface Kept {
  */
 export class KeptBatons {
   private readonly kept = new Map<PathHash, Kept>();
+  readonly late = new LateReleases();
 
   constructor(
     private readonly move: (seen: Baton, next: Baton) => Promise<boolean>,
@@ -77,8 +79,9 @@ export class KeptBatons {
    * Other replicas assume that a closed replica has released the batons of all its committed operations. If a baton
    * were still kept, they would wrongly conclude that the operation that owns it never committed.
    */
-  passAllOn(): Promise<void> {
-    return eachOf([...this.kept.keys()], PARALLEL, (hash) => this.passOn(hash));
+  async passAllOn(): Promise<void> {
+    await this.late.all();
+    await eachOf([...this.kept.keys()], PARALLEL, (hash) => this.passOn(hash));
   }
 
   private passOnLater(kept: Kept): void {

@@ -35,6 +35,7 @@ export class OwnedBatons extends Map<FilePath, Baton> {
   private async take(path: FilePath, signal: Abortable, hintOf: Hints): Promise<Baton> {
     const { owner, shared } = this;
     signal.throwIfAborted();
+    await shared.batons.kept.late.at(pathHash(path));
     const guess = shared.batons.guess(pathHash(path));
     const guessed = guess && (await shared.batons.takeSeen(guess, { owner, last: guess.owner }));
     if (guessed) return guessed;

@@ -143,7 +143,7 @@ export class Resolver {
 
   /**
    * As `finish`, but returns the error. `isFresh` says that the operation committed just now: most likely all of its
-   * names are still there, so the existence checks are skipped.
+   * names are still there, so the existence checks are skipped. The caller then calls `removeCommitted` itself.
    */
   async publishAll(operation: OperationId, isFresh = false): Promise<UnpublishedError | undefined> {
     const failures = new Map<FilePath, unknown>();
@@ -197,8 +197,14 @@ export class Resolver {
       const cause = failures.get(first);
       return new UnpublishedError(record, [first, ...others], cause, await remedyOf(this.volume, first, cause));
     }
-    await succeeded(this.volume.removeDirectory(this.volume.control(directory)), ["ENOENT", "ENOTEMPTY", "EEXIST"]);
+    if (!isFresh) await this.removeCommitted(operation);
     return undefined;
+  }
+
+  /** Removes the empty directory of an operation that is published. */
+  async removeCommitted(operation: OperationId): Promise<void> {
+    const directory = this.volume.control(committedName(operation));
+    await succeeded(this.volume.removeDirectory(directory), ["ENOENT", "ENOTEMPTY", "EEXIST"]);
   }
 
   /** Warnings for the moved files of a published operation that ended up as copies, with a new inode. */

@@ -23,9 +23,9 @@ export class Closing {
    * nor aborted. Other replicas then recover the incarnation as after a crash.
    */
   async closeOwn(id: IncarnationId, isWaiting?: (operation: OperationId) => Promise<boolean>): Promise<boolean> {
+    await this.batons?.kept.passAllOn();
     for (const name of await namesIn(this.volume, "committed"))
       if (isOperationId(name) && partsOf(name).incarnation === id && !(await isWaiting?.(name))) return false;
-    await this.batons?.kept.passAllOn();
     const staging = stagingOf(id);
     const inner = (await this.volume.list(this.volume.control(staging)))?.filter(isInnerDirectory) ?? [];
     // rmdir fails if an operation still has a temporary file here. Once the staging directory is gone, this incarnation

@@ -69,14 +69,16 @@ export class Commit {
     await this.commit(locked, base, verified, keepsBaton);
     // The operation has committed, whatever fails from here on.
     const isKept = keepsBaton && attempt.keepBaton(() => announcement.finished());
+    // A baton that is not kept is released during the answer, where that takes a round trip.
+    const isLate = !isKept && this.kind === "network" && attempt.parts.length > 0;
     let published: readonly (Stat | undefined)[];
     try {
-      published = await attempt.finish();
+      published = await attempt.finish(isLate ? () => announcement.finished() : undefined);
     } catch (error) {
       announcement.committed();
       throw error;
     }
-    if (isKept) announcement.committed();
+    if (isKept || isLate) announcement.committed();
     else announcement.finished();
     locked.committed();
     for (const [part, file] of verified.files.entries()) if (file) this.remember(file, operation.id, published[part]);

@@ -3,7 +3,7 @@ import { type TestContext, test } from "node:test";
 import { type FilePath, pathHash } from "../../../services/model/paths/path.js";
 import { isFinished } from "../../../services/storage/protocol/batons.js";
 import { fastPathCounts } from "../../../services/storage/protocol/fast-path/counts.js";
-import { ioError, type Tamper, World } from "../../support/core.js";
+import { ioError, type Tamper, toRemove, toWrite, World } from "../../support/core.js";
 
 const FILE = "f" as FilePath;
 const HASH = pathHash(FILE);
@@ -40,6 +40,7 @@ test("I3: another replica reads the change whose baton is kept, and builds on it
   await other.write(FILE, "third", "", { ifRevision: 2 });
   await one.write(FILE, "fourth", "", { ifRevision: 3 });
   assert.equal(one.batons.kept.get(HASH), undefined, "replicas that take turns keep no baton");
+  await one.batons.kept.late.all();
   await one.checkpointer.run();
   assert.equal(one.checkpointer.replayBytes, 0);
 });
@@ -85,6 +86,7 @@ test("a baton is passed on after batonKeepMs, and again if that fails", async (t
   const tamper: Tamper = {};
   const one = await world.core({ config: { ...config, batonKeepMs: 20 }, tamper });
   await one.write(FILE, "first");
+  await one.batons.kept.late.all();
   const passed = Promise.withResolvers<void>();
   let attempts = 0;
   tamper.rename = async (real, source, target) => {
@@ -123,4 +125,23 @@ test("I1/I3: on a local volume the lane keeps batons only under load, and their 
   await one.checkpointer.run();
   await other.survivor.end(one.incarnation.id);
   await other.write(left, "fifth", "", { ifRevision: 4 });
+});
+
+test("I1: a change that is answered before its batons are released counts for readers and survivors", async (t) => {
+  const world = await World.start(t);
+  const tamper: Tamper = {};
+  const one = await world.core({ config, tamper });
+  const other = await world.core({ config });
+  await other.write(FILE, "first");
+  tamper.rename = (real, source, target) =>
+    /(\.\w{26}\.\d+)\1$/.test(target.at) ? Promise.reject(ioError("EIO")) : real.rename(source, target);
+  const { operation } = await one.changeAll([toRemove(FILE), toWrite("g", "new")]);
+  assert.equal((await other.revisions.head(FILE))?.record.operation, operation);
+  assert.equal((await other.files.stat("g" as FilePath)).revision, 1);
+  await assert.rejects(one.survivor.closeOwn(), { code: "EIO" });
+  await one.announced();
+  await one.checkpointer.run();
+  await other.survivor.end(one.incarnation.id);
+  delete tamper.rename;
+  assert.equal((await other.batons.probe(FILE))?.last, operation);
 });
