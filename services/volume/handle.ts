@@ -5,7 +5,7 @@ import { withoutGroup } from "../model/attributes/lost-group.js";
 import type { FileCalls } from "./calls.js";
 import { pastLease } from "./kernel-lease.js";
 import { OPEN_PLAIN } from "./native.js";
-import { copyFile, fdatasync, ftruncate, setOwner, some, writev } from "./pool.js";
+import { copyFile, fdatasync, ftruncate, setModeAndOwner, setOwner, some, writev } from "./pool.js";
 import { type Attributes, DurabilityError, type Handle, type Inspected, type Name, type Stat } from "./volume.js";
 import { earlyWritesOf, lateWritesOf, modeAfter, writeXattrs } from "./xattr-writes.js";
 
@@ -133,11 +133,14 @@ export class PosixHandle implements Handle {
     return true;
   }
 
-  async fill(bytes: Uint8Array, wanted: Attributes): Promise<Inspected> {
+  async fill(bytes: Uint8Array, wanted: Attributes, isWritten = false): Promise<Inspected> {
     const attributes = wanted.isGroupBound ? await this.setGroup(wanted) : wanted;
     const mode = await this.setEarly(attributes);
     const { owner, mtimeNs, isNow } = attributes;
-    const filled = await this.writing(this.calls.fill(this.fd, { bytes, owner, mode, mtimeNs, isNow }));
+    const filling = { bytes, owner, mode, mtimeNs, isNow };
+    const filled = isWritten
+      ? await setModeAndOwner(this.fd, filling, await this.inspect(bytes.length))
+      : await this.writing(this.calls.fill(this.fd, filling));
     return (await this.setLate(attributes, mode)) ? { ...filled, stat: await this.stat() } : filled;
   }
 

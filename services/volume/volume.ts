@@ -151,9 +151,10 @@ export interface Handle extends AsyncDisposable {
   inspect(sizeBytes: number): Promise<Inspected>;
   /**
    * Gives an empty file its whole content and its attributes, and inspects it, as the calls above would. It also starts
-   * to write the content to the disk, so that `writeBack` finds little to wait for.
+   * to write the content to the disk, so that `writeBack` finds little to wait for. `isWritten` says that an earlier
+   * call has given the file these bytes and this time, so that only its other attributes are left.
    */
-  fill(bytes: Uint8Array, attributes: Attributes): Promise<Inspected>;
+  fill(bytes: Uint8Array, attributes: Attributes, isWritten?: boolean): Promise<Inspected>;
   /**
    * Writes the content to the device and waits, so that after a power cut a later rename cannot expose a file without
    * its data (I2). The device's cache is not flushed, so nothing is durable yet. Throws DurabilityError.

@@ -1,4 +1,5 @@
 import { LockFencedError, OutcomeUnknownError } from "../../errors/index.js";
+import { allOf } from "../../model/async/each.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/paths/path.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
@@ -25,7 +26,7 @@ import { type Abortable, OwnedBatons, passedBack } from "./owned-batons.js";
 import { leafOf, type Part } from "./part.js";
 import { directoryTarget } from "./publication.js";
 import type { Resolver } from "./resolver.js";
-import { stageParts, unlinkLinks, vacate } from "./staged-parts.js";
+import { stageParts, unlinkLinks, vacate, writePrefills } from "./staged-parts.js";
 import { notStaged, stagedStateOf } from "./staging.js";
 import type { Takeover } from "./takeover.js";
 
@@ -116,14 +117,28 @@ export class Attempt implements AsyncDisposable {
     this.pass = pass instanceof Promise ? await pass : pass;
     const hintOf = this.shared.batons.hintsFor(paths, indexed);
     const isPlain = this.parts.every(({ makes, uploadId }) => makes !== "directory" && !uploadId);
-    // The fast path makes its calls serially. On a network volume, parallel calls are faster for several paths.
-    const pathsMax = this.volume.kind === "local" ? FAST_PATH_PATHS_MAX : 1;
-    const entered = isPlain && paths.length <= pathsMax ? await this.enterFastPath(paths, prefills, hintOf) : undefined;
+    if (this.volume.kind === "network") return await this.enterConcurrently(signal, prefills, hintOf);
+    const isFast = isPlain && paths.length <= FAST_PATH_PATHS_MAX;
+    const entered = isFast ? await this.enterFastPath(paths, prefills, hintOf) : undefined;
     if (!entered) await this.stage();
     const missing = paths.filter((path) => !this.owned.has(path));
     if (missing.length > 0) await this.owned.takeAll(missing, signal, hintOf);
     const files: readonly (Handle | undefined)[] = this.files;
-    return { files, probes: entered?.probes ?? [], isStillStaged: entered?.isStillStaged === true };
+    return { files, probes: entered?.probes ?? [], isStillStaged: entered?.isStillStaged === true, written: [] };
+  }
+
+  /**
+   * On a network volume each call waits for the server, so independent ones overlap. The batons are looked up or made
+   * while the parts are staged, and are taken while the prefills are written.
+   */
+  private async enterConcurrently(signal: Abortable, prefills: readonly (Prefill | undefined)[], hintOf: Hints) {
+    const staged = this.stage();
+    const [written] = await allOf([
+      staged.then(() => writePrefills(this.files, prefills)),
+      this.owned.takeAll(this.paths, signal, hintOf, staged),
+    ]);
+    const files: readonly (Handle | undefined)[] = this.files;
+    return { files, probes: [], isStillStaged: false, written };
   }
 
   private async enterFastPath(paths: readonly FilePath[], prefills: readonly (Prefill | undefined)[], hintOf: Hints) {

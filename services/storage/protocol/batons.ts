@@ -108,8 +108,7 @@ export class Batons {
 
   private async unseen(path: FilePath, hint: Hint): Promise<Unseen> {
     const location = this.locationOf(path);
-    // On a network volume the fast path never creates a baton, so it does not need the state of a cold path.
-    if (!this.cold.isOn || this.volume.kind === "network") return location;
+    if (!this.cold.isOn) return location;
     const hinted = await hint();
     const isHinted = hinted !== undefined && hinted !== NO_OPERATION;
     if (isHinted && !this.cold.mayBePacked(hinted)) return location;

@@ -28,19 +28,22 @@ export class OwnedBatons extends Map<FilePath, Baton> {
     return baton;
   }
 
-  takeAll(paths: readonly FilePath[], signal: Abortable, hintOf: Hints): Promise<void> {
-    return eachOf(paths, PARALLEL, async (path) => this.set(path, await this.take(path, signal, hintOf)));
+  /** No baton is taken before `staged` has resolved, since competitors fence its owner by the staged name (I3). */
+  takeAll(paths: readonly FilePath[], signal: Abortable, hintOf: Hints, staged?: Promise<void>): Promise<void> {
+    return eachOf(paths, PARALLEL, async (path) => this.set(path, await this.take(path, signal, hintOf, staged)));
   }
 
-  private async take(path: FilePath, signal: Abortable, hintOf: Hints): Promise<Baton> {
+  private async take(path: FilePath, signal: Abortable, hintOf: Hints, staged?: Promise<void>): Promise<Baton> {
     const { owner, shared } = this;
     signal.throwIfAborted();
     await shared.batons.kept.late.at(pathHash(path));
     const guess = shared.batons.guess(pathHash(path));
+    if (guess) await staged;
     const guessed = guess && (await shared.batons.takeSeen(guess, { owner, last: guess.owner }));
     if (guessed) return guessed;
     return await shared.takeover.take(path, {
       hint: () => hintOf(path),
+      ready: staged,
       maker: () => owner,
       ownerAfter: () => owner,
       meet(seen) {

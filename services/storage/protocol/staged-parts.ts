@@ -2,9 +2,10 @@
  * Stages the parts of an operation. A part is the change of one path, and staging creates its new file or directory
  * under a temporary name.
  */
-import { eachOf } from "../../model/async/each.js";
-import { type Handle, type Name, succeeded, type Volume } from "../../volume/volume.js";
+import { allOf, eachOf } from "../../model/async/each.js";
+import { type Handle, type Inspected, type Name, succeeded, type Volume } from "../../volume/volume.js";
 import { LIKELY_MODE } from "./fast-path/enter.js";
+import type { Prefill } from "./fast-path/jobs.js";
 import { uploadName, writeLeaf } from "./names.js";
 import type { Part } from "./part.js";
 
@@ -28,6 +29,16 @@ export function stageParts(
     else files[index] = await volume.create(leaf, LIKELY_MODE);
   });
 }
+
+/**
+ * Writes the predicted contents, and returns what was read back, by index of the part. An error is left to the stage
+ * that needs the file, because the retry of a committed request must get its original outcome (I5).
+ */
+export const writePrefills = (
+  files: readonly (Handle | undefined)[],
+  prefills: readonly (Prefill | undefined)[],
+): Promise<(Inspected | undefined)[]> =>
+  allOf(prefills.map(async (each, at) => each && (await files[at]?.fill(each.bytes, each).catch(() => undefined))));
 
 /** Removes the staged file at `index` from the staged directory `staged` and from `files`, and returns its name. */
 export async function vacate(

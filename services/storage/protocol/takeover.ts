@@ -10,6 +10,8 @@ const ATTEMPTS_MAX = 1000;
 export interface Taker {
   /** Returns an operation that is known to have changed the path. It is used to detect that the baton file was lost. */
   readonly hint: Hint;
+  /** The baton is looked up at once, but neither resolved nor taken until this has resolved. */
+  readonly ready?: Promise<void> | undefined;
   /** A lower bound, exclusive, for the baton's new epoch (its fencing token). */
   readonly aboveEpoch?: number;
   /**
@@ -42,6 +44,7 @@ export class Takeover {
     const { aboveEpoch = 0 } = taker;
     let own: Baton | undefined;
     const claim = async (seen: Baton) => {
+      await taker.ready;
       if (isWaiting(seen)) {
         await this.resolver.finish(seen.last, path);
         await this.resolver.syncPublished();

@@ -41,6 +41,8 @@ export class Prefilled {
   /** Writes `bytes` and sets the attributes, unless the prefill was correct. Returns the file's stat and digest. */
   async fill(bytes: Uint8Array, wanted: Attributes): Promise<Inspected> {
     if (this.prefill && this.filled && isRight(this.prefill, this.filled, bytes, wanted)) return this.filled;
+    if (this.prefill?.lacksRights && this.filled && sameBytes(this.prefill.bytes, bytes))
+      return await this.handle.fill(bytes, wanted, this.prefill.mtimeNs === wanted.mtimeNs);
     await this.discard();
     return await this.handle.fill(bytes, wanted);
   }
@@ -59,6 +61,7 @@ export class Prefilled {
     if (!this.prefill) return;
     fastPathCounts.wrongPrefills += 1;
     await this.handle.truncate(0);
+    if (this.prefill.lacksRights) return;
     await this.handle.setAttributes({ mode: 0o600, owner: volumeUser(), mtimeNs: this.prefill.mtimeNs });
   }
 }

@@ -28,8 +28,7 @@ export class Prefills {
   ) {}
 
   async of(intents: readonly Intent[], timeMs: number): Promise<(Prefill | undefined)[]> {
-    // Skip network volumes. Each file call there is a round trip to the server, so batching the calls saves nothing.
-    if (this.volume.kind === "network" || intents.length > FAST_PATH_PATHS_MAX) return [];
+    if (intents.length > FAST_PATH_PATHS_MAX) return [];
     const prefills: (Prefill | undefined)[] = [];
     const nowNs = BigInt(timeMs) * 1_000_000n;
     try {
@@ -46,6 +45,12 @@ export class Prefills {
   ): Promise<Prefill | undefined> {
     if (xattrs || mtimeNs === "keep") return undefined;
     const bytesMax = Math.min(FAST_PATH_BYTES_MAX, this.inlineBytesMax);
+    // On a network volume a wrong prediction costs several round trips, so it has only what the request says.
+    if (this.volume.kind === "network") {
+      if (source?.from !== "bytes" || source.bytes.length > bytesMax) return undefined;
+      const time = { mtimeNs: mtimeNs ?? nowNs, isNow: mtimeNs === undefined };
+      return { bytes: source.bytes, mode: LIKELY_MODE, ...time, lacksRights: true };
+    }
     let like: Content | undefined;
     let bytes: Uint8Array | undefined;
     if (source?.from === "revision" && source.sizeBytes <= bytesMax) {

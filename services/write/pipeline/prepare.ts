@@ -57,7 +57,7 @@ export class Prepare {
         ({ heads }) => heads.get(path),
         () => undefined,
       );
-    const { files, probes, isStillStaged } = await locked.attempt
+    const { files, probes, isStillStaged, written } = await locked.attempt
       .enter(locked, prefills, indexed)
       .catch((error: unknown) => {
         // A committed operation that could not be published blocks the path. If it is an earlier attempt of this same
@@ -74,8 +74,8 @@ export class Prepare {
     const paths = intents.map((_, part): PreparedPath => {
       const handle = files[part];
       const probe = probes[part];
-      const prefill = probe && takesPrefill(probe) ? prefills[part] : undefined;
-      return { file: handle && new Prefilled(handle, prefill, probe?.filled), probe };
+      const prefill = prefills[part]?.lacksRights || (probe && takesPrefill(probe)) ? prefills[part] : undefined;
+      return { file: handle && new Prefilled(handle, prefill, probe?.filled ?? written[part]), probe };
     });
     return { paths, areProbesProven: isStillStaged };
   }

@@ -53,9 +53,8 @@ async function probeAndFill(
   entered: Entered<DiskFile, DiskLive>,
 ): Promise<void> {
   const { files, probes } = entered;
-  // Whether to keep each path's parent directory open. A single file needs it for the commit. On a network volume a
-  // stat may be stale, and the pipeline needs the open directory to repeat it.
-  const holdsNames = directory === undefined || disk.kind === "network";
+  // Whether to keep each path's parent directory open. A single file needs it for the commit.
+  const holdsNames = directory === undefined;
   try {
     for (const [, path, , prefill] of parts) {
       const file = files[probes.length];
@@ -84,10 +83,6 @@ async function take(disk: Disk, owner: OperationId, known: Baton | Unseen): Prom
   const batons = new BatonFiles(disk);
   const guessed = "owner" in known && (await batons.takeSeen(known, { owner, last: known.owner }));
   if (guessed) return guessed;
-  // No cached baton name has worked, so the baton's directory would have to be listed. Skip that on a network volume.
-  // Replicas delay the release of batons there, so the listing would usually show an unreleased baton, which only the
-  // slow path can take.
-  if (disk.kind === "network") return undefined;
   const claim = (seen: Baton) => (isFinished(seen) ? { owner, last: seen.last } : undefined);
   if (known.isFormat2) return await new Format2Batons(disk).take(known.hash, () => owner, claim);
   const cold = "cold" in known ? known.cold : undefined;

@@ -25,6 +25,10 @@ export const FAST_PATH_BYTES_MAX = SLOT_BYTES;
 /** The predicted content and attributes of a staged file, which are written speculatively. */
 export interface Prefill extends DiskAttributes {
   readonly bytes: Uint8Array;
+  /** See `Attributes.isNow`. */
+  readonly isNow?: boolean;
+  /** Only bytes and time are predicted. The file keeps the rights that it was created with, and gets its own later. */
+  readonly lacksRights?: true;
 }
 
 /**
