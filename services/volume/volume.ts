@@ -204,6 +204,8 @@ export interface Volume {
   readonly kind: VolumeKind;
   /** Whether a file's old name can stay in this host's cache after another host has renamed it, as on GlusterFS. */
   readonly keepsOldNames?: boolean;
+  /** Whether this is NFS, which gives a file that is in use a hidden name instead of removing it. */
+  readonly hasSillyRenames?: boolean;
   /** Whether the system gives new files extended attributes automatically, such as SELinux labels or NFSv4 ACLs. */
   readonly assignsXattrs?: boolean;
   /** Changes with every start of this host's kernel. */

@@ -9,8 +9,9 @@ import { ulid } from "ulid";
 import { eachOf } from "../../model/async/each.js";
 import type { OperationId } from "../../model/operation.js";
 import { baseNameOf, type FilePath, pathHash } from "../../model/paths/path.js";
+import { lastNameOf } from "../../storage/protocol/deleted-files.js";
 import { type DoubtError, keepFound, SetAsideError } from "../../storage/protocol/found.js";
-import { deletedName, removeTree } from "../../storage/protocol/names.js";
+import { removeTree } from "../../storage/protocol/names.js";
 import { VolumeFiller } from "../../volume/fill/filler.js";
 import {
   codeOf,
@@ -341,9 +342,7 @@ export class TreePublication {
       return;
     }
     if (arrival) await this.deliver(volume.control(taken), seen, arrival);
-    // When an open file is unlinked, NFS keeps it under a hidden name in the same directory. That would prevent the
-    // removal of the phase directory, so on a network volume the file is first moved out of that directory.
-    const last = volume.kind === "network" ? deletedName(this.operation, number) : taken;
+    const last = await lastNameOf(volume, this.operation, number, taken);
     if (last !== taken) await succeeded(volume.rename(volume.control(taken), volume.control(last)), GONE);
     if (!(await succeeded(succeeded(volume.unlink(volume.control(last)), GONE), ["EISDIR"])))
       await this.moveIntoTree(last, path, "");

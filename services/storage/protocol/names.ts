@@ -50,7 +50,7 @@ export const probeName = (incarnation: IncarnationId): string => `fenced/${incar
  */
 export const historyBeatName = (incarnation: IncarnationId, inode: bigint): string =>
   `fenced/${incarnation}.${inode}.beat`;
-/** Where a deleted file is moved just before it is unlinked, on a network volume. */
+/** Where a deleted file is moved just before it is unlinked, on a volume that hides open files. */
 export const deletedName = (operation: OperationId, index: number): string => `fenced/${operation}.d${index}`;
 export const closedName = (incarnation: IncarnationId): string => `closed/${incarnation}`;
 /** The checkpoint file, which names the journal position up to which all operations are published or aborted. */

@@ -15,20 +15,12 @@ import {
 } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import { type Baton, isFinished } from "./batons.js";
+import { lastNameOf } from "./deleted-files.js";
 import { changeInPlace, locksOwnerOut } from "./directory-change.js";
 import { keepFound } from "./found.js";
 import { ignoreDamage, isDamage, MissingRecordError } from "./heads.js";
 import { deliver, followsCopy, movedFilesIn, warnOfAllCopies, warnOfCopies } from "./moved-files.js";
-import {
-  closedName,
-  committedName,
-  DELETED,
-  deletedName,
-  deleteLeaf,
-  directoryLeaf,
-  fencedName,
-  writeLeaf,
-} from "./names.js";
+import { closedName, committedName, DELETED, deleteLeaf, directoryLeaf, fencedName, writeLeaf } from "./names.js";
 import { OutsideFiles } from "./outside-files.js";
 import { remedyOf } from "./remedy.js";
 import { fenceStaged, isStaged } from "./staging.js";
@@ -343,10 +335,8 @@ export class Resolver {
     const { volume, journals } = this;
     if ((!isFresh || followsCopy(step)) && !(await deliver({ volume, journals }, operation, step, name)))
       await this.outside.keepDeleted(operation, step, gone);
-    // If an unlinked file is still open, NFS keeps it under a hidden name in its directory, and the rmdir below would
-    // fail. So move the file out of that directory first.
-    const last = this.volume.kind === "network" ? this.volume.control(deletedName(operation, index)) : name;
-    if (last !== name) await succeeded(this.volume.rename(name, last), ["ENOENT"]);
+    const last = volume.control(await lastNameOf(volume, operation, index, gone));
+    if (last.at !== name.at) await succeeded(this.volume.rename(name, last), ["ENOENT"]);
     await succeeded(this.volume.unlink(last), ["ENOENT"]);
     await succeeded(this.volume.removeDirectory(this.volume.control(leaf)), ["ENOENT"]);
   }

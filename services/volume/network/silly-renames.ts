@@ -21,6 +21,7 @@ export function withoutSillyRenames<Real extends Volume>(real: Real): Real {
   const open = (name: Name, call: () => Promise<Handle>): Promise<Handle> =>
     use(name, async () => revocable(gates, keyOf(name), await call()));
   const guarded: Partial<Volume> = {
+    hasSillyRenames: true,
     find: (path) => gates.use(path, () => real.find(path)),
     refresh: (path) => gates.use(path, () => real.refresh(path)),
     peek: (path) => gates.use(path, () => real.peek(path)),
