@@ -90,6 +90,16 @@ export function changeOfTree(
 }
 
 /**
+ * What is at the path of `whole`. A deploy copies each unchanged file by its etag. A network client's cache will do for
+ * those, because `Bases` looks past it unless it shows the newest revision.
+ */
+async function topOf(volume: Volume, { action, path, precondition }: SubtreeIntent) {
+  const mayBeCached = volume.kind === "network" && action === "copy" && precondition.etag !== undefined;
+  const cached = mayBeCached ? await volume.peek(path).catch(() => undefined) : undefined;
+  return cached?.type === "file" ? cached : await peekAnew(volume, path);
+}
+
+/**
  * Returns the explicit intents of `change`, plus intents for every entry of the trees that it deletes, moves or copies.
  * The caller holds the lease on those trees.
  */
@@ -130,7 +140,7 @@ export async function expand(
   await eachOf(wholes, PARALLEL, async (whole) => {
     const { path } = whole;
     load.remove(path);
-    const found = await peekAnew(volume, path);
+    const found = await topOf(volume, whole);
     if (!found) throw new PathNotFoundError({ path });
     // If the path is a special file, it is treated as a regular file here, and `TreeSurvey` rejects it later.
     if (found.type !== "directory") return addEntry(whole, { path, type: "file" });

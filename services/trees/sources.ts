@@ -16,7 +16,7 @@ import { unknownKind } from "../model/unknown-kind.js";
 import { ContentCorruptError, ownerOf } from "../storage/objects/store.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 import { readLive } from "../write/pipeline/filling.js";
-import { type CurrentFile, isExternal, isHeadOf, type TreeBase } from "./bases.js";
+import { BUFFERED_BYTES_MAX, type CurrentFile, isExternal, isHeadOf, type TreeBase } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import type { Unit } from "./survey.js";
 
@@ -80,7 +80,9 @@ export class ContentSources {
   async of({ intent, base, origin }: Unit, holding: CurrentFile | undefined, sent?: Uint8Array): Promise<FileSource> {
     const { source } = intent;
     if (origin && holding) {
-      const { content, bytes } = holding;
+      const { content } = holding;
+      const isByEtag = source?.from === "held" && source.precondition.etag !== undefined;
+      const bytes = holding.bytes ?? (isByEtag ? await this.packedBytesOf(origin, content) : undefined);
       const { sha256, sizeBytes } = content;
       const read = () => (bytes ? [bytes] : readLive(this.dependencies.volume, origin.path, sizeBytes));
       return { sha256, sizeBytes, attributes: content, live: origin.path, bytes, read };
@@ -108,6 +110,16 @@ export class ContentSources {
       default:
         return unknownKind(source, "from");
     }
+  }
+
+  /**
+   * The bytes of a small, unchanged file from the history. On a network volume, opening each live file would cost round
+   * trips, while one block of a pack serves many. Undefined if the live file must be read, also after any damage.
+   */
+  private async packedBytesOf(origin: TreeBase, content: Content): Promise<Uint8Array | undefined> {
+    const { volume, store } = this.dependencies;
+    if (volume.kind === "local" || isExternal(origin) || content.sizeBytes > BUFFERED_BYTES_MAX) return undefined;
+    return await inOneBuffer(store.read(content), content.sizeBytes).catch(() => undefined);
   }
 
   /**
