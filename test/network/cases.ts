@@ -12,6 +12,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { type Core, refusal, type Tamper, toRemove, toWrite, World } from "../support/core.js";
 import { startRedis } from "../support/redis.js";
 import { BATON_CASES } from "./batons.js";
+import { BUDGET_CASES } from "./budgets.js";
 import { newDirectory, type SharedVolume } from "./shared-volume.js";
 import { STALE_CASES } from "./stale-names.js";
 
@@ -29,7 +30,7 @@ export interface Pair {
   rival(): Promise<Core>;
 }
 
-export async function runCase<T>(volume: SharedVolume, run: (pair: Pair) => Promise<T>): Promise<T> {
+export async function runCase<T>(volume: Pick<SharedVolume, "mounts">, run: (pair: Pair) => Promise<T>): Promise<T> {
   const cleanup = new Cleanup();
   try {
     const roots = await newDirectory(volume);
@@ -84,6 +85,7 @@ async function fencedWhileOpen(
 
 export const CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
   ...BATON_CASES,
+  ...BUDGET_CASES,
   ...STALE_CASES,
 
   async "I3: a create that was fenced before its link publishes nothing"({ one, rival, roots }) {

@@ -33,7 +33,7 @@ export async function mountOnTwoHosts(cleanup: Cleanup, start: Start): Promise<M
 }
 
 /** Makes an empty directory. Returns where each of the two hosts sees it. */
-export async function newDirectory({ mounts }: SharedVolume): Promise<readonly [string, string]> {
+export async function newDirectory({ mounts }: Pick<SharedVolume, "mounts">): Promise<readonly [string, string]> {
   const made = await mkdtemp(`${mounts[0]}/`);
   return [made, `${mounts[1]}/${basename(made)}`];
 }
