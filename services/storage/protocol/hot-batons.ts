@@ -1,4 +1,5 @@
 import { LRUCache } from "lru-cache";
+import { coalesced } from "../../model/async/serial.js";
 import { pause } from "../../model/async/waiting.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
@@ -21,6 +22,8 @@ const CONTENDED_MAX = 1_000;
 export class HotBatons implements BatonLayout {
   readonly isLasting = true;
   private readonly files: BatonFiles;
+  /** Reloads the manifest for a reader. On a network volume, the many probes of a listing share that request. */
+  private readonly refresh: () => Promise<unknown>;
   private blanks = 0;
   /** The last bound of that pause, for the paths whose birth is contended. */
   private readonly backoffsMs = new LRUCache<PathHash, number>(entriesAtMost(CONTENDED_MAX));
@@ -31,6 +34,8 @@ export class HotBatons implements BatonLayout {
     private readonly repairLost: (path: FilePath, operation: OperationId) => Promise<unknown>,
   ) {
     this.files = new BatonFiles(volume);
+    const refresh = () => cold.refresh();
+    this.refresh = volume.kind === "network" ? coalesced(refresh) : refresh;
   }
 
   locationOf(hash: PathHash): BatonLocation {
@@ -64,11 +69,11 @@ export class HotBatons implements BatonLayout {
   }
 
   async probe(hash: PathHash, path: FilePath, hint?: Hint): Promise<Baton | undefined> {
-    const baton = await this.files.probe(hash, () => this.cold.refresh().then(() => this.cold.isLean));
+    const baton = await this.files.probe(hash, () => this.refresh().then(() => this.cold.isLean));
     if (baton) return baton;
     // The path has no baton, so reload the manifest. Compaction adds a path's newest revision to the manifest before it
     // removes the baton. So a manifest that is read now has that revision, while the cached one may not.
-    await this.cold.refresh();
+    await this.refresh();
     const cold = await this.coldOf(hash, path);
     return (await this.repairIfLost(path, cold?.last ?? NO_OPERATION, hint)) ? await this.probe(hash, path) : cold;
   }
