@@ -12,6 +12,7 @@ export const COMMITS = {
   "0.2.0": "a3f2ff7a0b3eb484ba26b39f459695fb18013559",
   "0.3.0": "e1e3aa183af696a3180c217f692fc40c65f2534c",
   "0.4.0": "8d89ae2c0ec07538711ceb778103a5b707cc9e4f",
+  "0.5.0": "36f0379ced7f8e43728930bf78301ab92328d561",
 };
 
 const dist = fileURLToPath(new URL("../../", import.meta.url));

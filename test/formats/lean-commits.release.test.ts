@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { test } from "node:test";
+import { releasedVersion } from "../redis/first-version.js";
+import { Cleanup } from "../support/cleanup.js";
+import { until } from "../support/eventually.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
+import { connect } from "../support/world.js";
+
+const ROUNDS = 20;
+
+test("version 0.5.0 shares a network volume, which gets lean-commits when it has left", {
+  timeout: 300_000,
+}, async (t) => {
+  const cleanup = Cleanup.of(t);
+  const main = await releasedVersion(cleanup, "0.5.0");
+  if (!main) return t.skip("this needs the git history");
+  const volume = await tempVolume(cleanup);
+  const redis = [(await startRedis({ cleanup })).url];
+  const site = {
+    cleanup,
+    volume,
+    redis,
+    config: { volumeKind: "network" as const, heartbeatMs: 200, compactMs: 1_000 },
+  };
+  // The replica that has run longest compacts, and that must be the new one.
+  const early = await startReplica({ ...site, main });
+  const { client } = connect(cleanup, await startReplica(site));
+  const old = await startReplica({ ...site, main });
+  await early.stop();
+  const clients = [client, connect(cleanup, old).client];
+  for (let round = 0; round < ROUNDS; round++) {
+    await Promise.all(clients.map((each) => each.append(`new/${round}`, Buffer.from("x"))));
+    const [one = client, other = client] = round % 2 ? clients : clients.toReversed();
+    await one.move(`new/${round}`, "moved");
+    assert.equal(fs.readFileSync(`${volume}/moved`, "utf8"), "xx");
+    await other.remove("moved");
+  }
+  const isLean = () => fs.readdirSync(`${volume}/.safefile/births`).some((name) => name.length === 1);
+  assert(!isLean());
+
+  await old.stop();
+  let count = 0;
+  await until(() => client.write(`later/${count++}`, Buffer.from("x")).then(isLean));
+  assert.equal((await client.write("moved", Buffer.from("x"))).file?.revision, BigInt(2 * ROUNDS + 1));
+  await assert.rejects(startReplica({ ...site, main }), /lean-commits.*start a newer version/);
+});
