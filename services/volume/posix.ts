@@ -42,7 +42,6 @@ import {
   type Space,
   type Stat,
   type StatAndBytes,
-  type Surveyed,
   unless,
   type Volume,
 } from "./volume.js";
@@ -144,8 +143,8 @@ export class PosixVolume implements Volume {
     return await this.stat(live);
   }
 
-  survey(paths: readonly FilePath[], lists: readonly string[]): Promise<(Surveyed | undefined)[]> {
-    return this.calls.survey(this.root, this.controlDirectory, paths, lists);
+  survey(paths: readonly FilePath[], lists: readonly string[], likely: readonly (string | undefined)[] = []) {
+    return this.calls.survey(this.root, this.controlDirectory, paths, lists, likely);
   }
 
   listAll(names: readonly string[]): Promise<(string[] | undefined)[]> {
@@ -241,6 +240,9 @@ export class PosixVolume implements Volume {
   }
 
   async createWith(name: Name, content: string, sync: boolean): Promise<void> {
+    // The close of an empty file loses nothing. It may fail if another host has removed the file already.
+    if (this.caches && content === "" && !sync)
+      return await release(this.calls, await this.calls.open(name.at, CREATE, 0o600));
     await using handle = await this.create(name);
     await handle.write(Buffer.from(content), 0);
     if (sync) await handle.sync();

@@ -151,9 +151,10 @@ export interface Handle extends AsyncDisposable {
   inspect(sizeBytes: number): Promise<Inspected>;
   /**
    * Gives an empty file its whole content and its attributes, and inspects it, as the calls above would. It also starts
-   * to write the content to the disk, so that `writeBack` finds little to wait for.
+   * to write the content to the disk, so that `writeBack` finds little to wait for. `isWritten` says that an earlier
+   * call has given the file these bytes and this time, so that only its other attributes are left.
    */
-  fill(bytes: Uint8Array, attributes: Attributes): Promise<Inspected>;
+  fill(bytes: Uint8Array, attributes: Attributes, isWritten?: boolean): Promise<Inspected>;
   /**
    * Writes the content to the device and waits, so that after a power cut a later rename cannot expose a file without
    * its data (I2). The device's cache is not flushed, so nothing is durable yet. Throws DurabilityError.
@@ -203,6 +204,8 @@ export interface Volume {
   readonly kind: VolumeKind;
   /** Whether a file's old name can stay in this host's cache after another host has renamed it, as on GlusterFS. */
   readonly keepsOldNames?: boolean;
+  /** Whether this is NFS, which gives a file that is in use a hidden name instead of removing it. */
+  readonly hasSillyRenames?: boolean;
   /** Whether the system gives new files extended attributes automatically, such as SELinux labels or NFSv4 ACLs. */
   readonly assignsXattrs?: boolean;
   /** Changes with every start of this host's kernel. */
@@ -220,9 +223,14 @@ export interface Volume {
   peek(path: FilePath): Promise<Stat | undefined>;
   /**
    * Stats each `paths[i]`, then lists each control directory `lists[i]`, all in one round trip to the worker thread.
-   * Any result may be undefined. The caller must then use `peek` and `list` for that path.
+   * Any result may be undefined. The caller must then use `peek` and `list` for that path. If a directory has the
+   * name `likely[i]`, only that name is returned, which is cheaper.
    */
-  survey?(paths: readonly FilePath[], lists: readonly string[]): Promise<(Surveyed | undefined)[]>;
+  survey?(
+    paths: readonly FilePath[],
+    lists: readonly string[],
+    likely?: readonly (string | undefined)[],
+  ): Promise<(Surveyed | undefined)[]>;
   /** `list` of control directories in one round trip; a missing one is empty. For an undefined result, call `list`. */
   listAll?(names: readonly string[]): Promise<(string[] | undefined)[]>;
   /**

@@ -17,6 +17,7 @@ import { Polls } from "./polls.js";
 import { type Granted, Quorum } from "./quorum.js";
 import { acquireReading } from "./reading.js";
 import type { HeldLease, LeaseRequest } from "./request.js";
+import { LOCK_TABLE_SCRIPT, UNLOGGED_LOCK_TABLE_SCRIPT } from "./script.js";
 import { LockServer, type Safety } from "./server.js";
 import { endReason, timeoutOf } from "./wait-ends.js";
 import { Waiter, type WaitingRequest } from "./waiter.js";
@@ -94,7 +95,8 @@ export class Leases {
         (await safety.isNothingGranted()),
       restore: (server) => safety.restore(server),
     };
-    const servers = urls.map((url) => new LockServer(url, volumeId, limits, own, listener, onError, connect));
+    const script = urls.length > 2 ? UNLOGGED_LOCK_TABLE_SCRIPT : LOCK_TABLE_SCRIPT;
+    const servers = urls.map((url) => new LockServer(url, volumeId, limits, own, listener, onError, connect, script));
     this.quorum = new Quorum(servers, limits.leaseMs);
     this.entries = new NewEntries(this.quorum, limits.agingMs);
     this.queues = new PathQueues(limits.leaseKeepMs, limits.leasesKeptMax, (held) => this.giveBack(held));
@@ -211,7 +213,8 @@ export class Leases {
         throw timeoutOf(waiter, path && this.queues.first(path, 1)[0], request.path, waitedMs);
       // Add jitter. Replicas that ask at the same time can split the servers' votes, and must not retry in lockstep.
       const againMs = mayAsk ? pollMs * (0.5 + Math.random() / 2) : Number.POSITIVE_INFINITY;
-      await waiter.sleep(Math.min(waitMs - waitedMs, againMs), signal);
+      if (againMs < waitMs - waitedMs && this.askers <= ASKERS_MAX) await this.polls.sleep(waiter, againMs, signal);
+      else await waiter.sleep(Math.min(waitMs - waitedMs, againMs), signal);
       if (mayAsk && this.askers > ASKERS_MAX)
         await this.polls.turnOf(waiter, Math.min(2 * pollMs, waiter.sinceMs + waitMs - performance.now()), signal);
       waiter.arm();
@@ -266,6 +269,7 @@ export class Leases {
     const path = soloPath(entry);
     if (path) {
       held.lost.addEventListener("abort", () => this.queues.lose(path, held), { once: true });
+      if (waiter.blocker && isPathLease(waiter.blocker.entry.id)) this.queues.shared.note(path);
       // Tree leases cache the last operation on each path. Changes under this path lease bypass that cache, so clear
       // the path's entry.
       for (const lease of this.trees.out) lease.noteOperation(path, undefined);
@@ -345,8 +349,10 @@ export class Leases {
     const waiter = this.waiters.get(id);
     if (!held && waiter) waiter.wantedRank = Math.min(waiter.wantedRank, rank);
     if (!held) return;
-    held.want(rank);
     const path = soloPath(held.entry);
+    // Each server sends the message. Only the first one finds the lease unwanted.
+    if (path && held.mayBeKept) this.queues.shared.note(path);
+    held.want(rank);
     if (path) this.queues.want(path);
   }
 

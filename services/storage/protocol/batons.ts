@@ -108,8 +108,7 @@ export class Batons {
 
   private async unseen(path: FilePath, hint: Hint): Promise<Unseen> {
     const location = this.locationOf(path);
-    // On a network volume the fast path never creates a baton, so it does not need the state of a cold path.
-    if (!this.cold.isOn || this.volume.kind === "network") return location;
+    if (!this.cold.isOn) return location;
     const hinted = await hint();
     const isHinted = hinted !== undefined && hinted !== NO_OPERATION;
     if (isHinted && !this.cold.mayBePacked(hinted)) return location;
@@ -126,6 +125,7 @@ export class Batons {
    * operation id of this process for its temporary name.
    */
   async take(path: FilePath, maker: () => OperationId, claim: Claiming, hint?: Hint): Promise<Baton | undefined> {
+    await this.kept.late.at(pathHash(path));
     const taken = await this.layout.take(pathHash(path), maker, claim, path, hint);
     if (taken) this.note(taken);
     return taken;
@@ -160,6 +160,7 @@ export class Batons {
     // would see an operation in progress and have to find out whether it has committed. Errors are ignored, so that
     // reads work on a read-only volume.
     if (this.kept.get(hash)) await this.kept.passOn(hash).catch(() => undefined);
+    await this.kept.late.at(hash);
     const baton = await this.layoutOf(location).probe(hash, path, hint);
     return (await this.counts(location)) ? baton : await this.probe(path, hint);
   }

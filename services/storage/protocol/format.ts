@@ -34,7 +34,9 @@ export const PATH_ORDER = "path-order";
  * `.safefile`, and conclude that the history is lost.
  */
 export const HISTORY_ROOT = "history-root";
-export const FEATURES = [SPREAD_STAGING, UPGRADED, EXACT_TREES, PATH_ORDER, HISTORY_ROOT];
+/** Feature flag: changes may use names and records that save requests. Version 0.5.0 would overlook or misread them. */
+export const LEAN_COMMITS = "lean-commits";
+export const FEATURES = [SPREAD_STAGING, UPGRADED, EXACT_TREES, PATH_ORDER, HISTORY_ROOT, LEAN_COMMITS];
 /** The history is moving out of `.safefile`, or back. No version serves a volume with this feature. */
 export const MOVING_HISTORY = "moving-history";
 /** A rebuild from a mirror is filling the directory. No version serves a volume with this feature. */
@@ -102,7 +104,7 @@ export async function openFormat(volume: Volume, version = FORMAT_VERSION): Prom
     return checkFormat(made);
   }
   for (const directory of TOP_DIRECTORIES) await succeeded(volume.makeDirectory(volume.control(directory)), ["EEXIST"]);
-  await createFormat(volume, version);
+  await createFormat(volume, version, volume.kind === "network" && version === FORMAT_VERSION ? [LEAN_COMMITS] : []);
   opened.add(volume);
   return checkFormat((await volume.readSmall(name)) ?? "");
 }

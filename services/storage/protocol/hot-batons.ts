@@ -1,9 +1,18 @@
+import { LRUCache } from "lru-cache";
+import { coalesced } from "../../model/async/serial.js";
+import { pause } from "../../model/async/waiting.js";
+import { entriesAtMost } from "../../model/cache-limit.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath, PathHash } from "../../model/paths/path.js";
 import { unless, type Volume } from "../../volume/volume.js";
 import { type Baton, type BatonLocation, coldBaton, type Hint, isPathHash, newestBaton } from "./baton.js";
 import { BatonFiles, type BatonLayout, type Claiming } from "./baton-files.js";
 import type { ColdPaths } from "./cold-paths.js";
+
+/** The bounds of the random pause after a cancelled birth. It doubles each time, until one competitor gets through. */
+const BACKOFF_MS = 10;
+const BACKOFF_MS_MAX = 1_000;
+const CONTENDED_MAX = 1_000;
 
 /**
  * The layout of batons (per-path ownership records) in format 3. Only a hot (recently changed) path has a baton, in a
@@ -13,7 +22,11 @@ import type { ColdPaths } from "./cold-paths.js";
 export class HotBatons implements BatonLayout {
   readonly isLasting = true;
   private readonly files: BatonFiles;
+  /** Reloads the manifest for a reader. On a network volume, the many probes of a listing share that request. */
+  private readonly refresh: () => Promise<unknown>;
   private blanks = 0;
+  /** The last bound of that pause, for the paths whose birth is contended. */
+  private readonly backoffsMs = new LRUCache<PathHash, number>(entriesAtMost(CONTENDED_MAX));
 
   constructor(
     private readonly volume: Volume,
@@ -21,13 +34,15 @@ export class HotBatons implements BatonLayout {
     private readonly repairLost: (path: FilePath, operation: OperationId) => Promise<unknown>,
   ) {
     this.files = new BatonFiles(volume);
+    const refresh = () => cold.refresh();
+    this.refresh = volume.kind === "network" ? coalesced(refresh) : refresh;
   }
 
   locationOf(hash: PathHash): BatonLocation {
     return { hash };
   }
 
-  take(hash: PathHash, maker: () => OperationId, claim: Claiming, path: FilePath, hint?: Hint) {
+  async take(hash: PathHash, maker: () => OperationId, claim: Claiming, path: FilePath, hint?: Hint) {
     const warming = {
       // The placeholder's unique id. The counter starts at 1, because fast-path/enter.ts uses 0.
       blankId: () => `${maker()}.${++this.blanks}` as const,
@@ -38,16 +53,27 @@ export class HotBatons implements BatonLayout {
         await this.repairIfLost(path, head.last, hint);
         return head;
       },
+      isLean: () => this.cold.isLean,
+      onCancelled: () => this.backOff(hash),
     };
-    return this.files.take(hash, warming, claim);
+    const taken = await this.files.take(hash, warming, claim);
+    if (taken) this.backoffsMs.delete(hash);
+    return taken;
+  }
+
+  /** Without a pause, two writers that both believe that they hold the lease could cancel each other for ever. */
+  private async backOff(hash: PathHash): Promise<void> {
+    const boundMs = Math.min(BACKOFF_MS_MAX, 2 * (this.backoffsMs.get(hash) ?? BACKOFF_MS));
+    this.backoffsMs.set(hash, boundMs);
+    await pause(Math.ceil(Math.random() * boundMs));
   }
 
   async probe(hash: PathHash, path: FilePath, hint?: Hint): Promise<Baton | undefined> {
-    const baton = await this.files.probe(hash);
+    const baton = await this.files.probe(hash, () => this.refresh().then(() => this.cold.isLean));
     if (baton) return baton;
     // The path has no baton, so reload the manifest. Compaction adds a path's newest revision to the manifest before it
     // removes the baton. So a manifest that is read now has that revision, while the cached one may not.
-    await this.cold.refresh();
+    await this.refresh();
     const cold = await this.coldOf(hash, path);
     return (await this.repairIfLost(path, cold?.last ?? NO_OPERATION, hint)) ? await this.probe(hash, path) : cold;
   }

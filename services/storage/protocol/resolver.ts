@@ -15,20 +15,12 @@ import {
 } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import { type Baton, isFinished } from "./batons.js";
+import { lastNameOf } from "./deleted-files.js";
 import { changeInPlace, locksOwnerOut } from "./directory-change.js";
 import { keepFound } from "./found.js";
 import { ignoreDamage, isDamage, MissingRecordError } from "./heads.js";
 import { deliver, followsCopy, movedFilesIn, warnOfAllCopies, warnOfCopies } from "./moved-files.js";
-import {
-  closedName,
-  committedName,
-  DELETED,
-  deletedName,
-  deleteLeaf,
-  directoryLeaf,
-  fencedName,
-  writeLeaf,
-} from "./names.js";
+import { closedName, committedName, DELETED, deleteLeaf, directoryLeaf, fencedName, writeLeaf } from "./names.js";
 import { OutsideFiles } from "./outside-files.js";
 import { remedyOf } from "./remedy.js";
 import { fenceStaged, isStaged } from "./staging.js";
@@ -143,7 +135,7 @@ export class Resolver {
 
   /**
    * As `finish`, but returns the error. `isFresh` says that the operation committed just now: most likely all of its
-   * names are still there, so the existence checks are skipped.
+   * names are still there, so the existence checks are skipped. The caller then calls `removeCommitted` itself.
    */
   async publishAll(operation: OperationId, isFresh = false): Promise<UnpublishedError | undefined> {
     const failures = new Map<FilePath, unknown>();
@@ -197,8 +189,14 @@ export class Resolver {
       const cause = failures.get(first);
       return new UnpublishedError(record, [first, ...others], cause, await remedyOf(this.volume, first, cause));
     }
-    await succeeded(this.volume.removeDirectory(this.volume.control(directory)), ["ENOENT", "ENOTEMPTY", "EEXIST"]);
+    if (!isFresh) await this.removeCommitted(operation);
     return undefined;
+  }
+
+  /** Removes the empty directory of an operation that is published. */
+  async removeCommitted(operation: OperationId): Promise<void> {
+    const directory = this.volume.control(committedName(operation));
+    await succeeded(this.volume.removeDirectory(directory), ["ENOENT", "ENOTEMPTY", "EEXIST"]);
   }
 
   /** Warnings for the moved files of a published operation that ended up as copies, with a new inode. */
@@ -337,10 +335,8 @@ export class Resolver {
     const { volume, journals } = this;
     if ((!isFresh || followsCopy(step)) && !(await deliver({ volume, journals }, operation, step, name)))
       await this.outside.keepDeleted(operation, step, gone);
-    // If an unlinked file is still open, NFS keeps it under a hidden name in its directory, and the rmdir below would
-    // fail. So move the file out of that directory first.
-    const last = this.volume.kind === "network" ? this.volume.control(deletedName(operation, index)) : name;
-    if (last !== name) await succeeded(this.volume.rename(name, last), ["ENOENT"]);
+    const last = volume.control(await lastNameOf(volume, operation, index, gone));
+    if (last.at !== name.at) await succeeded(this.volume.rename(name, last), ["ENOENT"]);
     await succeeded(this.volume.unlink(last), ["ENOENT"]);
     await succeeded(this.volume.removeDirectory(this.volume.control(leaf)), ["ENOENT"]);
   }

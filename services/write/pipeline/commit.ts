@@ -69,14 +69,16 @@ export class Commit {
     await this.commit(locked, base, verified, keepsBaton);
     // The operation has committed, whatever fails from here on.
     const isKept = keepsBaton && attempt.keepBaton(() => announcement.finished());
+    // A baton that is not kept is released during the answer, where that takes a round trip.
+    const isLate = !isKept && this.kind === "network" && attempt.parts.length > 0;
     let published: readonly (Stat | undefined)[];
     try {
-      published = await attempt.finish();
+      published = await attempt.finish(isLate ? () => announcement.finished() : undefined);
     } catch (error) {
       announcement.committed();
       throw error;
     }
-    if (isKept) announcement.committed();
+    if (isKept || isLate) announcement.committed();
     else announcement.finished();
     locked.committed();
     for (const [part, file] of verified.files.entries()) if (file) this.remember(file, operation.id, published[part]);
@@ -145,7 +147,7 @@ export class Commit {
         content: file?.content,
         createOnly: isCreateOnly(intent),
         inode: file?.inode ?? copies.get(intent.path) ?? 0n,
-        mtimeNs: file?.mtimeNs ?? (intent.kind === "REMOVE_DIRECTORY" ? path.mtimeNs : 0n),
+        mtimeNs: file?.mtimeNs ?? intent.directoryTimeNs ?? (intent.kind === "REMOVE_DIRECTORY" ? path.mtimeNs : 0n),
         sourceRevision: intent.source?.from === "revision" ? intent.source.revision : 0,
         backupRevision: path.content ? path.revision : 0,
         directoryMode: made?.mode ?? (intent.kind === "REMOVE_DIRECTORY" ? (intent.mode ?? 0) : 0),
