@@ -29,6 +29,7 @@ jobs:
             nfs,
             nfs-tour,
             cephfs-tour,
+            glusterfs-tour,
             tours,
             network,
             faults,

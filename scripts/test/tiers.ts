@@ -18,6 +18,7 @@ export const PARTS: Readonly<Record<string, readonly string[]>> = {
   nfs: ["test/network/nfs"],
   "nfs-tour": ["test/tour/nfs"],
   "cephfs-tour": ["test/tour/cephfs"],
+  "glusterfs-tour": ["test/tour/glusterfs"],
   tours: ["test/tour/"],
   network: ["test/network/"],
   faults: ["test/faults/", "test/crash/"],

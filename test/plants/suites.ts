@@ -100,7 +100,7 @@ export const SUITES = {
     isInProcess: true,
   },
   "tour on GlusterFS": {
-    file: "test/tour/glusterfs.root.slow.test.js",
+    file: "test/tour/glusterfs.root.release.test.js",
     env: { SAFEFILE_TEST_TOUR_STEPS: "snapshots in turn" },
     needsDisk: true,
   },

@@ -25,6 +25,8 @@ export interface Cell {
   readonly asRoot?: boolean;
   /** Whether the disk is so small that one step fills it. */
   readonly isTight?: boolean;
+  /** For CI: the writers make a fifth of their changes, and no step fills the disk. */
+  readonly isBrief?: boolean;
   /** Multiplies all deadlines and the pauses of the writers, for an emulated machine. */
   readonly slowness?: number;
   /** How many files the large sample takes from a real package. From 64 on, a restore works in groups. */
@@ -35,6 +37,9 @@ export interface Cell {
 
 /** Each file costs tens of trips to the server. So many still make a restore work in groups. */
 export const NETWORK_FILES = 70;
+
+/** The size of the tours before each commit and in CI. */
+export const BRIEF = { isBrief: true, fileCount: NETWORK_FILES };
 
 const TIGHT = { sizeMiB: 256, mkfs: ["-b", "4096"] };
 

@@ -1,7 +1,7 @@
 import { test } from "node:test";
-import { whyNoCell } from "./cell.js";
+import { BRIEF, whyNoCell } from "./cell.js";
 import { testTour } from "./tour.js";
 
 test("the tour on GlusterFS, with two hosts", { skip: whyNoCell("glusterfs"), timeout: 1_800_000 }, (t) =>
-  testTour(t, "glusterfs"),
+  testTour(t, "glusterfs", BRIEF),
 );

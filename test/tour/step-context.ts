@@ -84,7 +84,7 @@ export class StepContext {
   /** Runs `safefile-server` with the replicas' settings. */
   readonly server = async (words: Words, { code = 0, host }: Options = {}): Promise<Run> => {
     const line = `safefile-server ${split(words).join(" ")}`;
-    const env = { SAFEFILE_MIRROR_URL: this.stage.mirrorUrl };
+    const env = { SAFEFILE_MIRROR_URL: this.stage.mirrorUrl, NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE };
     const run = this.spawn(this.hostOf(host), line, [process.execPath, SERVER_MAIN, ...split(words)], { env });
     await run.exits(code);
     if (code === 0) this.stage.commandsRun.add(`safefile-server ${split(words)[0]}`);

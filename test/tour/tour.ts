@@ -65,7 +65,7 @@ export async function tour(cleanup: Cleanup, cell: Cell, check: Check): Promise<
   await context(tokens);
   await stage.startReplicas();
   await writers.start(stage);
-  if (cell.isTight) await go(rescue);
+  if (cell.isTight && !cell.isBrief) await go(rescue);
   for (const chapter of CHAPTERS) await go(chapter);
   await go({ "the steady writers have met no error, and all their changes are there": (each) => writers.judge(each) });
   await go(maintenance);
@@ -83,11 +83,11 @@ export async function tourOn(volume: SharedVolume, options: Omit<Cell, "mounts">
 }
 
 /** The tour as a test, with a subtest for each step. */
-export async function testTour(t: TestContext, cell: CellName): Promise<void> {
+export async function testTour(t: TestContext, cell: CellName, more: Partial<Cell> = {}): Promise<void> {
   const cleanup = Cleanup.of(t);
   const wanted = new RegExp(process.env.SAFEFILE_TEST_TOUR_STEPS ?? "");
   const check: Check = async (title, step) => wanted.test(title) && t.test(title, { timeout: STEP_MS_MAX }, step);
-  await tour(cleanup, await CELLS[cell](cleanup), check);
+  await tour(cleanup, { ...(await CELLS[cell](cleanup)), ...more }, check);
 }
 
 /** Adds to a failure what a person needs to understand it. */

@@ -10,6 +10,8 @@ import { directory, file } from "./tree.js";
 export const BUSY = "busy";
 
 const PAUSE_MS = 200;
+/** Each change also lengthens the history that later steps verify, mirror, rebuild and repair. */
+const BRIEF_PAUSE_MS = 1_000;
 /** An hour of rounds. */
 const ROUNDS_MAX = 18_000;
 /** A writer gives up after so many errors. */
@@ -32,7 +34,7 @@ export class Writers {
   async start(stage: Stage): Promise<void> {
     const one = await stage.client("alice", stage.replicas[0]!);
     const other = await stage.client("alice", stage.replicas.at(-1)!);
-    const pauseMs = PAUSE_MS * stage.slowness;
+    const pauseMs = (stage.cell.isBrief ? BRIEF_PAUSE_MS : PAUSE_MS) * stage.slowness;
     this.running = Promise.all([this.work("one", one, other, pauseMs), this.work("other", other, one, pauseMs)]);
     stage.cleanup.defer(() => this.stop());
   }
