@@ -1,9 +1,11 @@
 /**
- * `make model`: searches the commit protocol and cold paths in every scenario. With a PLANT it shows what that mistake
- * breaks.
+ * `make model`: searches the commit protocol, cold paths and appends in place in every scenario. With a PLANT it shows
+ * what that mistake breaks.
  *
  *   make model SCENARIO="two writers" PLANT="no fence" SECONDS=60
  */
+import { APPEND_PLANTS, APPEND_SCENARIOS, type AppendPlant } from "./appends/scenarios.js";
+import { AppendSpace } from "./appends/space.js";
 import { COLD_PLANTS, type ColdPlant } from "./cold/plants.js";
 import { COLD_SCENARIOS } from "./cold/scenarios.js";
 import { ColdSpace } from "./cold/space.js";
@@ -36,11 +38,16 @@ for (const [name, cold] of Object.entries(COLD_SCENARIOS).filter(([each]) => isW
   const space = new ColdSpace(cold, (PLANT || undefined) as ColdPlant | undefined);
   results.push(tell(name, search(space, limits), space.missed));
 }
+for (const [name, appends] of Object.entries(APPEND_SCENARIOS).filter(([each]) => isWanted(each, APPEND_PLANTS)))
+  results.push(tell(name, search(new AppendSpace(appends, (PLANT || undefined) as AppendPlant | undefined), limits)));
 if (results.length === 0) {
   const listed = (names: readonly string[]): string => names.map((name) => JSON.stringify(name)).join(", ");
   console.error(`The commit protocol. SCENARIO: ${listed(SCENARIO_NAMES)}\nPLANT: ${listed(Object.keys(PLANTS))}\n`);
   console.error(
     `Cold paths. SCENARIO: ${listed(Object.keys(COLD_SCENARIOS))}\nPLANT: ${listed(Object.keys(COLD_PLANTS))}`,
+  );
+  console.error(
+    `\nAppends. SCENARIO: ${listed(Object.keys(APPEND_SCENARIOS))}\nPLANT: ${listed(Object.keys(APPEND_PLANTS))}`,
   );
   process.exit(2);
 }
